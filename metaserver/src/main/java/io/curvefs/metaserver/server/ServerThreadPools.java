@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.server;
 
-import io.curvefs.runtime.rpc.QueueFullException;
+import io.curvefs.runtime.time.QueueFullException;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.ExecutorService;

@@ -1,24 +1,31 @@
 package io.curvefs.runtime.rpc;
 
+import io.curvefs.runtime.time.HostClock;
+import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
 
 /**
- * A deadline on this process's monotonic clock ({@link System#nanoTime}).
+ * A deadline on a host's monotonic clock.
  *
- * @param nanoTime the time at which it expires
+ * @param nanoTime the value of {@link HostClock#nanoTime} at which it expires
  */
-public record Deadline(long nanoTime) {
+public record Deadline(HostClock clock, long nanoTime) {
+  public static Deadline in(HostClock clock, Duration duration) {
+    return new Deadline(clock, clock.nanoTime() + duration.toNanos());
+  }
+
+  /** Returns a deadline on the system clock, for code outside the metadata layer. */
   public static Deadline in(Duration duration) {
-    return new Deadline(System.nanoTime() + duration.toNanos());
+    return in(Scheduler.SYSTEM, duration);
   }
 
   /** Returns the remaining time; zero or negative once the deadline has passed. */
   public Duration left() {
-    return Duration.ofNanos(nanoTime - System.nanoTime());
+    return Duration.ofNanos(nanoTime - clock.nanoTime());
   }
 
   public boolean hasPassed() {
-    return nanoTime - System.nanoTime() <= 0;
+    return nanoTime - clock.nanoTime() <= 0;
   }
 
   /**
@@ -27,7 +34,7 @@ public record Deadline(long nanoTime) {
    * before its deadline, and every reply would be too late.
    */
   public Deadline latestStart() {
-    return new Deadline(nanoTime - (nanoTime - System.nanoTime()) / 2);
+    return new Deadline(clock, nanoTime - (nanoTime - clock.nanoTime()) / 2);
   }
 
   /** Returns the remaining time, capped at the given duration. */

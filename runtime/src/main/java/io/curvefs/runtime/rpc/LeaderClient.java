@@ -10,6 +10,7 @@ import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.flow.ExponentialBackoff;
+import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -18,7 +19,6 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
@@ -41,7 +41,7 @@ public final class LeaderClient {
   /** Multiplies the delay that an overloaded server asks for, as it keeps rejecting a call. */
   private static final ExponentialBackoff OVERLOAD_FACTOR = new ExponentialBackoff(1, 4);
 
-  private final RpcClient rpc;
+  private final RpcTransport rpc;
   private final Function<RaftGroupId, List<HostPort>> members;
   private final ScheduledExecutorService timer;
   private final Map<RaftGroupId, HostPort> leaders = new ConcurrentHashMap<>();
@@ -52,12 +52,17 @@ public final class LeaderClient {
    * @param timer schedules retries; runs only short tasks
    */
   public LeaderClient(
-      RpcClient rpc,
+      RpcTransport rpc,
       Function<RaftGroupId, List<HostPort>> members,
       ScheduledExecutorService timer) {
     this.rpc = rpc;
     this.members = members;
     this.timer = timer;
+  }
+
+  /** Returns the scheduler of this process. */
+  public Scheduler scheduler() {
+    return rpc.scheduler();
   }
 
   /**
@@ -101,7 +106,7 @@ public final class LeaderClient {
         RpcMethod.COORDINATE,
         request.build(),
         CoordinateReply.class,
-        Deadline.in(timeout));
+        Deadline.in(scheduler(), timeout));
   }
 
   /** Whether a request is a session heartbeat or a lease poll. */
@@ -111,8 +116,8 @@ public final class LeaderClient {
   }
 
   /** Returns up to twice the delay, so that clients that failed together do not retry together. */
-  private static long withJitter(long delay) {
-    return delay + ThreadLocalRandom.current().nextLong(delay);
+  private long withJitter(long delay) {
+    return delay + scheduler().random().nextLong(delay);
   }
 
   private final class RetryingCall<T extends MessageLite> {
@@ -197,9 +202,8 @@ public final class LeaderClient {
               request,
               replyType,
               deadline.leftAtMost(attemptTimeout.multipliedBy(2)));
-      return reply
-          .copy()
-          .orTimeout(attemptTimeout.toMillis(), TimeUnit.MILLISECONDS)
+      return scheduler()
+          .orTimeout(reply.copy(), attemptTimeout)
           .exceptionallyCompose(
               failure -> {
                 if (!(failure instanceof TimeoutException)) {

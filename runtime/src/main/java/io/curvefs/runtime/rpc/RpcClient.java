@@ -1,6 +1,7 @@
 package io.curvefs.runtime.rpc;
 
 import com.google.protobuf.MessageLite;
+import io.curvefs.runtime.time.Scheduler;
 import io.netty.bootstrap.Bootstrap;
 import io.netty.channel.ChannelOption;
 import io.netty.channel.nio.NioEventLoopGroup;
@@ -15,7 +16,7 @@ import java.util.concurrent.TimeUnit;
  * Sends requests to any number of servers, with one connection per server that is opened on first
  * use and reopened after it breaks. Thread-safe.
  */
-public final class RpcClient implements AutoCloseable {
+public final class RpcClient implements RpcTransport {
   private static final int CONNECT_MILLIS_MAX = 2_000;
   private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(4);
 
@@ -52,15 +53,12 @@ public final class RpcClient implements AutoCloseable {
             .option(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_MILLIS_MAX);
   }
 
-  /**
-   * Sends a request to one server.
-   *
-   * @param replyType the method's reply type; a mismatch fails at the first call
-   * @param timeout the maximum time to wait
-   * @return the reply; fails with {@link NotLeaderException} or with a {@link
-   *     io.curvefs.error.ErrorCodeException}: TIMED_OUT if the request may have been executed,
-   *     UNREACHABLE if it was not sent, or the server's error
-   */
+  @Override
+  public Scheduler scheduler() {
+    return Scheduler.SYSTEM;
+  }
+
+  @Override
   public <T extends MessageLite> CompletableFuture<T> call(
       HostPort address,
       RpcMethod method,

@@ -3,6 +3,7 @@ package io.curvefs.runtime.rpc;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.RefusalMessage;
+import io.curvefs.runtime.time.QueueFullException;
 import java.io.Serial;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;

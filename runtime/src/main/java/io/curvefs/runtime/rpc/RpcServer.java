@@ -36,7 +36,7 @@ import org.slf4j.LoggerFactory;
  * requests keep sessions and leases alive, finish admitted work or come from an operator, and start
  * at once. Thread-safe.
  */
-public final class RpcServer implements AutoCloseable {
+public final class RpcServer implements RpcListener {
   private static final Logger log = LoggerFactory.getLogger(RpcServer.class);
   private static final int BACKLOG = 1024;
   private static final int PROGRESS_CHECK_MILLIS = 250;
@@ -139,7 +139,7 @@ public final class RpcServer implements AutoCloseable {
     }
   }
 
-  /** Calls the listener several times a second, but only while every I/O thread is responsive. */
+  @Override
   public void reportProgressTo(Runnable listener) {
     AtomicInteger pending = new AtomicInteger(workers.executorCount());
     Runnable check =

@@ -1,4 +1,4 @@
-package io.curvefs.runtime.rpc;
+package io.curvefs.runtime.time;
 
 import java.io.Serial;
 import java.util.concurrent.RejectedExecutionException;
