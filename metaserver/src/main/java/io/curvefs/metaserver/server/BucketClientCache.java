@@ -11,13 +11,11 @@ import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Location;
-import io.curvefs.objectstore.s3.AddressingStyleDetector;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
-import io.curvefs.objectstore.s3.S3ObjectStore;
-import io.curvefs.objectstore.s3.UploadChecksumDetector;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.runtime.time.HostClock;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -32,19 +30,23 @@ final class BucketClientCache
   private static final int OBJECTS_PER_STEP = 1000;
 
   private final Map<ObjectStoreConfig, ObjectStore> stores = new ConcurrentHashMap<>();
+  private final ObjectStoreFactory factory;
+  private final HostClock clock;
   private final Supplier<String> clusterUuid;
 
-  /** The {@link System#nanoTime} before the last successful ownership check, by file system. */
+  /** The {@link HostClock#nanoTime} before the last successful ownership check, by file system. */
   private final Map<Integer, Long> ownershipChecked = new ConcurrentHashMap<>();
 
-  BucketClientCache(Supplier<String> clusterUuid) {
+  BucketClientCache(ServerEnvironment environment, Supplier<String> clusterUuid) {
+    this.factory = environment.objectStores();
+    this.clock = environment.scheduler();
     this.clusterUuid = clusterUuid;
   }
 
   @Override
   public ObjectStore of(FileSystem fileSystem) throws IOException {
     try {
-      return stores.computeIfAbsent(fileSystem.getObjectStore(), BucketClientCache::open);
+      return stores.computeIfAbsent(fileSystem.getObjectStore(), this::open);
     } catch (IllegalArgumentException e) {
       throw new IOException(e.getMessage(), e);
     }
@@ -52,7 +54,7 @@ final class BucketClientCache
 
   /** Like {@link #of}, but blocks to check that no other cluster has recovered the file system. */
   ObjectStore ofOwned(FileSystem fileSystem) throws IOException {
-    long now = System.nanoTime();
+    long now = clock.nanoTime();
     Long checked = ownershipChecked.get(fileSystem.getId());
     if (checked == null || now - checked >= BucketOwnership.LEASE.toNanos()) {
       ownership(fileSystem).requireNotRevoked();
@@ -83,8 +85,8 @@ final class BucketClientCache
     return new BucketOwnership(of(fileSystem), fileSystem.getUuid(), cluster);
   }
 
-  private static ObjectStore open(ObjectStoreConfig config) {
-    return S3ObjectStore.open(S3Location.of(config), S3ConnectionLimits.METASERVER);
+  private ObjectStore open(ObjectStoreConfig config) {
+    return factory.open(config, S3ConnectionLimits.METASERVER);
   }
 
   @Override
@@ -92,8 +94,8 @@ final class BucketClientCache
     String uuid = fileSystem.getUuid();
     try {
       ObjectStoreConfig found =
-          UploadChecksumDetector.probedConfig(
-              AddressingStyleDetector.verifiedConfig(fileSystem.getObjectStore(), uuid), uuid);
+          factory.detectUploadChecksum(
+              factory.detectAddressingStyle(fileSystem.getObjectStore(), uuid), uuid);
       // not cached, because the configuration may prove invalid
       try (ObjectStore store = open(found)) {
         String marker =
@@ -114,13 +116,13 @@ final class BucketClientCache
       throws IOException {
     String uuid = fileSystem.getUuid();
     try {
-      ObjectStoreConfig found = AddressingStyleDetector.verifiedConfig(next, uuid);
+      ObjectStoreConfig found = factory.detectAddressingStyle(next, uuid);
       try (ObjectStore store = open(found)) {
         new BucketContentCheck(
                 fileSystem, S3Location.of(found).display() + "/" + found.getBucket(), store)
-            .requireObjectsOf(S3Location.of(fileSystem.getObjectStore()));
+            .requireObjectsOf(factory, fileSystem.getObjectStore());
       }
-      return UploadChecksumDetector.probedConfig(found, uuid);
+      return factory.detectUploadChecksum(found, uuid);
     } catch (IllegalArgumentException e) {
       throw new IOException(e.getMessage(), e);
     }
@@ -136,7 +138,7 @@ final class BucketClientCache
   @Override
   public void verifyListable(FileSystem fileSystem, BucketKeys keys) throws IOException {
     try {
-      AddressingStyleDetector.verifiedConfig(withKeys(fileSystem, keys), fileSystem.getUuid());
+      factory.detectAddressingStyle(withKeys(fileSystem, keys), fileSystem.getUuid());
     } catch (IllegalArgumentException e) {
       throw new IOException(e.getMessage(), e);
     }
@@ -147,7 +149,7 @@ final class BucketClientCache
     String marker = ObjectKeys.marker(fileSystem.getUuid());
     ObjectStoreConfig config = withKeys(fileSystem, keys);
     try {
-      AddressingStyleDetector.probe(S3Location.of(config), marker); // fails fast
+      factory.requireListable(config, marker);
       try (ObjectStore store = open(config)) {
         List<ObjectListPage.ListedObject> found = store.list(marker, null, 1).objects();
         if (found.isEmpty()) {

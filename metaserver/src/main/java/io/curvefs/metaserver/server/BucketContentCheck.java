@@ -5,10 +5,9 @@ import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectListPage.ListedObject;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
-import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
-import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -35,7 +34,7 @@ record BucketContentCheck(FileSystem fileSystem, String location, ObjectStore st
    * @param before the previous location; if it is unreachable, the marker is sufficient
    * @throws IOException with a description of what was found instead
    */
-  void requireObjectsOf(S3Location before) throws IOException {
+  void requireObjectsOf(ObjectStoreFactory factory, ObjectStoreConfig before) throws IOException {
     String marker = ObjectKeys.marker(fileSystem.getUuid());
     if (store.list(marker, null, 1).objects().isEmpty()) {
       List<ListedObject> others = store.list("", null, 1).objects();
@@ -51,7 +50,7 @@ record BucketContentCheck(FileSystem fileSystem, String location, ObjectStore st
                   : "only other objects, such as " + others.get(0).key())
               + ": specify the bucket that has its objects");
     }
-    try (ObjectStore old = S3ObjectStore.open(before, OLD_STORE)) {
+    try (ObjectStore old = factory.open(before, OLD_STORE)) {
       boolean isReachable = !keys(old, marker).isEmpty();
       for (int i = 0; isReachable && i < 256; i += PREFIX_STEP) {
         requireSample(old, ObjectKeys.data(fileSystem.getUuid()) + "%02x/".formatted(i));

@@ -1,9 +1,5 @@
 package io.curvefs.metaserver.server;
 
-import static io.curvefs.metaserver.server.ServerThreadPools.onDemand;
-import static io.curvefs.metaserver.server.ServerThreadPools.pool;
-import static io.curvefs.metaserver.server.ServerThreadPools.scheduler;
-
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.auth.ClusterKeyBootstrap;
@@ -68,12 +64,11 @@ import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.ReplyBacklog;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcHandler;
+import io.curvefs.runtime.rpc.RpcListener;
 import io.curvefs.runtime.rpc.RpcMethod;
-import io.curvefs.runtime.rpc.RpcServer;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -107,13 +102,21 @@ public final class MetaServer implements AutoCloseable {
   /** Maximum number of concurrent cross-group transactions. Each mostly waits for the network. */
   private static final int TRANSACTION_THREADS = 64;
 
+  /** Maximum number of requests queued for each thread pool. Clients retry further ones. */
+  private static final int POOL_QUEUE_MAX = 1024;
+
   private final Deque<AutoCloseable> open = new ArrayDeque<>();
   private final MetaServerConfig config;
+  private final ServerEnvironment environment;
+  private final Scheduler scheduler;
   private final ServerMetrics metrics;
   private @Nullable LeadershipTransfer leadershipTransfer;
   private @Nullable ReadinessCheck readiness;
 
-  private MetaServer(MetaServerConfig config, MeterRegistry registry) {
+  private MetaServer(
+      MetaServerConfig config, MeterRegistry registry, ServerEnvironment environment) {
+    this.environment = environment;
+    this.scheduler = environment.scheduler();
     this.config = config;
     this.metrics = new ServerMetrics(registry, config);
   }
@@ -131,7 +134,19 @@ public final class MetaServer implements AutoCloseable {
   public static MetaServer start(
       MetaServerConfig config, MeterRegistry registry, Runnable waiting, Consumer<String> fatal)
       throws IOException {
-    return start(config, registry, waiting, fatal, System::nanoTime);
+    return start(config, registry, waiting, fatal, ServerEnvironment.SYSTEM);
+  }
+
+  /** Like {@link #start(MetaServerConfig, MeterRegistry, Runnable, Consumer)}, for a simulation. */
+  public static MetaServer start(
+      MetaServerConfig config,
+      MeterRegistry registry,
+      Runnable waiting,
+      Consumer<String> fatal,
+      ServerEnvironment environment)
+      throws IOException {
+    return new MetaServer(config, registry, environment)
+        .startOrClose(waiting, fatal, environment.scheduler()::nanoTime);
   }
 
   /**
@@ -147,12 +162,17 @@ public final class MetaServer implements AutoCloseable {
       Consumer<String> fatal,
       LongSupplier maintenanceClock)
       throws IOException {
-    MetaServer server = new MetaServer(config, registry);
+    return new MetaServer(config, registry, ServerEnvironment.SYSTEM)
+        .startOrClose(waiting, fatal, maintenanceClock);
+  }
+
+  private MetaServer startOrClose(
+      Runnable waiting, Consumer<String> fatal, LongSupplier maintenanceClock) throws IOException {
     try {
-      server.start(waiting, fatal, maintenanceClock);
-      return server;
+      start(waiting, fatal, maintenanceClock);
+      return this;
     } catch (IOException | RuntimeException | Error e) {
-      server.close();
+      close();
       throw e;
     }
   }
@@ -160,15 +180,14 @@ public final class MetaServer implements AutoCloseable {
   private void start(Runnable waiting, Consumer<String> fatal, LongSupplier maintenanceClock)
       throws IOException {
     DataDirectory directory = closeOnShutdown(DataDirectory.open(config));
-    ClusterKeyStore keys =
-        new ClusterKeyStore(directory, config, WallClock.SYSTEM, new SecureRandom());
+    ClusterKeyStore keys = new ClusterKeyStore(directory, config, scheduler, new SecureRandom());
     beginFromBackup(directory, keys);
     if (directory.clusterUuid().isEmpty()) {
       new ClusterKeyBootstrap(config, keys, waiting).obtainKey();
     }
     keys.activate();
     RpcClient rpc = closeOnShutdown(new RpcClient(1, keys.credentials()));
-    ScheduledExecutorService timer = closeOnShutdown(scheduler("timer", 1));
+    ScheduledExecutorService timer = closeOnShutdown(scheduler.newScheduledPool("timer", 1));
     RaftAddresses raftAddresses = new RaftAddresses();
     KnownServers servers = new KnownServers(directory, raftAddresses, configured());
     ClusterMap map = new ClusterMap(servers::addresses, new SecureRandom());
@@ -201,7 +220,7 @@ public final class MetaServer implements AutoCloseable {
                 fatal));
     metrics.gauge("curvefs.store.block.cache.bytes", resources::blockCacheBytes);
     Coordinator coordinator =
-        new Coordinator(config.periods().session(), WallClock.SYSTEM, System::nanoTime);
+        new Coordinator(config.periods().session(), scheduler, scheduler::nanoTime);
     metrics.gauge("curvefs.sessions", coordinator::sessions);
     HostedGroups hosted =
         closeOnShutdown(
@@ -247,8 +266,8 @@ public final class MetaServer implements AutoCloseable {
             fatal);
     CoordinatorBlockGroupClient blockGroups = new CoordinatorBlockGroupClient(leaders);
     SpaceBorrower loans =
-        new SpaceBorrower(new RpcBlockLoanClient(map, groupPort), System::nanoTime);
-    BlockGroupAcquirer supply = new BlockGroupAcquirer(blockGroups, loans, System::nanoTime);
+        new SpaceBorrower(new RpcBlockLoanClient(map, groupPort), scheduler::nanoTime);
+    BlockGroupAcquirer supply = new BlockGroupAcquirer(blockGroups, loans, scheduler::nanoTime);
     ExecutorService checkers = closeOnShutdown(pool("space-check", 1));
     NamespaceService namespace =
         new NamespaceService(
@@ -261,15 +280,16 @@ public final class MetaServer implements AutoCloseable {
             supply,
             timer);
 
-    BucketClientCache buckets = closeOnShutdown(new BucketClientCache(directory::clusterUuid));
+    BucketClientCache buckets =
+        closeOnShutdown(new BucketClientCache(environment, directory::clusterUuid));
     BucketHeartbeatJob bucketHeartbeats =
         closeOnShutdown(
             new BucketHeartbeatJob(
                 coordinator,
                 groupPort,
                 buckets,
-                scheduler("bucket-heartbeat", 1),
-                closeOnShutdown(scheduler("bucket-heartbeat-call", 16))));
+                scheduler.newScheduledPool("bucket-heartbeat", 1),
+                closeOnShutdown(scheduler.newScheduledPool("bucket-heartbeat-call", 16))));
     CoordinatorJobRunner jobs =
         closeOnShutdown(
             new CoordinatorJobRunner(
@@ -277,21 +297,21 @@ public final class MetaServer implements AutoCloseable {
                 groupPort,
                 buckets,
                 firstGroups(),
-                WallClock.SYSTEM,
-                scheduler("file-systems", 1)));
+                scheduler,
+                scheduler.newScheduledPool("file-systems", 1)));
     SessionExpiryJob sessions =
         closeOnShutdown(
             new SessionExpiryJob(
-                coordinator, groupPort, WallClock.SYSTEM, scheduler("sessions", 1)));
+                coordinator, groupPort, scheduler, scheduler.newScheduledPool("sessions", 1)));
     SmallWritesJob smallWrites =
         closeOnShutdown(
             new SmallWritesJob(
                 coordinator,
                 groupPort,
                 groupPort::uploadBacklog,
-                WallClock.SYSTEM,
-                System::nanoTime,
-                scheduler("small-writes", 1)));
+                scheduler,
+                scheduler::nanoTime,
+                scheduler.newScheduledPool("small-writes", 1)));
     GroupAdminClient groupAdmin =
         (group, request, deadline) ->
             leaders.call(group, RpcMethod.STEER, request, SteerReply.class, deadline);
@@ -300,15 +320,15 @@ public final class MetaServer implements AutoCloseable {
             new ReplicaMover(
                 coordinator,
                 groupAdmin,
-                RaftPortConnectivity::problem,
-                System::nanoTime,
-                scheduler("moves", 1)));
+                environment.raftPorts(),
+                scheduler::nanoTime,
+                scheduler.newScheduledPool("moves", 1)));
     MetadataSnapshot.Source viewSource = new MetadataSnapshot.Source(rpc, leaders);
     ViewService views =
         new ViewService(
             coordinator,
             () -> MetadataSnapshot.take(viewSource, BackupHold.Purpose.SNAPSHOT),
-            System::nanoTime,
+            scheduler::nanoTime,
             closeOnShutdown(pool("views", 1)));
     ServerDrainer leaving = new ServerDrainer(coordinator, moves);
     BalanceStepExecutor balance =
@@ -318,17 +338,17 @@ public final class MetaServer implements AutoCloseable {
                 groupAdmin,
                 moves,
                 leaving,
-                WallClock.SYSTEM,
-                scheduler("balance", 1)));
+                scheduler,
+                scheduler.newScheduledPool("balance", 1)));
     BucketBackupJob bucketBackups =
         closeOnShutdown(
             new BucketBackupJob(
                 coordinator,
                 new BucketBackupRunner(coordinator, buckets, leaders, viewSource),
                 metrics.newBackupMetrics()::update,
-                System::nanoTime,
-                closeOnShutdown(onDemand("bucket-backup")),
-                scheduler("backup-schedule", 1)));
+                scheduler::nanoTime,
+                closeOnShutdown(scheduler.newCachedPool("bucket-backup")),
+                scheduler.newScheduledPool("backup-schedule", 1)));
     CoordinatorService coordinatorService =
         new CoordinatorService(
             coordinator,
@@ -356,17 +376,18 @@ public final class MetaServer implements AutoCloseable {
                 new BlockGroupReconciler(blockGroups),
                 loans,
                 maintenanceClock,
-                scheduler("caretaker", 6),
-                closeOnShutdown(scheduler("deleter", 8))));
+                scheduler.newScheduledPool("caretaker", 6),
+                closeOnShutdown(scheduler.newScheduledPool("deleter", 8))));
 
     DiskReserve reserve =
-        new DiskReserve(() -> Files.getFileStore(config.dataDirectory()).getUsableSpace());
+        new DiskReserve(() -> environment.disk().of(config.dataDirectory()).freeBytes());
     reserve.refresh();
     metrics.gauge("curvefs.server.disk.free.bytes", reserve::free);
-    closeOnShutdown(scheduler("disk-reserve", 1))
+    closeOnShutdown(scheduler.newScheduledPool("disk-reserve", 1))
         .scheduleWithFixedDelay(reserve::refresh, 1, 1, TimeUnit.SECONDS);
 
-    ScheduledExecutorService uploadThread = closeOnShutdown(scheduler("inline-upload", 1));
+    ScheduledExecutorService uploadThread =
+        closeOnShutdown(scheduler.newScheduledPool("inline-upload", 1));
     InlineBlockUploader uploader =
         new InlineBlockUploader(
             hosted::all,
@@ -380,7 +401,11 @@ public final class MetaServer implements AutoCloseable {
     BackupService backups =
         closeOnShutdown(
             new BackupService(
-                self, hosted::raft, readers, System::nanoTime, scheduler("backup", 1)));
+                self,
+                hosted::raft,
+                readers,
+                scheduler::nanoTime,
+                scheduler.newScheduledPool("backup", 1)));
     ExecutorService probes = closeOnShutdown(pool("raft-probe", PROBE_THREADS));
     ExecutorService control = closeOnShutdown(pool("control", CONTROL_THREADS));
     HelloRequest whoIs = HelloRequest.getDefaultInstance();
@@ -420,20 +445,23 @@ public final class MetaServer implements AutoCloseable {
             metrics,
             ids ->
                 RaftPortConnectivity.unreachable(
+                    environment.raftPorts(),
                     servers.others(self.getId()).stream()
                         .filter(server -> ids.contains(server.getId()))
                         .toList(),
                     probes),
             readers,
             control);
-    RpcServer listener =
+    RpcListener listener =
         closeOnShutdown(
-            RpcServer.start(
-                config.listen(),
-                RPC_THREADS,
-                new RequestAuthorizer(keys, config.peers(), heartbeats, control, dispatcher),
-                replies,
-                metrics::recordOverload));
+            environment
+                .network()
+                .listen(
+                    config.listen(),
+                    RPC_THREADS,
+                    new RequestAuthorizer(keys, config.peers(), heartbeats, control, dispatcher),
+                    replies,
+                    metrics::recordOverload));
     listener.reportProgressTo(coordinator::recordProgress);
     jobs.start();
     sessions.start();
@@ -445,14 +473,16 @@ public final class MetaServer implements AutoCloseable {
                 coordinator,
                 new UsageCollector(groupPort::read),
                 metrics.newGaugeTable(),
-                System::nanoTime,
-                scheduler("usage-metrics", 1)))
+                scheduler::nanoTime,
+                scheduler.newScheduledPool("usage-metrics", 1)))
         .start();
     balance.start();
     moves.start();
-    closeOnShutdown(new ServerLivenessMonitor(coordinator, scheduler("server-watch", 1))).start();
+    closeOnShutdown(
+            new ServerLivenessMonitor(coordinator, scheduler.newScheduledPool("server-watch", 1)))
+        .start();
     maintenance.start();
-    ScheduledExecutorService beat = closeOnShutdown(scheduler("beat", 1));
+    ScheduledExecutorService beat = closeOnShutdown(scheduler.newScheduledPool("beat", 1));
     if (mustWait) { // heartbeats also start the data groups
       coordinatorStarter.retry(beat, () -> heartbeats.start(beat), fatal);
     } else {
@@ -557,6 +587,10 @@ public final class MetaServer implements AutoCloseable {
 
   private static ServerInfo at(HostPort address) {
     return ServerInfo.newBuilder().setHost(address.host()).setPort(address.port()).build();
+  }
+
+  private ExecutorService pool(String name, int threads) {
+    return scheduler.newPool(name, threads, POOL_QUEUE_MAX);
   }
 
   private <T extends AutoCloseable> T closeOnShutdown(T resource) {

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.server;
 
+import io.curvefs.metaserver.coordinator.RaftPortProbe;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.rpc.HostPort;
@@ -27,17 +28,19 @@ final class RaftPortConnectivity {
    * @param threads each probe blocks one for up to a second
    * @return the ids of the servers that did not accept a connection
    */
-  static CompletableFuture<List<Integer>> unreachable(List<ServerInfo> servers, Executor threads) {
+  static CompletableFuture<List<Integer>> unreachable(
+      RaftPortProbe ports, List<ServerInfo> servers, Executor threads) {
     List<CompletableFuture<List<Integer>>> probes =
         servers.stream()
             .map(
                 server ->
                     CompletableFuture.<List<Integer>>supplyAsync(
-                        () -> problem(server) == null ? List.of() : List.of(server.getId()),
+                        () -> ports.problem(server) == null ? List.of() : List.of(server.getId()),
                         threads))
             .toList();
     return CompletableFuture.allOf(probes.toArray(CompletableFuture<?>[]::new))
-        .thenApply(done -> probes.stream().flatMap(probe -> probe.join().stream()).toList());
+        .thenApply(
+            done -> probes.stream().flatMap(probe -> probe.getNow(List.of()).stream()).toList());
   }
 
   /**

@@ -42,7 +42,8 @@ class BucketClientCacheTest {
   @BeforeAll
   static void loadClasses(@TempDir Path directory) throws Exception {
     try (EmbeddedS3Server server = EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "old"));
-        BucketClientCache buckets = new BucketClientCache(() -> "cluster")) {
+        BucketClientCache buckets =
+            new BucketClientCache(ServerEnvironment.SYSTEM, () -> "cluster")) {
       ObjectStore store = buckets.of(in(at(server.endpoint(), "old")));
       store.putAndWait("first", List.of(ByteBuffer.allocate(1)));
       assertThat(store.list("", null, 1).objects()).hasSize(1);
@@ -53,7 +54,8 @@ class BucketClientCacheTest {
   void a_file_system_moves_only_to_where_its_objects_are(@TempDir Path directory) throws Exception {
     try (EmbeddedS3Server server =
             EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "old", "copy"));
-        BucketClientCache buckets = new BucketClientCache(() -> "cluster")) {
+        BucketClientCache buckets =
+            new BucketClientCache(ServerEnvironment.SYSTEM, () -> "cluster")) {
       FileSystem train = in(at(server.endpoint(), "old"));
       assertThat(buckets.claim(train)).isEqualTo(train.getObjectStore());
       assertThat(buckets.verifyNewLocation(train, train.getObjectStore()))
@@ -86,7 +88,8 @@ class BucketClientCacheTest {
   @Test
   void an_endpoint_that_never_answers_is_named_within_10_s() throws Exception {
     try (ServerSocket silent = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
-        BucketClientCache buckets = new BucketClientCache(() -> "cluster")) {
+        BucketClientCache buckets =
+            new BucketClientCache(ServerEnvironment.SYSTEM, () -> "cluster")) {
       String endpoint = "http://127.0.0.1:" + silent.getLocalPort();
       long start = System.nanoTime();
       assertThatThrownBy(() -> buckets.claim(in(at(endpoint, "bucket"))))

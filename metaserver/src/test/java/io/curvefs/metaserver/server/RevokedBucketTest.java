@@ -14,7 +14,7 @@ class RevokedBucketTest {
   void a_server_deletes_nothing_even_before_its_coordinator_knows_of_a_recovery()
       throws IOException {
     try (MemoryS3Server s3 = MemoryS3Server.start();
-        BucketClientCache buckets = new BucketClientCache(() -> "old")) {
+        BucketClientCache buckets = new BucketClientCache(ServerEnvironment.SYSTEM, () -> "old")) {
       FileSystem fileSystem =
           FileSystem.newBuilder()
               .setUuid("01234567-89ab-cdef-0123-456789abcdef")
