@@ -10,7 +10,7 @@ import io.curvefs.cli.inspect.InspectionFixture.Said;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.MetaServerConfig;
-import io.curvefs.metaserver.raft.RaftHost;
+import io.curvefs.metaserver.raft.JRaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.server.MetaServer;
 import io.curvefs.metaserver.session.LeasePeriods;
@@ -45,8 +45,8 @@ class ClusterHealthTest {
   /** Closes a server's Raft port, as a firewall rule would, until the result is closed. */
   private AutoCloseable closeRaftPort(ServerId id) throws ReflectiveOperationException {
     Collection<?> parts = (Collection<?>) field(MetaServer.class, "open").get(servers.get(id));
-    Object host = parts.stream().filter(RaftHost.class::isInstance).findAny().orElseThrow();
-    Field listener = field(RaftHost.class, "rpcServer");
+    Object host = parts.stream().filter(JRaftHost.class::isInstance).findAny().orElseThrow();
+    Field listener = field(JRaftHost.class, "rpcServer");
     ((RpcServer) listener.get(host)).shutdown();
     return () -> {
       RpcServer reopened =

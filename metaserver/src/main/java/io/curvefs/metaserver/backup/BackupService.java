@@ -5,7 +5,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.state.NamespaceRows;
-import io.curvefs.metaserver.store.ReplicaRowStore.RowSnapshot;
+import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;

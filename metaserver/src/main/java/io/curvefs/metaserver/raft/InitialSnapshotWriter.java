@@ -32,15 +32,15 @@ public final class InitialSnapshotWriter {
    */
   public static void write(Path directory, ReplicaRowStore rows, long term, List<HostPort> members)
       throws IOException {
-    Path snapshots = directory.resolve(RaftHost.SNAPSHOT);
-    Path vote = directory.resolve(RaftHost.VOTE);
+    Path snapshots = directory.resolve(JRaftHost.SNAPSHOT);
+    Path vote = directory.resolve(JRaftHost.VOTE);
     Files.createDirectories(snapshots);
     Files.createDirectories(vote);
     SnapshotMeta.Builder meta =
         SnapshotMeta.newBuilder()
             .setLastIncludedIndex(GroupStateMachine.storedIndex(rows))
             .setLastIncludedTerm(term);
-    members.forEach(member -> meta.addPeers(RaftHost.peer(member).toString()));
+    members.forEach(member -> meta.addPeers(JRaftHost.peer(member).toString()));
     RaftOptions options = new RaftOptions();
     options.setSync(true);
     LocalSnapshotStorage storage =

@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
  * Admits proposals to the log. While the gate is briefly closed, proposals queue here in order.
  * Thread-safe.
  */
-final class ProposalGate {
+public final class ProposalGate {
   private record QueuedProposal(CompletableFuture<?> outcome, Runnable propose) {}
 
   /** Number of admitted proposals that have no outcome yet. */
@@ -34,7 +34,7 @@ final class ProposalGate {
    * @param outcome the proposal's outcome
    * @param propose appends the proposal to the log; must not block
    */
-  void submit(CompletableFuture<?> outcome, Runnable propose) {
+  public void submit(CompletableFuture<?> outcome, Runnable propose) {
     synchronized (this) {
       if (drained != null) {
         waiting.add(new QueuedProposal(outcome, propose));
@@ -46,7 +46,7 @@ final class ProposalGate {
   }
 
   /** Returns the number of submitted proposals that have no outcome yet. */
-  synchronized int pending() {
+  public synchronized int pending() {
     return inFlight + waiting.size();
   }
 
@@ -71,7 +71,7 @@ final class ProposalGate {
    *
    * @return a future that completes once all admitted proposals have an outcome
    */
-  synchronized CompletableFuture<@Nullable Void> close() {
+  public synchronized CompletableFuture<@Nullable Void> close() {
     pauses++;
     if (drained == null) {
       drained = new CompletableFuture<>();
@@ -82,7 +82,7 @@ final class ProposalGate {
     return drained;
   }
 
-  synchronized void open() {
+  public synchronized void open() {
     if (--pauses > 0) {
       return;
     }

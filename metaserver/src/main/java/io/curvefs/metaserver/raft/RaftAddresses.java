@@ -31,7 +31,7 @@ public final class RaftAddresses {
   }
 
   private static Endpoint endpoint(HostPort server) {
-    return RaftHost.peer(server).getEndpoint();
+    return JRaftHost.peer(server).getEndpoint();
   }
 
   /**

@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
  * <p>Invariant: a barrier passes only through a round that started after its mark was taken.
  * Thread-safe.
  */
-final class ReadBarrierBatcher {
+public final class ReadBarrierBatcher {
   private final Supplier<CompletableFuture<@Nullable Void>> readIndex;
   private final Executor callbacks;
   private final AtomicInteger pending = new AtomicInteger();
@@ -34,20 +34,21 @@ final class ReadBarrierBatcher {
   @GuardedBy("this")
   private long lastPassed;
 
-  ReadBarrierBatcher(Supplier<CompletableFuture<@Nullable Void>> readIndex, Executor callbacks) {
+  public ReadBarrierBatcher(
+      Supplier<CompletableFuture<@Nullable Void>> readIndex, Executor callbacks) {
     this.readIndex = readIndex;
     this.callbacks = callbacks;
   }
 
-  synchronized long mark() {
+  public synchronized long mark() {
     return lastStarted;
   }
 
-  int pending() {
+  public int pending() {
     return pending.get();
   }
 
-  CompletableFuture<@Nullable Void> barrier(long mark) {
+  public CompletableFuture<@Nullable Void> barrier(long mark) {
     CompletableFuture<@Nullable Void> passed = new CompletableFuture<>();
     synchronized (this) {
       if (lastPassed > mark) {

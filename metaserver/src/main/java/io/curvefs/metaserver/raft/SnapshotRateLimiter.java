@@ -74,7 +74,7 @@ final class SnapshotRateLimiter implements SnapshotThrottle {
         return 0;
       }
       piece =
-          Math.min(bytes, Math.max(RaftHost.PIECE_STEP_BYTES, bytesPerSecond / PIECES_PER_SECOND));
+          Math.min(bytes, Math.max(JRaftHost.PIECE_STEP_BYTES, bytesPerSecond / PIECES_PER_SECOND));
       next = now + wait + piece * TimeUnit.SECONDS.toNanos(1) / bytesPerSecond;
     }
     if (wait > 0) {

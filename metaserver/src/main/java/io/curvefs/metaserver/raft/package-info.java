@@ -1,6 +1,6 @@
 /**
- * Hosts JRaft groups: proposals, applying entries, linearizable reads and snapshots. Treats
- * replicas only as functions of log entries.
+ * The replicated log, and its implementation with JRaft: proposals, applying entries, linearizable
+ * reads and snapshots. Treats replicas only as functions of log entries.
  */
 @NullMarked
 package io.curvefs.metaserver.raft;

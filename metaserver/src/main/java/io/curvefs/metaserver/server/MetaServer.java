@@ -41,11 +41,11 @@ import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.node.RaftNames;
 import io.curvefs.metaserver.node.ServerMetrics;
+import io.curvefs.metaserver.raft.JRaftHost;
 import io.curvefs.metaserver.raft.RaftAddresses;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.service.NamespaceService;
-import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.supply.BlockGroupAcquirer;
 import io.curvefs.metaserver.supply.BlockGroupReconciler;
 import io.curvefs.metaserver.supply.SpaceBorrower;
@@ -203,22 +203,21 @@ public final class MetaServer implements AutoCloseable {
       checkTwoServerCluster(handshake.isFormed());
     }
 
-    SharedRocksDbMemory resources =
-        closeOnShutdown(
-            new SharedRocksDbMemory(config.blockCacheBytes(), config.writeBufferBytes()));
     RaftHost host =
         closeOnShutdown(
-            new RaftHost(
-                directory.raftName(),
-                MetaServerConfig.raftAddress(config.listen()),
-                raftAddresses,
-                keys.peerAuthenticator(),
-                directory.raftTag(),
-                directory.logs(),
-                resources,
-                config.raft(),
-                fatal));
-    metrics.gauge("curvefs.store.block.cache.bytes", resources::blockCacheBytes);
+            JRaftHost.open(
+                new RaftHost.Config(
+                    directory.raftName(),
+                    MetaServerConfig.raftAddress(config.listen()),
+                    raftAddresses,
+                    keys.peerAuthenticator(),
+                    directory.raftTag(),
+                    directory.logs(),
+                    config.blockCacheBytes(),
+                    config.writeBufferBytes(),
+                    config.raft(),
+                    fatal)));
+    metrics.gauge("curvefs.store.block.cache.bytes", host::blockCacheBytes);
     Coordinator coordinator =
         new Coordinator(config.periods().session(), scheduler, scheduler::nanoTime);
     metrics.gauge("curvefs.sessions", coordinator::sessions);

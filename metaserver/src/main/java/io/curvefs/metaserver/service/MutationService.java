@@ -20,7 +20,7 @@ import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.ChangedInodes;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.ReplyCache;
-import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.supply.BlockGroupAcquirer;
 import io.curvefs.metaserver.supply.ReclaimableSpaceChecker;
 import io.curvefs.metaserver.supply.SpaceBorrower.BorrowResult;
@@ -270,7 +270,7 @@ record MutationService(
         return new ErrorCodeException(ErrorCode.SPACE_RESTS);
       }
       boolean isHeldOpen;
-      try (ReplicaRowStore.RowSnapshot now = group.raft().freezeRows()) {
+      try (RowSnapshot now = group.raft().freezeRows()) {
         ReclaimableSpaceChecker reclaimable =
             new ReclaimableSpaceChecker(now, leadership.opens(), pool);
         boolean cameFree = !request.getReserve().getMoving() && reclaimable.hasFree(blocks);

@@ -179,25 +179,24 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
   public RowSnapshot snapshot(boolean fillCache) {
     handleLock.readLock().lock();
     try {
-      return new RowSnapshot(db(), fillCache);
+      return new RocksDbSnapshot(db(), fillCache);
     } finally {
       handleLock.readLock().unlock();
     }
   }
 
-  /** A point-in-time snapshot of all rows. Thread-safe. */
-  public final class RowSnapshot implements RowView, AutoCloseable {
+  private final class RocksDbSnapshot implements RowSnapshot {
     private final RocksDB frozen;
     private final Snapshot snapshot;
     private final ReadOptions options;
 
-    private RowSnapshot(RocksDB frozen, boolean fillCache) {
+    private RocksDbSnapshot(RocksDB frozen, boolean fillCache) {
       this.frozen = frozen;
       this.snapshot = frozen.getSnapshot();
       this.options = new ReadOptions().setSnapshot(snapshot).setFillCache(fillCache);
     }
 
-    /** Returns false once the store has been closed or restored. */
+    @Override
     public boolean isReadable() {
       handleLock.readLock().lock();
       try {
@@ -227,11 +226,6 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     }
 
     @Override
-    public List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit) {
-      return scan(prefix, after, limit, Long.MAX_VALUE);
-    }
-
-    /** Also ends with the row whose key and value bring the total to {@code bytesMax}. */
     public List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit, long bytesMax) {
       handleLock.readLock().lock();
       try (RowPrefixScanner rows = new RowPrefixScanner(requireSameDb(), options, prefix)) {

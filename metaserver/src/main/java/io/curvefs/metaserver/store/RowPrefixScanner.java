@@ -34,7 +34,7 @@ final class RowPrefixScanner implements AutoCloseable {
     rows = db.newIterator(options);
   }
 
-  /** See {@link ReplicaRowStore.RowSnapshot#scan(byte[], byte[], int, long)}. */
+  /** See {@link RowSnapshot#scan(byte[], byte[], int, long)}. */
   List<Row> scan(byte @Nullable [] after, int limit, long bytesMax) throws RocksDBException {
     if (after == null) {
       rows.seekToFirst();

@@ -9,7 +9,7 @@ import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.BlockRangeProtoConverter;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
-import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.BorrowBlocks;
 import io.curvefs.proto.EndLoans;
@@ -300,7 +300,7 @@ public final class SpaceBorrower {
     private CompletableFuture<BorrowResult> purgeTrash(
         VolumePool pool, int blocks, LenderResponse others, List<Loan> refusals) {
       boolean isHere;
-      try (ReplicaRowStore.RowSnapshot now = group.raft().freezeRows()) {
+      try (RowSnapshot now = group.raft().freezeRows()) {
         ReclaimableSpaceChecker resting =
             new ReclaimableSpaceChecker(now, leadership.opens(), pool);
         if (resting.hasFree(blocks)

@@ -6,7 +6,7 @@ import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.BlockRangeProtoConverter;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
-import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.HeldBlockGroup;
@@ -81,7 +81,7 @@ public final class SpaceLender {
 
   private static Loan refusal(
       MetadataRaftGroup group, LeaderState leadership, VolumePool pool, AskLoan request) {
-    try (ReplicaRowStore.RowSnapshot now = group.raft().freezeRows()) {
+    try (RowSnapshot now = group.raft().freezeRows()) {
       ReclaimableSpaceChecker resting = new ReclaimableSpaceChecker(now, leadership.opens(), pool);
       return Loan.newBuilder()
           .setProspect(prospect(resting, leadership, pool, request))

@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.metaserver.store.ReplicaRowStore;
-import io.curvefs.metaserver.store.ReplicaRowStore.RowSnapshot;
 import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.BackupRead;

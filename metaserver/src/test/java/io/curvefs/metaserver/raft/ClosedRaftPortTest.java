@@ -45,7 +45,7 @@ class ClosedRaftPortTest {
   @BeforeEach
   void start() throws IOException {
     host =
-        new RaftHost(
+        new JRaftHost(
             address,
             address,
             new RaftAddresses(),
@@ -100,7 +100,7 @@ class ClosedRaftPortTest {
   /** Of no group that is there: any answer is one too many. */
   private boolean isAnswered(RpcClient client, Message request) throws InterruptedException {
     try {
-      return client.invokeSync(RaftHost.peer(address).getEndpoint(), request, ANSWER_MILLIS_MAX)
+      return client.invokeSync(JRaftHost.peer(address).getEndpoint(), request, ANSWER_MILLIS_MAX)
           instanceof Message;
     } catch (RemotingException e) {
       return false;

@@ -96,7 +96,7 @@ class RaftGroupReplicaTest {
       HostPort listen = moved.getOrDefault(address, address);
       Path logs = directory.resolve("logs-" + address.port());
       host =
-          new RaftHost(
+          new JRaftHost(
               address,
               listen,
               addresses,

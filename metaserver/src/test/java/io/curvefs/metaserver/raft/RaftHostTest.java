@@ -72,9 +72,9 @@ class RaftHostTest {
     // Other tests may have loaded JRaft before a host could tell it: here it is loaded anew.
     try (URLClassLoader loader =
         new URLClassLoader(classes.toArray(URL[]::new), ClassLoader.getPlatformClassLoader())) {
-      Class.forName(RaftHost.class.getName(), true, loader);
+      Class.forName(JRaftHost.class.getName(), true, loader);
       assertThat(loader.loadClass(Utils.class.getName()).getField("RAFT_DATA_BUF_SIZE").get(null))
-          .isEqualTo(RaftHost.PIECE_STEP_BYTES);
+          .isEqualTo(JRaftHost.PIECE_STEP_BYTES);
     }
   }
 }

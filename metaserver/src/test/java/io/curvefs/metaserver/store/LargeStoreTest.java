@@ -78,7 +78,7 @@ class LargeStoreTest {
     }
     store.write(removal);
     try (RocksDB any = RocksDB.open(directory.resolve("any").toString());
-        ReplicaRowStore.RowSnapshot snapshot = store.snapshot(false)) {
+        RowSnapshot snapshot = store.snapshot(false)) {
       any.setPerfLevel(PerfLevel.ENABLE_COUNT); // of this thread, in all stores
       any.getPerfContext().reset();
 

@@ -159,7 +159,7 @@ class StateStoreTest {
   void frozen_rows_stay_as_they_were() throws IOException {
     try (ReplicaRowStore store = open(directory.resolve("state"))) {
       put(store, OLD);
-      try (ReplicaRowStore.RowSnapshot frozen = store.snapshot(false)) {
+      try (RowSnapshot frozen = store.snapshot(false)) {
         put(store, NEW);
 
         assertThat(frozen.get(KEY)).isEqualTo(OLD);
@@ -174,7 +174,7 @@ class StateStoreTest {
   void frozen_rows_of_a_store_that_was_restored_are_refused() throws IOException {
     try (ReplicaRowStore store = open(directory.resolve("state"))) {
       put(store, OLD);
-      try (ReplicaRowStore.RowSnapshot frozen = store.snapshot(false)) {
+      try (RowSnapshot frozen = store.snapshot(false)) {
         store.restore(checkpoint(NEW));
 
         assertThatThrownBy(() -> frozen.get(KEY)).isInstanceOf(IllegalStateException.class);

@@ -10,7 +10,7 @@ import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.BlockRangeProtoConverter;
 import io.curvefs.metaserver.state.SpaceAudit;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
-import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.supply.SpaceBorrower.BorrowResult;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.metaserver.testing.LocalGroup;
@@ -251,7 +251,7 @@ abstract class SpaceBorrowerFixture {
     Set<Long> all = new HashSet<>();
     for (int id = 1; id <= GROUPS; id++) {
       // Of one moment: what was asked for may still be given back.
-      try (ReplicaRowStore.RowSnapshot rows = groups.get(id).group().raft().freezeRows()) {
+      try (RowSnapshot rows = groups.get(id).group().raft().freezeRows()) {
         Invariants.checkSpace(LocalGroup.FILE_SYSTEM, rows);
       } catch (AssertionError e) {
         throw new AssertionError("seed " + seed, e);

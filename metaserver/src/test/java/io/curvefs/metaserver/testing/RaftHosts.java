@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.testing;
 
+import io.curvefs.metaserver.raft.JRaftHost;
 import io.curvefs.metaserver.raft.RaftAddresses;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
@@ -29,7 +30,7 @@ public final class RaftHosts {
       RaftSettings settings,
       Consumer<String> fatal)
       throws IOException {
-    return new RaftHost(
+    return new JRaftHost(
         address, address, new RaftAddresses(), NO_AUTH, cluster, logs, resources, settings, fatal);
   }
 }

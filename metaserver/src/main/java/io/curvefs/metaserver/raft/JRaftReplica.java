@@ -1,0 +1,301 @@
+package io.curvefs.metaserver.raft;
+
+import com.alipay.sofa.jraft.Node;
+import com.alipay.sofa.jraft.RaftGroupService;
+import com.alipay.sofa.jraft.Status;
+import com.alipay.sofa.jraft.closure.ReadIndexClosure;
+import com.alipay.sofa.jraft.conf.Configuration;
+import com.alipay.sofa.jraft.entity.PeerId;
+import com.alipay.sofa.jraft.entity.Task;
+import com.alipay.sofa.jraft.error.RaftError;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.store.RowSnapshot;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.NotLeaderException;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * A replica that keeps its log with JRaft and its rows in RocksDB. Thread-safe.
+ *
+ * @param <O> the state machine's outcome type
+ */
+final class JRaftReplica<O> implements RaftGroupReplica<O> {
+  private static final Logger log = LoggerFactory.getLogger(JRaftReplica.class);
+  private static final byte[] NO_CONTEXT = new byte[0];
+
+  private final RaftGroupId id;
+  private final HostPort self;
+  private final GroupStateMachine<O> machine;
+  private final ReplicaRowStore store;
+  private final RaftGroupLogStorage entries;
+  private final RaftGroupService service;
+  private final Node node;
+  private final Executor callbackExecutor;
+  private final Runnable whenClosed;
+  private final ProposalGate gate = new ProposalGate();
+  private final ReadBarrierBatcher barriers;
+
+  /** The latest membership change that this server has started. */
+  @GuardedBy("this")
+  private CompletableFuture<@Nullable Void> changing = CompletableFuture.completedFuture(null);
+
+  JRaftReplica(
+      RaftGroupId id,
+      HostPort self,
+      GroupStateMachine<O> machine,
+      ReplicaRowStore store,
+      RaftGroupLogStorage entries,
+      RaftGroupService service,
+      Node node,
+      Executor callbackExecutor,
+      Runnable whenClosed) {
+    this.id = id;
+    this.self = self;
+    this.machine = machine;
+    this.store = store;
+    this.entries = entries;
+    this.service = service;
+    this.node = node;
+    this.callbackExecutor = callbackExecutor;
+    this.whenClosed = whenClosed;
+    this.barriers = new ReadBarrierBatcher(this::readIndex, callbackExecutor);
+  }
+
+  @Override
+  public RaftGroupId id() {
+    return id;
+  }
+
+  @Override
+  public HostPort name() {
+    return self;
+  }
+
+  @Override
+  public void listen(LeadershipListener listener) {
+    machine.listen(listener);
+  }
+
+  @Override
+  public RowView rows() {
+    return store;
+  }
+
+  @Override
+  public RowSnapshot freezeRows() {
+    return store.snapshot(false);
+  }
+
+  @Override
+  public RowSnapshot freezeRowsForLookups() {
+    return store.snapshot(true);
+  }
+
+  @Override
+  public CompletableFuture<O> propose(LogEntry entry, long term) {
+    RaftProposal<O> proposal = new RaftProposal<>(entry);
+    Task task = new Task(ByteBuffer.wrap(entry.toByteArray()), proposal, term);
+    gate.submit(proposal.outcome(), () -> node.apply(task));
+    return proposal.outcome();
+  }
+
+  @Override
+  public CompletableFuture<@Nullable Void> pauseProposals() {
+    return gate.close();
+  }
+
+  @Override
+  public long leaderTerm() {
+    return machine.leaderTerm();
+  }
+
+  @Override
+  public CompletableFuture<Boolean> transferLeadership(HostPort member) {
+    long term = leaderTerm();
+    Status begun = node.transferLeadershipTo(JRaftHost.peer(member));
+    if (!begun.isOk()) {
+      log.info("group {}: cannot transfer leadership to {}: {}", id, member, begun.getErrorMsg());
+      return CompletableFuture.completedFuture(false);
+    }
+    return machine.awaitTransfer(term);
+  }
+
+  @Override
+  public void resumeProposals() {
+    gate.open();
+  }
+
+  @Override
+  public CompletableFuture<@Nullable Void> readBarrier(long mark) {
+    return machine.isLeader() && isAlone()
+        ? CompletableFuture.completedFuture(null)
+        : barriers.barrier(mark);
+  }
+
+  @Override
+  public long barrierMark() {
+    return barriers.mark();
+  }
+
+  private CompletableFuture<@Nullable Void> readIndex() {
+    CompletableFuture<@Nullable Void> passed = new CompletableFuture<>();
+    node.readIndex(
+        NO_CONTEXT,
+        new ReadIndexClosure() {
+          @Override
+          public void run(Status status, long index, byte[] context) {
+            // JRaft holds locks here, so calling back into it could deadlock.
+            callbackExecutor.execute(() -> completeBarrier(status, passed));
+          }
+        });
+    return passed;
+  }
+
+  @Override
+  public int pendingBarriers() {
+    return barriers.pending();
+  }
+
+  @Override
+  public int pendingProposals() {
+    return gate.pending();
+  }
+
+  private void completeBarrier(Status status, CompletableFuture<@Nullable Void> passed) {
+    if (status.isOk()) {
+      passed.complete(null);
+    } else if (node.isLeader(false)) {
+      passed.completeExceptionally(
+          new ErrorCodeException(ErrorCode.BUSY, "no majority confirms the leader"));
+    } else {
+      passed.completeExceptionally(new NotLeaderException(null));
+    }
+  }
+
+  /**
+   * Returns whether this server is the only member. Until the removal of the other members is
+   * committed, they may elect another leader.
+   */
+  private boolean isAlone() {
+    try {
+      return !machine.hasOthers() && node.listPeers().size() == 1;
+    } catch (IllegalStateException e) {
+      return false; // no longer the leader
+    }
+  }
+
+  @Override
+  public Optional<HostPort> leader() {
+    PeerId leader = node.getLeaderId();
+    return leader == null || leader.isEmpty() ? Optional.empty() : Optional.of(address(leader));
+  }
+
+  private static HostPort address(PeerId peer) {
+    return HostPort.parse(peer.getEndpoint().toString());
+  }
+
+  @Override
+  public synchronized CompletableFuture<Set<HostPort>> members() {
+    List<PeerId> peers;
+    try {
+      peers = node.listPeers();
+    } catch (IllegalStateException e) { // thrown by JRaft when this server is not the leader
+      return CompletableFuture.failedFuture(new NotLeaderException(null));
+    }
+    // JRaft reveals a membership change in progress only by rejecting another, so request a no-op
+    // change.
+    return change(new Configuration(peers))
+        .thenApply(
+            done ->
+                peers.stream().map(JRaftReplica::address).collect(Collectors.toUnmodifiableSet()));
+  }
+
+  @Override
+  public CompletableFuture<@Nullable Void> changeMembers(Set<HostPort> members) {
+    return change(JRaftHost.configuration(members));
+  }
+
+  private synchronized CompletableFuture<@Nullable Void> change(Configuration members) {
+    if (!changing.isDone()) { // JRaft would start a second change between two stages of the first
+      return CompletableFuture.failedFuture(busyChanging());
+    }
+    CompletableFuture<@Nullable Void> changed = new CompletableFuture<>();
+    changing = changed;
+    node.changePeers(
+        members,
+        status -> {
+          if (status.isOk()) {
+            changed.complete(null);
+          } else if (status.getRaftError() == RaftError.EBUSY) {
+            changed.completeExceptionally(busyChanging());
+          } else if (status.getRaftError() == RaftError.ECATCHUP) {
+            changed.completeExceptionally(
+                new ErrorCodeException(
+                    ErrorCode.WRONG_STATE,
+                    "the new member cannot catch up with group %s: check that its server is running (%s)"
+                        .formatted(id, status.getErrorMsg())));
+          } else {
+            changed.completeExceptionally(new NotLeaderException(null));
+          }
+        });
+    return changed;
+  }
+
+  private ErrorCodeException busyChanging() {
+    return new ErrorCodeException(ErrorCode.BUSY, "group " + id + " is changing its members");
+  }
+
+  @Override
+  public ReplicaRaftProgress position() {
+    return new ReplicaRaftProgress(
+        machine.isLeader(),
+        machine.newestTerm(),
+        node.getLastLogIndex(),
+        node.getLastCommittedIndex(),
+        node.getLastAppliedLogIndex());
+  }
+
+  @Override
+  public long logBytes() {
+    return entries.bytes();
+  }
+
+  @Override
+  public ReplicaRowStore.SizeStats storeStats() {
+    return store.sizeStats();
+  }
+
+  @Override
+  public CompletableFuture<Boolean> snapshot() {
+    CompletableFuture<Boolean> done = new CompletableFuture<>();
+    node.snapshot(status -> done.complete(status.isOk()));
+    return done;
+  }
+
+  @Override
+  public void close() {
+    service.shutdown();
+    try {
+      service.join();
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+    store.close();
+    whenClosed.run();
+  }
+}

@@ -1,0 +1,24 @@
+package io.curvefs.metaserver.store;
+
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** A point-in-time snapshot of all rows of a replica. Thread-safe. */
+public interface RowSnapshot extends RowView, AutoCloseable {
+  /**
+   * Returns false once the replica's store has been closed or restored. Reads then throw {@link
+   * IllegalStateException}.
+   */
+  boolean isReadable();
+
+  @Override
+  default List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit) {
+    return scan(prefix, after, limit, Long.MAX_VALUE);
+  }
+
+  /** Also ends with the row whose key and value bring the total to {@code bytesMax}. */
+  List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit, long bytesMax);
+
+  @Override
+  void close();
+}
