@@ -17,6 +17,7 @@ import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Slice;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.InlineBlocks;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
@@ -75,6 +76,7 @@ public final class UncachedMetadataReader extends UncachedInodeReader {
     try {
       ReadReply reply =
           RpcFutures.await(
+              Scheduler.SYSTEM,
               reader.read(groupOf(file), ReadRequest.newBuilder().setGetInlineBlock(get)));
       return reply.hasInlineBlock() ? Optional.of(reply.getInlineBlock()) : Optional.empty();
     } catch (ErrorCodeException e) {
@@ -100,6 +102,8 @@ public final class UncachedMetadataReader extends UncachedInodeReader {
   }
 
   private void awaitUploads(int group, List<Long> inodes) throws IOException {
-    new InlineBlockDrain(request -> RpcFutures.await(reader.read(group, request)), inodes).await();
+    new InlineBlockDrain(
+            request -> RpcFutures.await(Scheduler.SYSTEM, reader.read(group, request)), inodes)
+        .await();
   }
 }

@@ -14,8 +14,9 @@ import io.curvefs.proto.Session;
 import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.Network;
 import io.curvefs.runtime.rpc.RpcErrors;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -180,7 +181,8 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
               .build(),
           MetaOptions.DEFAULTS.with(tokens),
           CommandTimeouts.SHORT_TIMEOUT,
-          WallClock.SYSTEM,
+          Scheduler.SYSTEM,
+          Network.TCP,
           new SimpleMeterRegistry());
     } catch (ErrorCodeException e) {
       throw KnownClusters.ofThisUser().explain(e, metaservers());

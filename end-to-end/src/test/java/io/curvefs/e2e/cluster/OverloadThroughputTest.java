@@ -18,7 +18,8 @@ import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.rpc.Network;
+import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
@@ -68,7 +69,8 @@ class OverloadThroughputTest {
                   description,
                   MetaOptions.DEFAULTS,
                   AdminClient.DEFAULT_TIMEOUT,
-                  WallClock.SYSTEM,
+                  Scheduler.SYSTEM,
+                  Network.TCP,
                   new SimpleMeterRegistry()));
           listers.add(new AdminClient(servers));
           listers.get(i).route("fs", AdminClient.DEFAULT_TIMEOUT);

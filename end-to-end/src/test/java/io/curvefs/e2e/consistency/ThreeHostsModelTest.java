@@ -20,7 +20,8 @@ import io.curvefs.proto.Quota;
 import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.rpc.HostPort;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.rpc.Network;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.testing.TestSeed;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -153,7 +154,8 @@ class ThreeHostsModelTest {
             Session.newBuilder().setHost("test").build(),
             MetaOptions.DEFAULTS,
             SOON,
-            WallClock.SYSTEM,
+            Scheduler.SYSTEM,
+            Network.TCP,
             new SimpleMeterRegistry());
   }
 

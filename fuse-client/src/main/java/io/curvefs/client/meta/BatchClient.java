@@ -142,7 +142,7 @@ public final class BatchClient implements TreeReader {
       throws ErrorCodeException {
     Semaphore permits =
         inFlight.computeIfAbsent(
-            meta.groupOf(where), group -> new Semaphore(IN_FLIGHT_PER_GROUP, true));
+            meta.groupOf(where), group -> meta.scheduler().newSemaphore(IN_FLIGHT_PER_GROUP, true));
     permits.acquireUninterruptibly();
     try {
       return changes.change(where, request);

@@ -3,9 +3,10 @@ package io.curvefs.client.meta;
 import io.curvefs.client.meta.MutationSender.MutationCall;
 import io.curvefs.client.meta.MutationSender.MutationResult;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.runtime.time.Scheduler;
+import java.time.Duration;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 
 /**
  * Makes a mount's removal batches yield to applications. A change waits for the batch before it in
@@ -19,11 +20,18 @@ final class BatchPacer {
   private static final long LOAD_NANOS = TimeUnit.SECONDS.toNanos(1);
   private static final long PAUSE_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(10);
 
-  private final Semaphore turn = new Semaphore(1, true);
-  private volatile long loadUntil = System.nanoTime();
+  private final Scheduler scheduler;
+  private final Semaphore turn;
+  private volatile long loadUntil;
+
+  BatchPacer(Scheduler scheduler) {
+    this.scheduler = scheduler;
+    this.turn = scheduler.newSemaphore(1, true);
+    this.loadUntil = scheduler.nanoTime();
+  }
 
   private boolean isUnderLoad() {
-    return loadUntil - System.nanoTime() > 0;
+    return loadUntil - scheduler.nanoTime() > 0;
   }
 
   /** Returns the number of files for the next batch. */
@@ -37,9 +45,9 @@ final class BatchPacer {
     }
     turn.acquireUninterruptibly(); // the holder's request has a timeout
     try {
-      long begun = System.nanoTime();
+      long begun = scheduler.nanoTime();
       MutationResult result = observe(batch.run());
-      LockSupport.parkNanos(Math.min(System.nanoTime() - begun, PAUSE_NANOS_MAX));
+      scheduler.pause(Duration.ofNanos(Math.min(scheduler.nanoTime() - begun, PAUSE_NANOS_MAX)));
       return result;
     } finally {
       turn.release();
@@ -48,7 +56,7 @@ final class BatchPacer {
 
   private MutationResult observe(MutationResult result) {
     if (result.reply().getForegroundLoad()) {
-      loadUntil = System.nanoTime() + LOAD_NANOS;
+      loadUntil = scheduler.nanoTime() + LOAD_NANOS;
     }
     return result;
   }

@@ -24,7 +24,7 @@ public final class BatchRemover {
   private final MetaClient meta;
   private final BatchClient batches;
   private final NamespaceMutator mutator;
-  private final BatchPacer pacer = new BatchPacer();
+  private final BatchPacer pacer;
 
   /** A directory entry, with its inode as last read. */
   public record NamedInode(ByteString name, Inode inode) {
@@ -39,6 +39,7 @@ public final class BatchRemover {
 
   BatchRemover(MetaClient meta, BatchClient batches, NamespaceMutator mutator) {
     this.meta = meta;
+    this.pacer = new BatchPacer(meta.scheduler());
     this.batches = batches;
     this.mutator = mutator;
   }

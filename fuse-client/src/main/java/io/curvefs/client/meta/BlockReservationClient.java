@@ -110,7 +110,8 @@ public final class BlockReservationClient {
     if (openFiles.hasUnreportedCloses()) {
       sessions.heartbeatNow();
       try {
-        openFiles.awaitClosesReported(Deadline.in(REPORT_TIMEOUT));
+        openFiles.awaitClosesReported(
+            meta.scheduler(), Deadline.in(meta.scheduler(), REPORT_TIMEOUT));
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt(); // the interrupt ends the writer's next pause
       }
@@ -119,10 +120,11 @@ public final class BlockReservationClient {
     // call.
     long ended = openFiles.closeReportsEnded();
     if (closeReportsSeen.getAndSet(ended) != ended) {
-      closesReportedAt = System.nanoTime();
+      closesReportedAt = meta.scheduler().nanoTime();
     }
     Long reportedAt = closesReportedAt;
-    return reportedAt != null && System.nanoTime() - reportedAt < CLOSE_PROPAGATION_DELAY.toNanos();
+    return reportedAt != null
+        && meta.scheduler().nanoTime() - reportedAt < CLOSE_PROPAGATION_DELAY.toNanos();
   }
 
   /**
@@ -152,7 +154,7 @@ public final class BlockReservationClient {
         MutateRequest.newBuilder()
             .setReturnBlocks(
                 ReturnBlocks.newBuilder().addAllRanges(ranges).setNumberMax(numberMax)),
-        Deadline.in(RETURN_TIMEOUT));
+        Deadline.in(meta.scheduler(), RETURN_TIMEOUT));
   }
 
   /**
@@ -165,7 +167,7 @@ public final class BlockReservationClient {
     while (request != null) {
       if (!sessions.hasEnded(request.session().id)) { // otherwise the blocks are already free
         try {
-          MutateReply late = changes.send(request, Deadline.in(RETURN_TIMEOUT));
+          MutateReply late = changes.send(request, Deadline.in(meta.scheduler(), RETURN_TIMEOUT));
           if (late.getReservedCount() > 0) {
             returnBlocks(
                 request.group(), request.session(), late.getNumber(), late.getReservedList());

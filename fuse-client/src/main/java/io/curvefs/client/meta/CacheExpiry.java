@@ -37,7 +37,7 @@ final class CacheExpiry {
 
   ListingState newListing(boolean allowsLateUse) {
     int id = listingCount.updateAndGet(last -> last == Integer.MAX_VALUE ? 1 : last + 1);
-    ListingState listing = new ListingState(id, allowsLateUse);
+    ListingState listing = new ListingState(id, allowsLateUse, nanoTime);
     touch(listing);
     return listing;
   }

@@ -65,7 +65,7 @@ final class CacheRevalidator {
     Segment segment = new Segment(meta.groupOf(inode), Segment.startOf(inode));
     Revalidation last = latest.get(segment);
     if (last != null && meta.leases().isHeld(last.epoch, inode, 0)) {
-      RpcFutures.await(last.ended);
+      RpcFutures.await(meta.scheduler(), last.ended);
       return;
     }
     int epoch = meta.leases().stamp(segment.group).epochForEntries(inode);
@@ -78,7 +78,7 @@ final class CacheRevalidator {
     Revalidation own = new Revalidation(epoch, new CompletableFuture<>());
     Revalidation first = latest.merge(segment, own, (old, next) -> old.epoch < epoch ? next : old);
     if (!own.equals(first)) {
-      RpcFutures.await(first.ended);
+      RpcFutures.await(meta.scheduler(), first.ended);
       return;
     }
     try {
@@ -106,14 +106,15 @@ final class CacheRevalidator {
 
   private void revalidate(Segment segment, int epoch) throws ErrorCodeException {
     List<InodeRange> lost = lostLeases(segment, epoch);
-    Deadline deadline = Deadline.in(meta.reads().operationTimeout());
+    Deadline deadline = Deadline.in(meta.scheduler(), meta.reads().operationTimeout());
     for (int from = 0; from < lost.size(); from += InodeRanges.PER_REQUEST_MAX) {
       List<InodeRange> ranges =
           lost.subList(from, Math.min(lost.size(), from + InodeRanges.PER_REQUEST_MAX));
       ReadRequest.Builder request =
           ReadRequest.newBuilder().setGetVersions(GetVersions.newBuilder().addAllRanges(ranges));
       ReadResponse response =
-          RpcFutures.await(meta.reads().readLeased(segment.group, request, 0, deadline));
+          RpcFutures.await(
+              meta.scheduler(), meta.reads().readLeased(segment.group, request, 0, deadline));
       for (int i = 0; i < ranges.size(); i++) {
         apply(ranges.get(i), response.reply().getVersions(i), response);
       }

@@ -6,7 +6,6 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.curvefs.client.meta.DirectoryListingCache.DirectoryRead;
 import io.curvefs.client.meta.SharedPageRequests.FetchedPage;
-import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -34,12 +33,8 @@ final class DirectoryReader {
 
   private static final int NAMES_ONLY_DIRECTORIES_MAX = 256;
 
-  private final SharedPageRequests sharedPages = new SharedPageRequests();
-  private final Cache<InodeId, NamesOnlyPages> namesOnly =
-      Caffeine.newBuilder()
-          .maximumSize(NAMES_ONLY_DIRECTORIES_MAX)
-          .expireAfterAccess(Duration.ofMinutes(10))
-          .build();
+  private final SharedPageRequests sharedPages;
+  private final Cache<InodeId, NamesOnlyPages> namesOnly;
 
   /** Whether a listing serves no lookups unless it is leased. */
   private final boolean namesNeedLeases;
@@ -66,6 +61,13 @@ final class DirectoryReader {
       MetadataCache cache,
       Predicate<InodeId> isRemoved) {
     this.reads = reads;
+    this.namesOnly =
+        Caffeine.newBuilder()
+            .maximumSize(NAMES_ONLY_DIRECTORIES_MAX)
+            .expireAfterAccess(Duration.ofMinutes(10))
+            .ticker(reads.scheduler()::nanoTime)
+            .build();
+    this.sharedPages = new SharedPageRequests(reads.scheduler());
     this.namesNeedLeases = options.unleasedNameTimeout(false).isZero();
     this.cache = cache;
     this.hasLongTimeouts = options.hasLongTimeouts();
@@ -115,7 +117,7 @@ final class DirectoryReader {
    */
   InodeId fetchChild(InodeId parent, ByteString name) throws ErrorCodeException {
     boolean hasRoom = cache.hasRoom();
-    long sentAt = LeaseClock.nanos();
+    long sentAt = reads.scheduler().bootNanos();
     long requestSequence = cache.currentSequence();
     try (DirectoryRead read = names.beginLookup(parent)) {
       ReadResponse answer;
@@ -258,11 +260,12 @@ final class DirectoryReader {
         cache.putFetched(answer.fetched(reply.getInodes(0)), null, requestSequence);
         ByteString last = reply.getEntries(reply.getEntriesCount() - 1).getName();
         namesOnly.get(directory, id -> new NamesOnlyPages()).add(after, last);
-        return new FetchedPage(page(answer), List.of(), true, false, System.nanoTime());
+        return new FetchedPage(page(answer), List.of(), true, false, reads.scheduler().nanoTime());
       }
       boolean extendsRange = staysValid(answer.leased(directory));
       List<InodeId> remote = cache.putPage(read, answer, listing, extendsRange, requestSequence);
-      return new FetchedPage(page(answer), remote, false, extendsRange, System.nanoTime());
+      return new FetchedPage(
+          page(answer), remote, false, extendsRange, reads.scheduler().nanoTime());
     }
   }
 

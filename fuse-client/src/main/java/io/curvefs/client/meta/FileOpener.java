@@ -1,7 +1,6 @@
 package io.curvefs.client.meta;
 
 import io.curvefs.client.meta.MetadataCache.FirstChunks;
-import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -54,7 +53,7 @@ final class FileOpener {
    */
   OpenedInode open(InodeId inode, boolean toWrite) throws ErrorCodeException {
     ReadResponse answer;
-    long sentAt = LeaseClock.nanos();
+    long sentAt = reads.scheduler().bootNanos();
     long requestSequence = cache.currentSequence();
     try {
       answer = opens.open(inode, toWrite);
@@ -87,7 +86,7 @@ final class FileOpener {
    */
   boolean fetch(Collection<InodeId> inodes, int chunks, List<FileChunks> found)
       throws ErrorCodeException {
-    long sentAt = LeaseClock.nanos();
+    long sentAt = reads.scheduler().bootNanos();
     long requestSequence = cache.currentSequence();
     boolean isCacheable = false;
     for (MetadataReader.FetchedFile heard : reads.files(inodes, chunks)) {

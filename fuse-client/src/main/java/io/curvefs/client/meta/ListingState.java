@@ -2,9 +2,11 @@ package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.Scheduler;
 import java.lang.ref.SoftReference;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.LongSupplier;
 
 /** A directory listing whose entries are being accessed in order. */
 public final class ListingState {
@@ -19,8 +21,10 @@ public final class ListingState {
   /** See {@link CacheExpiry#now}. */
   volatile long lastUse;
 
-  /** The listing may share the requests that are sent after this {@link System#nanoTime}. */
-  volatile long sharesAfter = System.nanoTime();
+  /** The listing may share the requests that are sent after this {@link Scheduler#nanoTime}. */
+  volatile long sharesAfter;
+
+  private final LongSupplier nanoTime;
 
   /**
    * For each page, the inodes stored in other Raft groups, kept until the attributes of one are
@@ -29,14 +33,16 @@ public final class ListingState {
   @GuardedBy("this")
   private final List<SoftReference<List<InodeId>>> remoteInodes = new ArrayList<>();
 
-  ListingState(int id, boolean allowsLateUse) {
+  ListingState(int id, boolean allowsLateUse, LongSupplier nanoTime) {
     this.id = id;
     this.allowsLateUse = allowsLateUse;
+    this.nanoTime = nanoTime;
+    this.sharesAfter = nanoTime.getAsLong();
   }
 
   /** Makes the following pages reflect every change that has been made so far. */
   public void restart() {
-    sharesAfter = System.nanoTime();
+    sharesAfter = nanoTime.getAsLong();
   }
 
   /** Records the inodes whose attributes a page did not include. */

@@ -4,14 +4,14 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.runtime.rpc.Deadline;
-import io.netty.util.concurrent.DefaultThreadFactory;
+import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.slf4j.Logger;
@@ -27,12 +27,17 @@ final class LockReclaimer implements AutoCloseable {
   /** A group that is unresponsive for this long is skipped until the next heartbeat. */
   private static final Duration RECLAIM_TIMEOUT = Duration.ofSeconds(5);
 
-  private final Set<HeldFileLocks> claims = ConcurrentHashMap.newKeySet();
+  private final Scheduler scheduler;
+  private final Set<HeldFileLocks> claims = Collections.synchronizedSet(new LinkedHashSet<>());
   private final AtomicBoolean running = new AtomicBoolean();
 
   /** Has no thread until a session expires while locks are held. */
-  private final ExecutorService thread =
-      Executors.newSingleThreadExecutor(new DefaultThreadFactory("lock-reclaim", true));
+  private final ExecutorService thread;
+
+  LockReclaimer(Scheduler scheduler) {
+    this.scheduler = scheduler;
+    this.thread = scheduler.newPool("lock-reclaim", 1, 1);
+  }
 
   void add(HeldFileLocks claim) {
     claims.add(claim);
@@ -45,7 +50,9 @@ final class LockReclaimer implements AutoCloseable {
   /** Starts to reclaim the locks that the session does not hold yet; does not wait. */
   void start(SessionId session, MutationSender changes, MountRoutingTable routes) {
     List<HeldFileLocks> due =
-        claims.stream().filter(claim -> !claim.isLost() && !claim.isHeldIn(session)).toList();
+        List.copyOf(claims).stream()
+            .filter(claim -> !claim.isLost() && !claim.isHeldIn(session))
+            .toList();
     if (due.isEmpty() || !running.compareAndSet(false, true)) {
       return;
     }
@@ -63,7 +70,7 @@ final class LockReclaimer implements AutoCloseable {
         RaftGroupId group = routes.knownGroupOf(claim.file());
         try {
           if (claims.contains(claim) && !unresponsive.contains(group)) {
-            changes.holds(claim, Deadline.in(RECLAIM_TIMEOUT));
+            changes.holds(claim, Deadline.in(scheduler, RECLAIM_TIMEOUT));
           }
         } catch (ErrorCodeException e) {
           log.info("inode {}: its locks will be reclaimed later: {}", claim.file(), e.getMessage());

@@ -1,7 +1,6 @@
 package io.curvefs.client.meta;
 
 import io.curvefs.client.meta.lease.KernelNameTracker;
-import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCodeException;
@@ -18,14 +17,13 @@ import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
-import io.curvefs.runtime.rpc.RpcClient;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.rpc.Network;
+import io.curvefs.runtime.rpc.RpcTransport;
+import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.MeterRegistry;
-import io.netty.util.concurrent.DefaultThreadFactory;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
@@ -45,14 +43,14 @@ public final class MetaClient implements AutoCloseable {
       Math.max(1, Math.min(8, Runtime.getRuntime().availableProcessors() / 4));
 
   private final ClientCredentials credentials;
-  private final RpcClient rpc;
+  private final RpcTransport rpc;
   private final ScheduledExecutorService timer;
   private final MountRoutingTable routes;
   private final MemcachedMembership cacheServers = new MemcachedMembership();
   private final SessionKeeper sessions;
   private final OpenFileReporter reporter;
   private final KernelNameTracker kernelNames;
-  private final MetadataReadLeaseTracker leases = new MetadataReadLeaseTracker(LeaseClock::nanos);
+  private final MetadataReadLeaseTracker leases;
 
   /** Null if this client does not use leases. */
   private final @Nullable MetadataLeaseRenewer leaseRenewer;
@@ -62,38 +60,40 @@ public final class MetaClient implements AutoCloseable {
   private final OpenFileClient opens;
   private final InheritedMutations inheritedMutations;
   private final InheritedLocks inheritedLocks = new InheritedLocks();
-  private final LockReclaimer reclaimer = new LockReclaimer();
+  private final LockReclaimer reclaimer;
   private final BlockReservationClient space;
   private final TrashClient trash;
   private final QuotaClient quotas;
   private final TreeView.Connection views;
   private final Duration operationTimeout;
   private final MountState state;
-  private final WallClock clock;
+  private final Scheduler scheduler;
 
   private MetaClient(
       List<HostPort> servers,
       String fileSystem,
       Session description,
       MetaOptions options,
-      WallClock clock,
+      Scheduler scheduler,
+      Network network,
       MeterRegistry registry,
       MountState state) {
     this.state = state;
-    this.clock = clock;
+    this.scheduler = scheduler;
+    this.leases = new MetadataReadLeaseTracker(scheduler::bootNanos);
+    this.reclaimer = new LockReclaimer(scheduler);
     this.credentials =
         ClientCredentials.of(
             Objects.requireNonNullElse(options.tokens(), TokenSource.of(null)), fileSystem);
-    this.rpc = new RpcClient(IO_THREADS, credentials);
-    this.timer =
-        Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("meta-timer", true));
+    this.rpc = network.connect(IO_THREADS, credentials);
+    this.timer = scheduler.newScheduledPool("meta-timer", 1);
     this.routes = new MountRoutingTable(servers);
     LeaderClient leaders = new LeaderClient(rpc, routes::members, timer);
-    MetaRequestMetrics requests = new MetaRequestMetrics(registry);
+    MetaRequestMetrics requests = new MetaRequestMetrics(scheduler, registry);
     OpenFileTracker openFiles = new OpenFileTracker(state);
     this.kernelNames =
         new KernelNameTracker(
-            LeaseClock::nanos,
+            scheduler::bootNanos,
             Math.max(options.knownFiles() / 2, MetaOptions.KNOWN_FILES),
             state.origin() != MountState.Origin.MOUNT);
     this.reporter =
@@ -104,12 +104,11 @@ public final class MetaClient implements AutoCloseable {
             routes,
             cacheServers,
             requests,
-            new MountTokenAcquirer(credentials, routes, timer),
+            new MountTokenAcquirer(network, credentials, routes, timer),
             fileSystem,
             description.toBuilder().setLeases(options.leases()).build(),
             this::onHeartbeat,
-            Executors.newSingleThreadScheduledExecutor(
-                new DefaultThreadFactory("meta-session", true)),
+            scheduler.newScheduledPool("meta-session", 1),
             state);
     this.leaseRenewer =
         options.leases()
@@ -125,7 +124,6 @@ public final class MetaClient implements AutoCloseable {
             sessions,
             leases,
             this::use,
-            clock,
             operationTimeout,
             state,
             inheritedMutations,
@@ -153,7 +151,8 @@ public final class MetaClient implements AutoCloseable {
       Session description,
       MetaOptions options,
       Duration connectTimeout,
-      WallClock clock,
+      Scheduler scheduler,
+      Network network,
       MeterRegistry registry)
       throws ErrorCodeException {
     return connect(
@@ -162,7 +161,8 @@ public final class MetaClient implements AutoCloseable {
         description,
         options,
         connectTimeout,
-        clock,
+        scheduler,
+        network,
         registry,
         MountState.inMemory());
   }
@@ -174,15 +174,17 @@ public final class MetaClient implements AutoCloseable {
       Session description,
       MetaOptions options,
       Duration connectTimeout,
-      WallClock clock,
+      Scheduler scheduler,
+      Network network,
       MeterRegistry registry,
       MountState state)
       throws ErrorCodeException {
     MetaClient client =
-        new MetaClient(servers, fileSystem, description, options, clock, registry, state);
+        new MetaClient(
+            servers, fileSystem, description, options, scheduler, network, registry, state);
     boolean connected = false;
     try {
-      client.sessions.start(Deadline.in(connectTimeout), options.operationMax());
+      client.sessions.start(Deadline.in(scheduler, connectTimeout), options.operationMax());
       if (state.origin() != MountState.Origin.MOUNT) {
         client.resume();
       }
@@ -240,8 +242,9 @@ public final class MetaClient implements AutoCloseable {
     }
   }
 
-  WallClock clock() {
-    return clock;
+  /** Returns the source of time, threads and waits for everything that uses this client. */
+  public Scheduler scheduler() {
+    return scheduler;
   }
 
   LockReclaimer reclaimer() {
@@ -310,7 +313,7 @@ public final class MetaClient implements AutoCloseable {
    * Fetches the current description of the file system. {@link #fileSystem} lags by a few seconds.
    */
   public FileSystem latestFileSystem() throws ErrorCodeException {
-    return sessions.latestRouting(Deadline.in(operationTimeout)).getFileSystem();
+    return sessions.latestRouting(Deadline.in(scheduler, operationTimeout)).getFileSystem();
   }
 
   /** Updates {@link #fileSystem} now, instead of after the next heartbeat. */
@@ -381,13 +384,15 @@ public final class MetaClient implements AutoCloseable {
 
   /** Returns the id of a current session, which forms the upper half of new slice ids. */
   public SessionId session() throws ErrorCodeException {
-    return sessions.current(Deadline.in(operationTimeout)).id;
+    return sessions.current(Deadline.in(scheduler, operationTimeout)).id;
   }
 
   /** Returns the session for the slice ids of one cycle of the mount's slice counter. */
   public SessionId sliceSession(long cycle) throws ErrorCodeException {
     SessionId own = session();
-    return cycle == 0 ? own : sessions.sliceSession(cycle, Deadline.in(operationTimeout));
+    return cycle == 0
+        ? own
+        : sessions.sliceSession(cycle, Deadline.in(scheduler, operationTimeout));
   }
 
   /**

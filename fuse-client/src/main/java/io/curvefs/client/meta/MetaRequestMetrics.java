@@ -2,6 +2,7 @@ package io.curvefs.client.meta;
 
 import io.curvefs.runtime.metrics.LatencyTimers;
 import io.curvefs.runtime.metrics.TierTrace;
+import io.curvefs.runtime.time.HostClock;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
@@ -13,12 +14,14 @@ import java.util.function.Supplier;
 
 /** Counts and times requests to the metaservers by operation. Thread-safe. */
 final class MetaRequestMetrics {
+  private final HostClock clock;
   private final MeterRegistry registry;
   private final Map<Enum<?>, OperationMeters> meters = new ConcurrentHashMap<>();
 
   private record OperationMeters(Counter requests, Timer latency) {}
 
-  MetaRequestMetrics(MeterRegistry registry) {
+  MetaRequestMetrics(HostClock clock, MeterRegistry registry) {
+    this.clock = clock;
     this.registry = registry;
   }
 
@@ -27,12 +30,12 @@ final class MetaRequestMetrics {
     OperationMeters counting = meters.computeIfAbsent(operation, this::meters);
     counting.requests.increment();
     TierTrace.current().sentMetadataRequest();
-    long begun = System.nanoTime();
+    long begun = clock.nanoTime();
     return request
         .get()
         .whenComplete(
             (answer, failure) ->
-                counting.latency.record(System.nanoTime() - begun, TimeUnit.NANOSECONDS));
+                counting.latency.record(clock.nanoTime() - begun, TimeUnit.NANOSECONDS));
   }
 
   private OperationMeters meters(Enum<?> operation) {

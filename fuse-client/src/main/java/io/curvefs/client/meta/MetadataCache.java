@@ -2,7 +2,6 @@ package io.curvefs.client.meta;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.DirectoryListingCache.DirectoryRead;
-import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.meta.table.CacheSpace;
 import io.curvefs.client.meta.table.InodeMap;
@@ -12,7 +11,7 @@ import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.HostClock;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
@@ -45,7 +44,7 @@ public final class MetadataCache {
   private static final long RECENT_CHANGE_SECONDS = 10;
 
   private final boolean usesLeases;
-  private final WallClock clock;
+  private final HostClock clock;
   private volatile long recentAttributeNanos;
   private final long attributeNanos;
   private final long entryNanos;
@@ -73,7 +72,7 @@ public final class MetadataCache {
       MetaOptions options,
       MetadataReadLeaseTracker leases,
       LongSupplier nanoTime,
-      WallClock clock) {
+      HostClock clock) {
     this.usesLeases = options.leases();
     this.clock = clock;
     this.attributeNanos = options.attributeTimeout().toNanos();
@@ -553,7 +552,7 @@ public final class MetadataCache {
    * leased or younger than {@code open_cache}.
    */
   @Nullable OpenedInode open(InodeId file) {
-    long now = LeaseClock.nanos(); // first, so that it precedes any change that the lookup misses
+    long now = clock.bootNanos(); // first, so that it precedes any change that the lookup misses
     CachedInode known = cached(file);
     if (known == null || !known.hasChunks()) {
       return null;
@@ -569,7 +568,7 @@ public final class MetadataCache {
   }
 
   private boolean areChunksFresh(CachedInode known) {
-    return openNanos > 0 && LeaseClock.nanos() - known.chunksRequestedAt < openNanos;
+    return openNanos > 0 && clock.bootNanos() - known.chunksRequestedAt < openNanos;
   }
 
   /** Makes the next open of a file send a request. */

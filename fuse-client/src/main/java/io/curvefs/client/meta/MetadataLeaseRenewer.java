@@ -1,6 +1,5 @@
 package io.curvefs.client.meta;
 
-import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
@@ -11,6 +10,7 @@ import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -55,6 +55,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
   private static final KeepOpenReply NO_RECALL = KeepOpenReply.getDefaultInstance();
 
   private final MetadataReadLeaseTracker leases;
+  private final Scheduler scheduler;
   private final LeaderClient leaders;
   private final OpenFileReporter reporter;
   private final OpenFileTracker files;
@@ -78,6 +79,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
       SessionKeeper sessions,
       ScheduledExecutorService timer) {
     this.leases = leases;
+    this.scheduler = leaders.scheduler();
     this.leaders = leaders;
     this.reporter = reporter;
     this.files = files;
@@ -117,7 +119,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
       return;
     }
     leases.useSession(session.id);
-    long sentAt = LeaseClock.nanos();
+    long sentAt = scheduler.bootNanos();
     // The leader holds back the renewal of a predecessor's lease like any other, so ask briefly.
     boolean isFirstLease = awaitingLease.contains(group);
     KeepOpenRequest request =
@@ -132,7 +134,8 @@ final class MetadataLeaseRenewer implements AutoCloseable {
                 failed(group, session, failure);
               } else if (reply.getSendWhole()) {
                 reporter
-                    .sendFullReport(session, group, reply.getTerm(), Deadline.in(POLL_TIMEOUT))
+                    .sendFullReport(
+                        session, group, reply.getTerm(), Deadline.in(scheduler, POLL_TIMEOUT))
                     .whenComplete(
                         (told, untold) ->
                             pollLater(group, NO_RECALL, untold == null ? 0 : FAILED_PAUSE_MILLIS));
@@ -151,7 +154,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
                   long latest = Math.min(end, session.leaseEnd());
                   leases.accept(session.id, group, reply.getLease(), latest);
                 }
-                onResponse(group, session, reply, LeaseClock.nanos() - sentAt);
+                onResponse(group, session, reply, scheduler.bootNanos() - sentAt);
               }
             });
   }
@@ -162,7 +165,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
         RpcMethod.KEEP_OPEN,
         request,
         KeepOpenReply.class,
-        Deadline.in(POLL_TIMEOUT),
+        Deadline.in(scheduler, POLL_TIMEOUT),
         ATTEMPT_TIMEOUT);
   }
 
@@ -192,7 +195,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
       return;
     }
     reporter
-        .reportLocalOpens(session, group, recall, Deadline.in(POLL_TIMEOUT))
+        .reportLocalOpens(session, group, recall, Deadline.in(scheduler, POLL_TIMEOUT))
         .whenComplete(
             (told, failure) -> {
               if (failure == null) {

@@ -23,6 +23,7 @@ import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.InlineBlocks;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -44,6 +45,7 @@ public final class MetadataReader {
 
   private static final int INODES_PER_REQUEST = 1000;
 
+  private final Scheduler scheduler;
   private final LeaderClient leaders;
   private final MountRoutingTable routes;
   private final MetaRequestMetrics requests;
@@ -58,6 +60,7 @@ public final class MetadataReader {
       MetadataReadLeaseTracker leases,
       @Nullable MetadataLeaseRenewer leaseRenewer,
       Duration operationTimeout) {
+    this.scheduler = leaders.scheduler();
     this.leaders = leaders;
     this.routes = routes;
     this.requests = requests;
@@ -72,7 +75,7 @@ public final class MetadataReader {
 
   ReadReply read(RaftGroupId group, ReadRequest.Builder request, int session)
       throws ErrorCodeException {
-    return RpcFutures.await(send(group, request, session));
+    return RpcFutures.await(scheduler, send(group, request, session));
   }
 
   /** Sends a read without a lease. A {@code session} of 0 means no session. */
@@ -102,7 +105,7 @@ public final class MetadataReader {
 
   private ReadResponse readLeased(InodeId where, ReadRequest.Builder request)
       throws ErrorCodeException {
-    return RpcFutures.await(readLeased(routes.groupOf(where), request, 0, deadline()));
+    return RpcFutures.await(scheduler, readLeased(routes.groupOf(where), request, 0, deadline()));
   }
 
   /**
@@ -143,7 +146,7 @@ public final class MetadataReader {
 
   /** Fetches the attributes of the given inodes with a custom timeout. */
   List<FetchedAttributes> inodes(Collection<InodeId> ids, Duration max) throws ErrorCodeException {
-    Deadline deadline = Deadline.in(max);
+    Deadline deadline = Deadline.in(scheduler, max);
     List<CompletableFuture<ReadResponse>> replies = new ArrayList<>();
     byGroup(ids)
         .forEach(
@@ -161,7 +164,7 @@ public final class MetadataReader {
             });
     List<FetchedAttributes> found = new ArrayList<>();
     for (CompletableFuture<ReadResponse> reply : replies) {
-      ReadResponse response = RpcFutures.await(reply);
+      ReadResponse response = RpcFutures.await(scheduler, reply);
       response.reply().getInodesList().forEach(inode -> found.add(response.fetched(inode)));
     }
     return found;
@@ -211,7 +214,9 @@ public final class MetadataReader {
             .setGetInlineBlock(GetInlineBlock.newBuilder().setInode(inode.value()).setSlice(slice));
     ReadReply reply;
     try {
-      reply = RpcFutures.await(send(routes.groupOf(inode), request, 0, Deadline.in(max)));
+      reply =
+          RpcFutures.await(
+              scheduler, send(routes.groupOf(inode), request, 0, Deadline.in(scheduler, max)));
     } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.BAD_REQUEST) {
         return null; // an older metaserver has no inline blocks
@@ -252,7 +257,7 @@ public final class MetadataReader {
         GetFiles.Builder get = GetFiles.newBuilder().addAllIds(some).setChunks(chunks);
         ReadRequest.Builder request = ReadRequest.newBuilder().setGetFiles(get);
         ReadResponse response =
-            RpcFutures.await(readLeased(group.getKey(), request, 0, deadline()));
+            RpcFutures.await(scheduler, readLeased(group.getKey(), request, 0, deadline()));
         ReadReply reply = response.reply();
         for (FileChunks file : reply.getFilesList()) {
           found.add(new FetchedFile(file, response.leased(new InodeId(file.getInode().getId()))));
@@ -273,7 +278,7 @@ public final class MetadataReader {
     ReadRequest request =
         ReadRequest.newBuilder().setTarget(routes.target(group, session)).setGetLocks(get).build();
     Duration attempt = LockList.WAIT_RENEWAL_PERIOD.plusSeconds(10);
-    Deadline deadline = Deadline.in(attempt.multipliedBy(3));
+    Deadline deadline = Deadline.in(scheduler, attempt.multipliedBy(3));
     return requests.send(
         MetaRequestMetrics.OperationLabel.WAIT_LOCK,
         () -> leaders.call(group, RpcMethod.READ, request, ReadReply.class, deadline, attempt));
@@ -299,11 +304,15 @@ public final class MetadataReader {
         .getNamesList();
   }
 
+  Scheduler scheduler() {
+    return scheduler;
+  }
+
   Duration operationTimeout() {
     return operationTimeout;
   }
 
   private Deadline deadline() {
-    return Deadline.in(operationTimeout);
+    return Deadline.in(scheduler, operationTimeout);
   }
 }

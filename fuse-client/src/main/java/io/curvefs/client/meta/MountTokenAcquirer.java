@@ -10,10 +10,11 @@ import io.curvefs.runtime.auth.TokenSource.Keyring;
 import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.ClusterIdTag;
 import io.curvefs.runtime.rpc.LeaderClient;
-import io.curvefs.runtime.rpc.RpcClient;
+import io.curvefs.runtime.rpc.Network;
+import io.curvefs.runtime.rpc.RpcTransport;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.concurrent.ScheduledExecutorService;
 import org.slf4j.Logger;
@@ -24,7 +25,10 @@ import org.slf4j.LoggerFactory;
  * saves it for the next mount.
  */
 record MountTokenAcquirer(
-    ClientCredentials credentials, MountRoutingTable routes, ScheduledExecutorService timer) {
+    Network network,
+    ClientCredentials credentials,
+    MountRoutingTable routes,
+    ScheduledExecutorService timer) {
   private static final Logger log = LoggerFactory.getLogger(MountTokenAcquirer.class);
   private static final int NOTE_CHARS_MAX = 200;
 
@@ -33,28 +37,32 @@ record MountTokenAcquirer(
     if (credentials.isBoundToCluster()) {
       return;
     }
+    try (RpcTransport rpc = network.connect(1, ClientCredentials.anonymous())) {
+      acquire(new LeaderClient(rpc, routes::members, timer), fileSystem, session, timeout);
+    }
+  }
+
+  private void acquire(LeaderClient anonymous, String fileSystem, Session session, Duration timeout)
+      throws ErrorCodeException {
+    Scheduler scheduler = anonymous.scheduler();
     String note = "taken by " + session.getHost() + ":" + session.getMountPoint();
     IssuedToken.Builder wanted =
         IssuedToken.newBuilder()
             .setNote(note.substring(0, Math.min(note.length(), NOTE_CHARS_MAX)))
             .setGrant(
                 Grant.newBuilder()
-                    .setId(AccessToken.randomId(new SecureRandom()))
+                    .setId(AccessToken.randomId(scheduler.random()))
                     .setFileSystemName(fileSystem)
                     .setReadOnly(session.getReadOnly()));
     CoordinateRequest.Builder request =
         CoordinateRequest.newBuilder()
             .setCluster(ClusterIdTag.of(routes.cluster()))
             .setCreateToken(wanted);
-    try (RpcClient rpc = new RpcClient(1, ClientCredentials.anonymous())) {
-      AccessToken token =
-          AccessToken.parse(
-              RpcFutures.await(
-                      new LeaderClient(rpc, routes::members, timer).coordinate(request, timeout))
-                  .getToken());
-      credentials.adopt(token);
-      save(token, note);
-    }
+    AccessToken token =
+        AccessToken.parse(
+            RpcFutures.await(scheduler, anonymous.coordinate(request, timeout)).getToken());
+    credentials.adopt(token);
+    save(token, note);
   }
 
   private static void save(AccessToken token, String note) {

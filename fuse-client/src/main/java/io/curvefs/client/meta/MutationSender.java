@@ -20,7 +20,7 @@ import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcMethod;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
@@ -49,7 +49,7 @@ final class MutationSender {
   private final SessionKeeper sessions;
   private final MetadataReadLeaseTracker leases;
   private final Consumer<RaftGroupId> admission;
-  private final WallClock clock;
+  private final Scheduler scheduler;
   private final Duration operationTimeout;
   private final MountState state;
   private final String host;
@@ -70,7 +70,6 @@ final class MutationSender {
       SessionKeeper sessions,
       MetadataReadLeaseTracker leases,
       Consumer<RaftGroupId> admission,
-      WallClock clock,
       Duration operationTimeout,
       MountState state,
       InheritedMutations inherited,
@@ -84,7 +83,7 @@ final class MutationSender {
     this.sessions = sessions;
     this.leases = leases;
     this.admission = admission;
-    this.clock = clock;
+    this.scheduler = leaders.scheduler();
     this.operationTimeout = operationTimeout;
   }
 
@@ -154,7 +153,7 @@ final class MutationSender {
   }
 
   Deadline deadline() {
-    return Deadline.in(operationTimeout);
+    return Deadline.in(scheduler, operationTimeout);
   }
 
   /** Returns the block requests whose outcome is still unknown. */
@@ -387,6 +386,7 @@ final class MutationSender {
             .build();
     ReadReply reply =
         RpcFutures.await(
+            scheduler,
             requests.send(
                 read.getKindCase(),
                 () -> leaders.call(group, RpcMethod.READ, read, ReadReply.class, deadline)));
@@ -415,7 +415,7 @@ final class MutationSender {
             .setTarget(routes.target(group, request.getSession()))
             .setSlot(request.getSlot())
             .setSequence(request.getSequence())
-            .setTime(clock.now())
+            .setTime(scheduler.now())
             .build();
     return inSession(
             deadline,
@@ -423,6 +423,7 @@ final class MutationSender {
                 Optional.ofNullable(
                     session.id.value() == request.getSession()
                         ? RpcFutures.await(
+                            scheduler,
                             leaders.call(
                                 group, RpcMethod.MUTATE, message, MutateReply.class, deadline))
                         : storedReply(group, request, session, deadline)))
@@ -461,7 +462,7 @@ final class MutationSender {
         .setSlot(slot.number)
         .setSequence(slot.next(lockedInode));
     if (!request.hasTime()) { // otherwise keep the timestamp that this mount has already exposed
-      request.setTime(clock.now());
+      request.setTime(scheduler.now());
     }
     if (supportsScopes()) {
       MutationScopes.declareIfEmpty(request);
@@ -529,7 +530,7 @@ final class MutationSender {
             .whenComplete((reply, failure) -> failed(change, failure))
             .thenApply(reply -> changed(reply, change));
     try {
-      MutationResult result = RpcFutures.await(response);
+      MutationResult result = RpcFutures.await(scheduler, response);
       request.slot().markAnswered();
       return result;
     } catch (ErrorCodeException e) {

@@ -58,7 +58,10 @@ public final class NamespaceClient {
   private final Cache<InodeId, Attributes> removed;
 
   public NamespaceClient(MetaClient meta, MetaOptions options) {
-    this(meta, options, new MetadataCache(options, meta.leases(), System::nanoTime, meta.clock()));
+    this(
+        meta,
+        options,
+        new MetadataCache(options, meta.leases(), meta.scheduler()::nanoTime, meta.scheduler()));
     meta.addLeaseListener(cache::endLease);
     addChangeListener(cache::invalidateChunks);
   }

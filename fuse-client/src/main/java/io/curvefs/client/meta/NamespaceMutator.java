@@ -189,13 +189,13 @@ public final class NamespaceMutator {
 
   private MutationResult removeName(InodeId parent, MutateRequest.Builder request)
       throws ErrorCodeException {
-    long start = System.nanoTime();
+    long start = meta.scheduler().nanoTime();
     try {
       return changes.changeOnce(parent, request);
     } finally {
       KernelNameTracker kernelNames = meta.kernelNames();
       if (kernelNames != null) {
-        kernelNames.onRemoval(System.nanoTime() - start);
+        kernelNames.onRemoval(meta.scheduler().nanoTime() - start);
       }
     }
   }

@@ -71,8 +71,10 @@ public final class OpenFileClient {
                   toWrite
                       ? ReadResponse.unleased(
                           RpcFutures.await(
+                              reads.scheduler(),
                               reads.send(group, request, session.id.value(), deadline)))
                       : RpcFutures.await(
+                          reads.scheduler(),
                           reads.readLeased(group, request, session.id.value(), deadline)));
       openFiles.opened(inode, number);
       return response;
@@ -121,7 +123,7 @@ public final class OpenFileClient {
   /** Reports closed files now instead of with the next heartbeat. */
   public void reportNow() {
     try {
-      reporter.report(sessions.current(Deadline.in(Duration.ofMillis(1))));
+      reporter.report(sessions.current(Deadline.in(reads.scheduler(), Duration.ofMillis(1))));
     } catch (ErrorCodeException e) {
       // There is no session now; the next session sends the report.
     }

@@ -16,6 +16,7 @@ import io.curvefs.proto.Target;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -24,6 +25,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -43,6 +45,8 @@ final class OpenFileReporter {
   /** See {@code KeepOpenReply.lease}. */
   private static final int LEASE_TERM_SHIFT = 32;
 
+  private final Scheduler scheduler;
+  private final Semaphore reporting;
   private final LeaderClient leaders;
   private final MountRoutingTable routes;
   private final OpenFileTracker files;
@@ -80,6 +84,8 @@ final class OpenFileReporter {
     for (StateRecord group : state.inherited(RecordKind.USED_GROUP)) {
       savedGroups.put(new RaftGroupId((int) group.get(0)), group);
     }
+    this.scheduler = leaders.scheduler();
+    this.reporting = scheduler.newSemaphore(1, false);
     this.leaders = leaders;
     this.routes = routes;
     this.files = files;
@@ -99,7 +105,16 @@ final class OpenFileReporter {
   }
 
   /** Reports one at a time, so that closes taken by an earlier call are also done on return. */
-  synchronized void report(SessionKeeper.ClientSession session) {
+  void report(SessionKeeper.ClientSession session) {
+    reporting.acquireUninterruptibly(); // the holder's requests have a timeout
+    try {
+      reportChanges(session);
+    } finally {
+      reporting.release();
+    }
+  }
+
+  private void reportChanges(SessionKeeper.ClientSession session) {
     Map<RaftGroupId, List<OpenInode>> closed = byGroup(files.takeClosed());
     List<OpenInode> acknowledged = new ArrayList<>();
     List<OpenInode> held = files.beginOpenReport();
@@ -121,7 +136,7 @@ final class OpenFileReporter {
       Map<RaftGroupId, List<OpenInode>> closed,
       Map<RaftGroupId, List<OpenInode>> held,
       List<OpenInode> acknowledged) {
-    Deadline deadline = Deadline.in(REPORT_TIMEOUT);
+    Deadline deadline = Deadline.in(scheduler, REPORT_TIMEOUT);
     Map<RaftGroupId, CompletableFuture<KeepOpenReply>> responses = new HashMap<>();
     for (RaftGroupId group : groups) {
       boolean nothingToReport = !closed.containsKey(group) && !held.containsKey(group);
@@ -137,9 +152,10 @@ final class OpenFileReporter {
     responses.forEach(
         (group, answer) -> {
           try {
-            KeepOpenReply reply = RpcFutures.await(answer);
+            KeepOpenReply reply = RpcFutures.await(scheduler, answer);
             if (reply.getSendWhole()) {
-              RpcFutures.await(sendFullReport(session, group, reply.getTerm(), deadline));
+              RpcFutures.await(
+                  scheduler, sendFullReport(session, group, reply.getTerm(), deadline));
             }
             acknowledged.addAll(held.getOrDefault(group, List.of()));
           } catch (ErrorCodeException e) {
@@ -207,7 +223,7 @@ final class OpenFileReporter {
             KeepOpenRequest.newBuilder()
                 .setTarget(target(session, group.getKey()))
                 .addAllOpened(group.getValue());
-        RpcFutures.await(send(group.getKey(), request, deadline));
+        RpcFutures.await(scheduler, send(group.getKey(), request, deadline));
         acknowledged.addAll(group.getValue());
       }
     } finally {

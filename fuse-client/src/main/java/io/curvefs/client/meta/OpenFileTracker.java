@@ -8,6 +8,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.OpenInode;
 import io.curvefs.runtime.concurrent.Stripes;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -16,8 +17,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
@@ -86,6 +87,9 @@ final class OpenFileTracker {
 
   @GuardedBy("this")
   private long closeReportsEnded;
+
+  @GuardedBy("this")
+  private final ChangeSignal closeReportEnds = new ChangeSignal();
 
   /** The numbers of in-flight opens, which the metaserver may already have recorded. */
   @GuardedBy("this")
@@ -267,7 +271,7 @@ final class OpenFileTracker {
     if (isReportingCloses) {
       isReportingCloses = false;
       closeReportsEnded++;
-      notifyAll();
+      closeReportEnds.signalAll();
     }
   }
 
@@ -280,10 +284,20 @@ final class OpenFileTracker {
    * Waits until the closes so far have been reported or the deadline expires. Does not wait for
    * later closes.
    */
-  synchronized void awaitClosesReported(Deadline deadline) throws InterruptedException {
-    long awaited = closeReportsEnded + (isReportingCloses ? 1 : 0) + (closed.isEmpty() ? 0 : 1);
-    while (closeReportsEnded < awaited && hasUnreportedCloses() && deadline.left().toMillis() > 0) {
-      TimeUnit.MILLISECONDS.timedWait(this, deadline.left().toMillis());
+  void awaitClosesReported(Scheduler scheduler, Deadline deadline) throws InterruptedException {
+    long awaited;
+    synchronized (this) {
+      awaited = closeReportsEnded + (isReportingCloses ? 1 : 0) + (closed.isEmpty() ? 0 : 1);
+    }
+    while (!deadline.hasPassed()) {
+      CompletableFuture<Boolean> reportEnd;
+      synchronized (this) {
+        if (closeReportsEnded >= awaited || !hasUnreportedCloses()) {
+          return;
+        }
+        reportEnd = closeReportEnds.next();
+      }
+      ChangeSignal.await(scheduler, reportEnd, deadline);
     }
   }
 

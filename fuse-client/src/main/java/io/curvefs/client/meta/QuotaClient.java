@@ -51,11 +51,15 @@ public final class QuotaClient {
     for (RaftGroupId group : meta.groups()) {
       replies.add(
           meta.reads()
-              .send(group, ReadRequest.newBuilder().setGetQuotas(get), 0, Deadline.in(max)));
+              .send(
+                  group,
+                  ReadRequest.newBuilder().setGetQuotas(get),
+                  0,
+                  Deadline.in(meta.scheduler(), max)));
     }
     List<ReadReply> shares = new ArrayList<>();
     for (CompletableFuture<ReadReply> reply : replies) {
-      shares.add(RpcFutures.await(reply));
+      shares.add(RpcFutures.await(meta.scheduler(), reply));
     }
     return new QuotaUsageReport(
         QuotaTotals.of(shares), shares.stream().anyMatch(ReadReply::getRecounting));

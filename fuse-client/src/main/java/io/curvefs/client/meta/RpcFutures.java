@@ -5,6 +5,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.runtime.metrics.TierTrace;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.time.Scheduler;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 
@@ -13,10 +14,11 @@ public final class RpcFutures {
   private RpcFutures() {}
 
   @CanIgnoreReturnValue
-  public static <T> T await(CompletableFuture<T> answer) throws ErrorCodeException {
-    long began = System.nanoTime();
+  public static <T> T await(Scheduler scheduler, CompletableFuture<T> answer)
+      throws ErrorCodeException {
+    long began = scheduler.nanoTime();
     try {
-      return answer.get();
+      return scheduler.await(answer);
     } catch (ExecutionException e) {
       Throwable cause = RpcErrors.unwrap(e);
       if (cause instanceof ErrorCodeException refused) {
@@ -27,7 +29,7 @@ public final class RpcFutures {
       Thread.currentThread().interrupt();
       throw new ErrorCodeException(ErrorCode.EINTR);
     } finally {
-      TierTrace.current().waitedForMetadata(System.nanoTime() - began);
+      TierTrace.current().waitedForMetadata(scheduler.nanoTime() - began);
     }
   }
 }

@@ -1,7 +1,6 @@
 package io.curvefs.client.meta;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
@@ -25,8 +24,10 @@ import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
@@ -64,6 +65,7 @@ final class SessionKeeper implements AutoCloseable {
 
   private static final int SESSION_ID = 1;
 
+  private final Scheduler scheduler;
   private final MountState state;
   private final StateRecord saved;
   private final LeaderClient leaders;
@@ -79,8 +81,8 @@ final class SessionKeeper implements AutoCloseable {
   private volatile LongSupplier stagedBytes = () -> 0;
   private volatile Supplier<JobLoadReport> jobLoads = JobLoadReport::getDefaultInstance;
 
-  /** The {@link LeaseClock} time at which a session was last opened or renewed. */
-  private volatile long renewedAt = LeaseClock.nanos();
+  /** The {@link Scheduler#bootNanos} time at which a session was last opened or renewed. */
+  private volatile long renewedAt;
 
   /** Held while the routing is replaced, not while it is requested. */
   private final Object refreshing = new Object();
@@ -100,6 +102,9 @@ final class SessionKeeper implements AutoCloseable {
 
   @GuardedBy("this")
   private boolean closed;
+
+  @GuardedBy("this")
+  private final ChangeSignal changes = new ChangeSignal();
 
   /** See {@link #sliceSession}. */
   private final AtomicReference<@Nullable SliceSession> sliceSession = new AtomicReference<>();
@@ -126,17 +131,20 @@ final class SessionKeeper implements AutoCloseable {
     }
 
     boolean isCurrent() {
-      return leaseEnd - LeaseClock.nanos() > 0;
+      return leaseEnd - scheduler.bootNanos() > 0;
     }
 
-    /** Returns the {@link LeaseClock} time at which the session may expire unless it is renewed. */
+    /**
+     * Returns the {@link Scheduler#bootNanos} time at which the session may expire unless it is
+     * renewed.
+     */
     long leaseEnd() {
       return leaseEnd;
     }
 
     SessionRequestSlots slots(RaftGroupId group) {
       return slots.computeIfAbsent(
-          group, g -> new SessionRequestSlots(state, id, g, saved.get(FIRST_SEQUENCE)));
+          group, g -> new SessionRequestSlots(scheduler, state, id, g, saved.get(FIRST_SEQUENCE)));
     }
   }
 
@@ -156,8 +164,12 @@ final class SessionKeeper implements AutoCloseable {
       Consumer<ClientSession> onHeartbeat,
       ScheduledExecutorService thread,
       MountState state) {
+    this.scheduler = leaders.scheduler();
+    this.renewedAt = scheduler.bootNanos();
     this.state = state;
-    this.saved = state.inheritOrAdd(RecordKind.SESSION, SessionRequestSlots.randomFirstSequence());
+    this.saved =
+        state.inheritOrAdd(
+            RecordKind.SESSION, SessionRequestSlots.randomFirstSequence(scheduler.random()));
     this.leaders = leaders;
     this.routes = routes;
     this.cacheServers = cacheServers;
@@ -177,7 +189,7 @@ final class SessionKeeper implements AutoCloseable {
    */
   void start(Deadline deadline, Duration operationTimeout) throws ErrorCodeException {
     refreshRouting(deadline);
-    routes.setRefresher(() -> refreshRouting(Deadline.in(operationTimeout)));
+    routes.setRefresher(() -> refreshRouting(Deadline.in(scheduler, operationTimeout)));
     ClientSession session = resumeOrRegister(deadline);
     begin(session);
     long period = session.lease.toMillis() / HEARTBEATS_PER_LEASE;
@@ -228,7 +240,7 @@ final class SessionKeeper implements AutoCloseable {
   private ClientSession resumeOrRegister(Deadline deadline) throws ErrorCodeException {
     if (saved.get(SESSION_ID) != 0) {
       SessionId id = new SessionId((int) saved.get(SESSION_ID));
-      long sentAt = LeaseClock.nanos();
+      long sentAt = scheduler.bootNanos();
       try {
         CoordinateReply reply = sendHeartbeat(id, deadline);
         log.info("resumed session {} of the previous worker", id);
@@ -244,7 +256,7 @@ final class SessionKeeper implements AutoCloseable {
   }
 
   private ClientSession register(Deadline deadline) throws ErrorCodeException {
-    long sentAt = LeaseClock.nanos();
+    long sentAt = scheduler.bootNanos();
     CoordinateReply reply = openSession(deadline);
     saved.set(SESSION_ID, reply.getSession());
     return new ClientSession(
@@ -289,7 +301,7 @@ final class SessionKeeper implements AutoCloseable {
       return;
     }
     try {
-      sendHeartbeat(known.id, Deadline.in(HEARTBEAT_TIMEOUT));
+      sendHeartbeat(known.id, Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
     } catch (ErrorCodeException e) {
       log.warn("cannot renew session {}, which provides slice ids: {}", known.id, e.getMessage());
       if (e.errorCode() == ErrorCode.SESSION_EXPIRED) {
@@ -302,7 +314,7 @@ final class SessionKeeper implements AutoCloseable {
     synchronized (this) {
       current = session;
       fatalError = null;
-      notifyAll();
+      changes.signalAll();
     }
     log.info("session {} of file system '{}'", session.id, fileSystem);
   }
@@ -313,31 +325,36 @@ final class SessionKeeper implements AutoCloseable {
    * @throws ErrorCodeException BUSY if the lease was lost and there is no new session by the
    *     deadline; NO_SUCH_FILE_SYSTEM if there will never be one
    */
-  synchronized ClientSession current(Deadline deadline) throws ErrorCodeException {
-    while (current == null || !current.isCurrent()) {
-      if (fatalError != null) {
-        throw new ErrorCodeException(
-            fatalError.errorCode(), String.valueOf(fatalError.getMessage()));
-      }
-      long millis = deadline.left().toMillis();
-      if (closed || millis <= 0) {
-        throw new ErrorCodeException(
-            ErrorCode.BUSY, "the session with the metaservers at " + routes + " is lost");
+  ClientSession current(Deadline deadline) throws ErrorCodeException {
+    while (true) {
+      CompletableFuture<Boolean> change;
+      synchronized (this) {
+        if (current != null && current.isCurrent()) {
+          return current;
+        }
+        if (fatalError != null) {
+          throw new ErrorCodeException(
+              fatalError.errorCode(), String.valueOf(fatalError.getMessage()));
+        }
+        if (closed || deadline.left().toMillis() <= 0) {
+          throw new ErrorCodeException(
+              ErrorCode.BUSY, "the session with the metaservers at " + routes + " is lost");
+        }
+        change = changes.next();
       }
       try {
-        wait(Math.max(1, millis));
+        ChangeSignal.await(scheduler, change, deadline);
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
         throw new ErrorCodeException(ErrorCode.EINTR);
       }
     }
-    return current;
   }
 
   /** Returns the age of the last acknowledged heartbeat. Never waits. */
   double heartbeatAgeSeconds() {
     long since = renewedAt;
-    return (double) (LeaseClock.nanos() - since) / 1e9;
+    return (double) (scheduler.bootNanos() - since) / 1e9;
   }
 
   /** Returns the current session without waiting, or null if there is none. */
@@ -403,20 +420,20 @@ final class SessionKeeper implements AutoCloseable {
     }
     try {
       if (session == null) {
-        refreshRouting(Deadline.in(HEARTBEAT_TIMEOUT));
-        ClientSession next = register(Deadline.in(HEARTBEAT_TIMEOUT));
+        refreshRouting(Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
+        ClientSession next = register(Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
         // The metaservers have dropped the previous session's open files. Report them before any
         // removal can be sent.
         onHeartbeat.accept(next);
         begin(next);
         return;
       }
-      long sentAt = LeaseClock.nanos();
-      CoordinateReply reply = sendHeartbeat(session.id, Deadline.in(HEARTBEAT_TIMEOUT));
+      long sentAt = scheduler.bootNanos();
+      CoordinateReply reply = sendHeartbeat(session.id, Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
       session.renewed(sentAt);
       synchronized (this) {
         fatalError = null;
-        notifyAll();
+        changes.signalAll();
       }
       if (reply.getClosing()) {
         token.acquire(fileSystem, description, HEARTBEAT_TIMEOUT);
@@ -425,7 +442,7 @@ final class SessionKeeper implements AutoCloseable {
         token.credentials().reload();
       }
       if (reply.getClosing() || reply.getRoutingEpoch() != routes.epoch()) {
-        refreshRouting(Deadline.in(HEARTBEAT_TIMEOUT));
+        refreshRouting(Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
       }
       onHeartbeat.accept(session);
       renewSliceSession();
@@ -438,7 +455,7 @@ final class SessionKeeper implements AutoCloseable {
       if (e.errorCode() == ErrorCode.NO_SUCH_FILE_SYSTEM || RpcErrors.isAuthFailure(e)) {
         synchronized (this) {
           fatalError = e;
-          notifyAll();
+          changes.signalAll();
         }
       }
     } catch (RuntimeException e) {
@@ -472,6 +489,7 @@ final class SessionKeeper implements AutoCloseable {
       throws ErrorCodeException {
     request.setCluster(ClusterIdTag.of(routes.cluster()));
     return RpcFutures.await(
+        scheduler,
         requests.send(
             request.getKindCase(),
             () ->
@@ -487,7 +505,7 @@ final class SessionKeeper implements AutoCloseable {
   synchronized void detach() {
     closed = true;
     current = null;
-    notifyAll();
+    changes.signalAll();
   }
 
   /** Closes the session, so that other mounts need not wait for its lease to expire. */
@@ -497,7 +515,7 @@ final class SessionKeeper implements AutoCloseable {
     synchronized (this) {
       closed = true;
       session = current;
-      notifyAll();
+      changes.signalAll();
     }
     thread.shutdownNow();
     if (session != null) {
@@ -514,7 +532,7 @@ final class SessionKeeper implements AutoCloseable {
       callCoordinator(
           CoordinateRequest.newBuilder()
               .setCloseSession(CloseSessionRequest.newBuilder().setSession(id.value())),
-          Deadline.in(Duration.ofSeconds(3)));
+          Deadline.in(scheduler, Duration.ofSeconds(3)));
     } catch (ErrorCodeException e) {
       log.info("cannot close session {}; it will expire: {}", id, e.getMessage());
     }

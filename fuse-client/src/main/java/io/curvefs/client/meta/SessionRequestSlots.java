@@ -9,12 +9,14 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.runtime.rpc.Deadline;
-import java.security.SecureRandom;
+import io.curvefs.runtime.time.Scheduler;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,7 +35,6 @@ final class SessionRequestSlots {
   private static final long FIRST_SEQUENCE_MIN = 1L << 32;
 
   private static final long FIRST_SEQUENCE_MAX = 1L << 62;
-  private static final SecureRandom RANDOM = new SecureRandom();
 
   /** Each worker has its own range of sequence numbers, above those of its predecessors. */
   private static final int GENERATION_SHIFT = 40;
@@ -46,6 +47,7 @@ final class SessionRequestSlots {
   static final int SEQUENCE = 3;
   static final int LOCKED_INODE = 4;
 
+  private final Scheduler scheduler;
   private final MountState state;
   private final SessionId session;
   private final RaftGroupId group;
@@ -58,6 +60,9 @@ final class SessionRequestSlots {
 
   @GuardedBy("this")
   private boolean expired;
+
+  @GuardedBy("this")
+  private final ChangeSignal changes = new ChangeSignal();
 
   /**
    * Carries one request at a time, from {@link SessionRequestSlots#acquire} to {@link
@@ -94,14 +99,20 @@ final class SessionRequestSlots {
   }
 
   /** Returns the number from which a new mount counts. */
-  static long randomFirstSequence() {
-    return RANDOM.nextLong(FIRST_SEQUENCE_MIN, FIRST_SEQUENCE_MAX);
+  static long randomFirstSequence(RandomGenerator random) {
+    return random.nextLong(FIRST_SEQUENCE_MIN, FIRST_SEQUENCE_MAX);
   }
 
   /**
    * @param firstSequence the same for all workers of a mount
    */
-  SessionRequestSlots(MountState state, SessionId session, RaftGroupId group, long firstSequence) {
+  SessionRequestSlots(
+      Scheduler scheduler,
+      MountState state,
+      SessionId session,
+      RaftGroupId group,
+      long firstSequence) {
+    this.scheduler = scheduler;
     this.state = state;
     this.session = session;
     this.group = group;
@@ -116,19 +127,30 @@ final class SessionRequestSlots {
    *
    * @throws ErrorCodeException SESSION_EXPIRED after {@link #expire}; BUSY at the deadline
    */
-  synchronized RequestSlot acquire(Deadline deadline) throws ErrorCodeException {
-    while (!expired && free.isEmpty()) {
-      if (deadline.hasPassed()) {
-        throw new ErrorCodeException(
-            ErrorCode.BUSY, COUNT + " requests are waiting for a metaserver");
+  RequestSlot acquire(Deadline deadline) throws ErrorCodeException {
+    while (true) {
+      CompletableFuture<Boolean> change;
+      synchronized (this) {
+        if (expired || !free.isEmpty()) {
+          return takeFree();
+        }
+        if (deadline.hasPassed()) {
+          throw new ErrorCodeException(
+              ErrorCode.BUSY, COUNT + " requests are waiting for a metaserver");
+        }
+        change = changes.next();
       }
       try {
-        wait(Math.max(1, deadline.left().toMillis()));
+        ChangeSignal.await(scheduler, change, deadline);
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
         throw new ErrorCodeException(ErrorCode.EINTR);
       }
     }
+  }
+
+  @GuardedBy("this")
+  private RequestSlot takeFree() throws ErrorCodeException {
     if (expired) {
       throw new ErrorCodeException(ErrorCode.SESSION_EXPIRED);
     }
@@ -158,11 +180,11 @@ final class SessionRequestSlots {
   synchronized void expire() {
     expired = true;
     records.forEach(StateRecord::remove);
-    notifyAll();
+    changes.signalAll();
   }
 
   synchronized void release(RequestSlot slot) {
     free.push(slot);
-    notify();
+    changes.signalAll();
   }
 }

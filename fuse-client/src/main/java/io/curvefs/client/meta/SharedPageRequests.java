@@ -5,6 +5,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.Scheduler;
 import java.lang.ref.SoftReference;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -31,7 +32,7 @@ final class SharedPageRequests {
    *
    * @param remoteInodes the entries whose attributes are in other Raft groups
    * @param extendsRange whether it was added to the cached listing
-   * @param cachedAt see {@link System#nanoTime}
+   * @param cachedAt see {@link Scheduler#nanoTime}
    */
   record FetchedPage(
       DirectoryPage page,
@@ -48,13 +49,12 @@ final class SharedPageRequests {
 
   private record Request(long sentAt, long changeCount, CompletableFuture<FetchedPage> result) {
     /** Whether it is in flight, or has a result that is still of use. */
-    boolean isUsable() {
+    boolean isUsable(long now) {
       if (!result.isDone()) {
         return true;
       }
-      return !result.isCompletedExceptionally()
-          && (result.join().namesOnly
-              || System.nanoTime() - result.join().cachedAt < ATTRIBUTES_AGE_NANOS_MAX);
+      FetchedPage page = result.isCompletedExceptionally() ? null : result.getNow(null);
+      return page != null && (page.namesOnly || now - page.cachedAt < ATTRIBUTES_AGE_NANOS_MAX);
     }
   }
 
@@ -62,6 +62,12 @@ final class SharedPageRequests {
   @GuardedBy("this")
   private final Map<PageKey, SoftReference<Request>> requests =
       new LinkedHashMap<>(16, 0.75f, true);
+
+  private final Scheduler scheduler;
+
+  SharedPageRequests(Scheduler scheduler) {
+    this.scheduler = scheduler;
+  }
 
   /**
    * Returns a page from another listing's request, or fetches it on this thread.
@@ -81,11 +87,11 @@ final class SharedPageRequests {
         return fetch(fetcher, own);
       }
       if (!isCurrent.test(request)) {
-        RpcFutures.await(request.result.handle((page, failure) -> true));
+        RpcFutures.await(scheduler, request.result.handle((page, failure) -> true));
         continue;
       }
       try {
-        return RpcFutures.await(request.result);
+        return RpcFutures.await(scheduler, request.result);
       } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.EINTR || Thread.currentThread().isInterrupted()) {
           throw e;
@@ -103,10 +109,12 @@ final class SharedPageRequests {
     SoftReference<Request> reference = requests.get(key);
     Request latest = reference == null ? null : reference.get();
     if (latest != null
-        && (isCurrent.test(latest) ? latest.isUsable() : !hasWaited && !latest.result.isDone())) {
+        && (isCurrent.test(latest)
+            ? latest.isUsable(scheduler.nanoTime())
+            : !hasWaited && !latest.result.isDone())) {
       return latest;
     }
-    Request started = new Request(System.nanoTime(), changeCount, own);
+    Request started = new Request(scheduler.nanoTime(), changeCount, own);
     requests.put(key, new SoftReference<>(started));
     if (requests.size() > PAGES_MAX) {
       requests.remove(requests.keySet().iterator().next());

@@ -42,7 +42,8 @@ public final class TrashClient {
     for (RaftGroupId group : meta.groups()) {
       ByteString after = ByteString.EMPTY;
       do {
-        ReadReply reply = RpcFutures.await(send(group, ListTrash.newBuilder().setAfter(after)));
+        ReadReply reply =
+            RpcFutures.await(meta.scheduler(), send(group, ListTrash.newBuilder().setAfter(after)));
         reply.getInodesList().forEach(inode -> found.add(inode.getTrashed().getParent()));
         after = reply.getTrashAfter();
       } while (!after.isEmpty());
@@ -66,7 +67,8 @@ public final class TrashClient {
     List<TrashEntryIterator.GroupCursor> pages = new ArrayList<>();
     for (RaftGroupId group : meta.groups()) {
       pages.add(
-          new TrashEntryIterator.GroupCursor(after -> send(group, list.clone().setAfter(after))));
+          new TrashEntryIterator.GroupCursor(
+              meta.scheduler(), after -> send(group, list.clone().setAfter(after))));
     }
     return new TrashEntryIterator(pages);
   }

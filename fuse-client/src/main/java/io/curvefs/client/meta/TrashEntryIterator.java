@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.runtime.time.Scheduler;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -25,6 +26,7 @@ public final class TrashEntryIterator {
 
   /** A cursor over the listing of one Raft group. */
   static final class GroupCursor {
+    private final Scheduler scheduler;
     private final Function<ByteString, CompletableFuture<ReadReply>> source;
     private final Deque<Inode> buffered = new ArrayDeque<>();
     private @Nullable CompletableFuture<ReadReply> next;
@@ -34,14 +36,15 @@ public final class TrashEntryIterator {
      *
      * @param source fetches the page after a position; an empty position selects the first page
      */
-    GroupCursor(Function<ByteString, CompletableFuture<ReadReply>> source) {
+    GroupCursor(Scheduler scheduler, Function<ByteString, CompletableFuture<ReadReply>> source) {
+      this.scheduler = scheduler;
       this.source = source;
       this.next = source.apply(ByteString.EMPTY);
     }
 
     @Nullable Inode first() throws ErrorCodeException {
       while (buffered.isEmpty() && next != null) {
-        ReadReply page = RpcFutures.await(next);
+        ReadReply page = RpcFutures.await(scheduler, next);
         buffered.addAll(page.getInodesList());
         next = page.getTrashAfter().isEmpty() ? null : source.apply(page.getTrashAfter());
       }

@@ -25,11 +25,11 @@ import io.curvefs.runtime.flow.ExponentialBackoff;
 import io.curvefs.runtime.rpc.ClusterIdTag;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
-import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.rpc.RpcTransport;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.InlineBlocks;
-import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -39,9 +39,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -78,11 +76,15 @@ public final class TreeView implements TreeReader, AutoCloseable {
   }
 
   record Connection(
-      RpcClient rpc,
+      RpcTransport rpc,
       LeaderClient leaders,
       MountRoutingTable routes,
       MetadataReader reads,
       ScheduledExecutorService timer) {
+    Scheduler scheduler() {
+      return rpc.scheduler();
+    }
+
     CompletableFuture<ViewReply> coordinate(ViewRequest.Builder request, Duration timeout) {
       return leaders
           .coordinate(
@@ -113,8 +115,8 @@ public final class TreeView implements TreeReader, AutoCloseable {
   public static TreeView open(MetaClient meta, Cancellation cancellation, Consumer<String> onWait)
       throws ErrorCodeException {
     Connection connection = meta.views();
-    long nonce = new SecureRandom().nextLong();
-    Deadline deadline = Deadline.in(OPEN_TIMEOUT);
+    long nonce = connection.scheduler().random().nextLong();
+    Deadline deadline = Deadline.in(connection.scheduler(), OPEN_TIMEOUT);
     String reason = "";
     try {
       for (int attempt = 0; !deadline.hasPassed(); attempt++) {
@@ -127,7 +129,7 @@ public final class TreeView implements TreeReader, AutoCloseable {
           log.info("a snapshot is waiting: {}", reason);
           onWait.accept(reason);
         }
-        backOff(attempt, cancellation);
+        backOff(connection.scheduler(), attempt, cancellation);
       }
       throw new ErrorCodeException(
           ErrorCode.EAGAIN, "gave up after an hour, because " + reason + ": try again later");
@@ -143,7 +145,9 @@ public final class TreeView implements TreeReader, AutoCloseable {
 
   private static ViewReply poll(Connection connection, long nonce) throws ErrorCodeException {
     try {
-      return RpcFutures.await(connection.coordinate(request(nonce).setOpen(true), POLL_TIMEOUT));
+      return RpcFutures.await(
+          connection.scheduler(),
+          connection.coordinate(request(nonce).setOpen(true), POLL_TIMEOUT));
     } catch (ErrorCodeException e) {
       if (!RpcErrors.isTransient(e)) {
         throw e;
@@ -158,10 +162,10 @@ public final class TreeView implements TreeReader, AutoCloseable {
     return ViewRequest.newBuilder().setNonce(nonce);
   }
 
-  private static void backOff(int attempt, Cancellation cancellation) throws ErrorCodeException {
+  private static void backOff(Scheduler scheduler, int attempt, Cancellation cancellation)
+      throws ErrorCodeException {
     long millis = BACKOFF_MILLIS.delay(attempt);
-    LockSupport.parkNanos(
-        TimeUnit.MILLISECONDS.toNanos(millis + ThreadLocalRandom.current().nextLong(millis)));
+    scheduler.pause(Duration.ofMillis(millis + scheduler.random().nextLong(millis)));
     cancellation.check();
   }
 
@@ -247,11 +251,11 @@ public final class TreeView implements TreeReader, AutoCloseable {
   }
 
   private ReadReply read(ViewGroup group, ViewRead.Builder read) throws ErrorCodeException {
-    Deadline slow = Deadline.in(REQUEST_TIMEOUT.multipliedBy(2));
-    Deadline down = Deadline.in(UNREACHABLE_TIMEOUT);
+    Deadline slow = Deadline.in(connection.scheduler(), REQUEST_TIMEOUT.multipliedBy(2));
+    Deadline down = Deadline.in(connection.scheduler(), UNREACHABLE_TIMEOUT);
     for (int attempt = 0; !hasLapsed; attempt++) {
       try {
-        return RpcFutures.await(send(group, read, REQUEST_TIMEOUT));
+        return RpcFutures.await(connection.scheduler(), send(group, read, REQUEST_TIMEOUT));
       } catch (ErrorCodeException e) {
         Deadline deadline =
             switch (e.errorCode()) {
@@ -264,7 +268,7 @@ public final class TreeView implements TreeReader, AutoCloseable {
         if (deadline.hasPassed()) {
           throw new ErrorCodeException(ErrorCode.VIEW_LOST, "the view is lost: " + e.getMessage());
         }
-        backOff(attempt, cancellation);
+        backOff(connection.scheduler(), attempt, cancellation);
       }
     }
     throw lapsed();
@@ -308,7 +312,7 @@ public final class TreeView implements TreeReader, AutoCloseable {
 
   /** Confirms that the hold has never lapsed. Call once the copies refer to all their objects. */
   public void finish() throws ErrorCodeException {
-    RpcFutures.await(renewHold(connection.reads.operationTimeout()));
+    RpcFutures.await(connection.scheduler(), renewHold(connection.reads.operationTimeout()));
   }
 
   /** Releases the rows and the hold, which expire by themselves if this fails. */
@@ -320,6 +324,7 @@ public final class TreeView implements TreeReader, AutoCloseable {
         .forEach(group -> send(group, ViewRead.newBuilder().setRelease(true), CLOSE_TIMEOUT));
     try {
       RpcFutures.await(
+          connection.scheduler(),
           connection.coordinate(request(nonce).setClose(view.getHold()), CLOSE_TIMEOUT));
     } catch (ErrorCodeException e) {
       log.info("cannot release a snapshot's hold, which will expire instead: {}", e.getMessage());

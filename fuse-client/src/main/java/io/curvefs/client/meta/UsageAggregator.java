@@ -41,20 +41,24 @@ final class UsageAggregator {
     long bytes = 0;
     long inodes = 0;
     for (CompletableFuture<ReadReply> reply : replies) {
-      bytes += RpcFutures.await(reply).getUsedBytes();
-      inodes += RpcFutures.await(reply).getUsedInodes();
+      bytes += RpcFutures.await(meta.scheduler(), reply).getUsedBytes();
+      inodes += RpcFutures.await(meta.scheduler(), reply).getUsedInodes();
     }
     return fileSystem.hasVolumeStorage()
-        ? onVolumes(fileSystem.getVolumeStorage(), poolSet, spaces, inodes)
+        ? onVolumes(meta, fileSystem.getVolumeStorage(), poolSet, spaces, inodes)
         : new FileSystemUsage(bytes, inodes, 0, 0);
   }
 
   private static FileSystemUsage onVolumes(
-      VolumeStorage storage, String poolSet, List<CompletableFuture<ReadReply>> spaces, long inodes)
+      MetaClient meta,
+      VolumeStorage storage,
+      String poolSet,
+      List<CompletableFuture<ReadReply>> spaces,
+      long inodes)
       throws ErrorCodeException {
     long used = 0;
     for (CompletableFuture<ReadReply> reply : spaces) {
-      for (SpaceUsage space : RpcFutures.await(reply).getSpaceList()) {
+      for (SpaceUsage space : RpcFutures.await(meta.scheduler(), reply).getSpaceList()) {
         if (space.getPoolSet().equals(poolSet)) {
           used += space.getUsed() + space.getReserved() + space.getQuarantined();
         }

@@ -41,6 +41,8 @@ import io.curvefs.runtime.metrics.MetricsEndpoint;
 import io.curvefs.runtime.metrics.ProcessLabels;
 import io.curvefs.runtime.metrics.UsableMemory;
 import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.Network;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -403,7 +405,8 @@ public final class MountProcess implements AutoCloseable {
               state.origin() == MountState.Origin.MOUNT
                   ? options.startMax()
                   : options.meta().operationMax(),
-              WallClock.SYSTEM,
+              Scheduler.SYSTEM,
+              Network.TCP,
               registry,
               state);
       clusters.recordCluster(spec.servers(), meta.cluster());

@@ -4,7 +4,6 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.OpenedInode;
-import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.client.vfs.OpenFiles.HandleOwner;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -125,7 +124,9 @@ public final class HandleOperations {
             .mutator()
             .createOpen(entries.prepareCreate(caller, parent, name, FileType.REGULAR, mode));
     FileChunks empty = FileChunks.newBuilder().setChunksKnown(1).build();
-    long handle = files.add(new OpenedInode(attributes, empty, LeaseClock.nanos()), owner);
+    long handle =
+        files.add(
+            new OpenedInode(attributes, empty, namespace.meta().scheduler().bootNanos()), owner);
     kernelCache.recordAttributes(attributes);
     kernelCache.recordOpen(attributes);
     return new OpenResult(handle, true, false);

@@ -242,7 +242,7 @@ final class QuotaEnforcer {
           isConfirmed = running == null || waits > 0;
           awaited = startRefresh();
         }
-        RpcFutures.await(awaited);
+        RpcFutures.await(namespace.meta().scheduler(), awaited);
       }
     }
 

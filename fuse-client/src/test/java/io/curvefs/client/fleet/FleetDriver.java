@@ -15,7 +15,8 @@ import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.libc.SystemCall;
 import io.curvefs.runtime.metrics.MeterValues;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.rpc.Network;
+import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -167,7 +168,8 @@ public final class FleetDriver {
         description,
         with,
         with.operationMax(),
-        WallClock.SYSTEM,
+        Scheduler.SYSTEM,
+        Network.TCP,
         registry);
   }
 

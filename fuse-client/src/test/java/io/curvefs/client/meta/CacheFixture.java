@@ -18,7 +18,7 @@ import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.ReadReply;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.ImportedFiles;
 import java.time.Duration;
 import java.util.Collection;
@@ -47,7 +47,7 @@ final class CacheFixture {
             files,
             true,
             null);
-    cache = new MetadataCache(options, leases, () -> now, WallClock.SYSTEM);
+    cache = new MetadataCache(options, leases, () -> now, Scheduler.SYSTEM);
     names = cache.directories();
     leases.addListener(cache::endLease);
     leases.useSession(SESSION);

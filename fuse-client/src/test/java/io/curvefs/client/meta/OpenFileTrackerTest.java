@@ -6,6 +6,7 @@ import io.curvefs.client.state.MountState;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.OpenInode;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.FutureTask;
@@ -64,7 +65,7 @@ class OpenFileTrackerTest {
     FutureTask<Long> waiting =
         new FutureTask<>(
             () -> {
-              files.awaitClosesReported(Deadline.in(Duration.ofHours(1)));
+              files.awaitClosesReported(Scheduler.SYSTEM, Deadline.in(Duration.ofHours(1)));
               return files.closeReportsEnded();
             });
     Thread writer = new Thread(waiting);

@@ -88,7 +88,7 @@ class RevalidationTest {
     cluster.createFileSystem(fileSystem);
     meta = cluster.connect(fileSystem, LEASES_ONLY, registry);
     MetadataCache cache =
-        new MetadataCache(LEASES_ONLY, meta.leases(), System::nanoTime, meta.clock());
+        new MetadataCache(LEASES_ONLY, meta.leases(), System::nanoTime, meta.scheduler());
     meta.addLeaseListener(
         (inode, isRecall) -> {
           if (!isDisconnected) {

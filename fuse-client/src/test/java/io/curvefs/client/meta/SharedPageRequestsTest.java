@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.Scheduler;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -16,7 +17,7 @@ import org.junit.jupiter.api.Timeout;
 
 @Timeout(120)
 class SharedPageRequestsTest {
-  private final SharedPageRequests shared = new SharedPageRequests();
+  private final SharedPageRequests shared = new SharedPageRequests(Scheduler.SYSTEM);
   private final AtomicInteger sent = new AtomicInteger();
   private final CompletableFuture<Boolean> response = new CompletableFuture<>();
 
@@ -30,7 +31,7 @@ class SharedPageRequestsTest {
             changeCount,
             () -> {
               int number = sent.incrementAndGet();
-              RpcFutures.await(response);
+              RpcFutures.await(Scheduler.SYSTEM, response);
               return new SharedPageRequests.FetchedPage(
                   new DirectoryPage(List.of(), true), List.of(), true, false, number);
             })
@@ -50,10 +51,10 @@ class SharedPageRequestsTest {
 
   @Test
   void listings_that_begin_during_a_request_share_the_next_one() throws Exception {
-    FutureTask<Long> first = startBlocked(new ListingState(1, true));
+    FutureTask<Long> first = startBlocked(new ListingState(1, true, System::nanoTime));
     List<FutureTask<Long>> later = new ArrayList<>();
     for (int i = 0; i < 7; i++) {
-      later.add(startBlocked(new ListingState(2 + i, true)));
+      later.add(startBlocked(new ListingState(2 + i, true, System::nanoTime)));
     }
     response.complete(true);
     assertThat(first.get()).isEqualTo(1);
@@ -64,7 +65,7 @@ class SharedPageRequestsTest {
 
   @Test
   void a_local_change_or_a_rewind_needs_a_new_request() throws Exception {
-    ListingState listing = new ListingState(1, true);
+    ListingState listing = new ListingState(1, true, System::nanoTime);
     response.complete(true);
     assertThat(list(listing, 0)).isEqualTo(1);
     assertThat(list(listing, 1)).isEqualTo(2);
@@ -74,8 +75,8 @@ class SharedPageRequestsTest {
 
   @Test
   void an_interrupted_sender_does_not_fail_the_other_listings() throws Exception {
-    ListingState early = new ListingState(1, true);
-    FutureTask<Long> sender = startBlocked(new ListingState(2, true));
+    ListingState early = new ListingState(1, true, System::nanoTime);
+    FutureTask<Long> sender = startBlocked(new ListingState(2, true, System::nanoTime));
     FutureTask<Long> follower = startBlocked(early);
     sender.cancel(true);
     while (sent.get() < 2 && !follower.isDone()) {

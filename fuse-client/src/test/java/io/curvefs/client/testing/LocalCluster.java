@@ -34,10 +34,11 @@ import io.curvefs.proto.VolumeStorage;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.Network;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.rpc.testing.FreePorts;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
@@ -410,7 +411,8 @@ public final class LocalCluster implements AutoCloseable {
         Session.newBuilder().setHost("test").setMountPoint("/test").build(),
         options,
         LONG,
-        WallClock.SYSTEM,
+        Scheduler.SYSTEM,
+        Network.TCP,
         registry,
         state);
   }

@@ -28,9 +28,9 @@ import io.curvefs.proto.ViewReply;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.NotLeaderException;
-import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.rpc.RpcTransport;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.security.SecureRandom;
@@ -104,9 +104,9 @@ public final class MetadataSnapshot implements AutoCloseable {
   }
 
   /** A connection to a cluster, with admin rights. Thread-safe. */
-  public record Source(RpcClient rpc, LeaderClient leaders, RoutingReader routing) {
+  public record Source(RpcTransport rpc, LeaderClient leaders, RoutingReader routing) {
     /** For a client that learns the members of the groups by itself. */
-    public Source(RpcClient rpc, LeaderClient leaders) {
+    public Source(RpcTransport rpc, LeaderClient leaders) {
       this(
           rpc,
           leaders,

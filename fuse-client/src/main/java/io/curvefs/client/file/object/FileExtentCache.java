@@ -5,7 +5,6 @@ import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -15,6 +14,7 @@ import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.runtime.time.HostClock;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -36,6 +36,7 @@ public final class FileExtentCache {
   private static final int ADDED_MAX = 64;
 
   private final NamespaceClient namespace;
+  private final HostClock clock;
   private final InodeId inode;
 
   @GuardedBy("this")
@@ -43,7 +44,7 @@ public final class FileExtentCache {
 
   /** When that version was learned, on the monotonic clock. */
   @GuardedBy("this")
-  private long versionLearnedAt = LeaseClock.nanos();
+  private long versionLearnedAt;
 
   /** The file's {@code Inode.born}; negative if not known yet. */
   @GuardedBy("this")
@@ -55,10 +56,13 @@ public final class FileExtentCache {
 
   private final FileDataListener listener;
 
-  public FileExtentCache(NamespaceClient namespace, InodeId inode, FileDataListener listener) {
+  public FileExtentCache(
+      NamespaceClient namespace, HostClock clock, InodeId inode, FileDataListener listener) {
     this.namespace = namespace;
+    this.clock = clock;
     this.inode = inode;
     this.listener = listener;
+    this.versionLearnedAt = clock.bootNanos();
   }
 
   /** Returns the extents of a chunk, oldest first. */
@@ -73,7 +77,7 @@ public final class FileExtentCache {
       if (attempts == FETCH_ATTEMPTS_MAX) {
         throw FileIo.keepsChanging(inode);
       }
-      long requestedAt = LeaseClock.nanos();
+      long requestedAt = clock.bootNanos();
       ReadReply reply = namespace.chunks(inode, index, CHUNKS_PER_REQUEST);
       Inode now = reply.getInodes(0);
       synchronized (this) {
@@ -119,7 +123,7 @@ public final class FileExtentCache {
   private void resetToVersion(long version) {
     cached.clear();
     dataVersion = version;
-    versionLearnedAt = LeaseClock.nanos();
+    versionLearnedAt = clock.bootNanos();
   }
 
   /** Returns the file's {@code Inode.born}; negative if not known yet. */
@@ -177,7 +181,7 @@ public final class FileExtentCache {
     listener.changedLocally(inode, after.dataVersion());
     if (after.dataVersion() == dataVersion + 1) {
       dataVersion = after.dataVersion();
-      versionLearnedAt = LeaseClock.nanos();
+      versionLearnedAt = clock.bootNanos();
       for (ChunkExtents chunk : added) {
         List<Extent> before = cached.get(chunk.getIndex());
         if (before != null) {

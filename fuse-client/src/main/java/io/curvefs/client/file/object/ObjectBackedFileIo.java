@@ -58,7 +58,9 @@ public final class ObjectBackedFileIo implements FileIo {
     this.inode = inode;
     this.store = store;
     this.readAhead = readAhead;
-    this.chunks = new FileExtentCache(store.namespace(), inode, listener);
+    this.chunks =
+        new FileExtentCache(
+            store.namespace(), store.namespace().meta().scheduler(), inode, listener);
     this.written = new UncommittedFileWrites(store, inode, chunks);
     this.uploader = sinks.of(inode, chunks, written);
     this.writer = new ObjectFileWriter(store, inode, written, uploader);

@@ -1,9 +1,9 @@
 package io.curvefs.client.file.volume;
 
 import io.curvefs.client.meta.MetaClient;
-import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Volume;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.VolumeUri;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
@@ -106,7 +106,7 @@ public final class RegisteredVolumeOpener implements VolumeOpener {
             DeviceOptions.DEFAULT
                 .withTimeout(operationMax)
                 .withVerifier(VolumeHeaderOperations.verifierFor(expected))
-                .withLeaseClock(LeaseClock::nanos));
+                .withLeaseClock(Scheduler.SYSTEM::bootNanos));
     boolean right = false;
     try {
       VolumeHeaderOperations.check(device, expected);

@@ -5,7 +5,6 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.BlockReservationClient;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -19,6 +18,7 @@ import io.curvefs.proto.Reserve;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Volume;
 import io.curvefs.runtime.fault.CrashPoint;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeNumber;
 import java.time.Duration;
@@ -61,7 +61,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
         new InheritedReservations(
             namespace.state(),
             RegisteredVolumeOpener.quarantineOf(meta.fileSystem()),
-            LeaseClock::nanos);
+            Scheduler.SYSTEM::bootNanos);
   }
 
   @Override

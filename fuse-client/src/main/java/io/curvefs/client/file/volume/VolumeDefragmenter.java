@@ -1,10 +1,10 @@
 package io.curvefs.client.file.volume;
 
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.Scheduler;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.util.List;
@@ -61,7 +61,8 @@ public final class VolumeDefragmenter implements AutoCloseable {
       throws IOException {
     BlockMapTtl freshness =
         new BlockMapTtl(
-            RegisteredVolumeOpener.quarantineOf(namespace.meta().fileSystem()), LeaseClock::nanos);
+            RegisteredVolumeOpener.quarantineOf(namespace.meta().fileSystem()),
+            Scheduler.SYSTEM::bootNanos);
     VolumeDevices devices =
         new VolumeDevices(
             number -> volumes.open(number, freshness.transferTimeout()), new VolumeMeters());
@@ -71,7 +72,7 @@ public final class VolumeDefragmenter implements AutoCloseable {
             devices,
             freshness,
             bandwidth,
-            LeaseClock::nanos);
+            Scheduler.SYSTEM::bootNanos);
     boolean opened = false;
     try {
       for (int number : numbers) {

@@ -7,9 +7,9 @@ import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.FileIoRegistry;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.meta.lease.LeaseClock;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
@@ -88,12 +88,12 @@ public final class VolumeFileIoProvider implements FileIoProvider {
     this.reads =
         Executors.newFixedThreadPool(
             TRANSFER_THREADS, new DefaultThreadFactory("volume-read", true));
-    this.readAhead = new VolumeReadAheadCache(buffer.pool(), reads, LeaseClock::nanos);
+    this.readAhead = new VolumeReadAheadCache(buffer.pool(), reads, Scheduler.SYSTEM::bootNanos);
     this.timer =
         Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("volume-timer", true));
     this.quarantine = RegisteredVolumeOpener.quarantineOf(namespace.meta().fileSystem());
     this.reclaimWaitMax = quarantine.multipliedBy(2).plus(RECLAIM_WAIT_MARGIN);
-    BlockMapTtl freshness = new BlockMapTtl(quarantine, LeaseClock::nanos);
+    BlockMapTtl freshness = new BlockMapTtl(quarantine, Scheduler.SYSTEM::bootNanos);
     this.devices =
         new VolumeDevices(number -> volumes.open(number, freshness.transferTimeout()), meters);
     this.meta = new RpcVolumeMetadataClient(namespace, devices);
@@ -109,10 +109,10 @@ public final class VolumeFileIoProvider implements FileIoProvider {
             background,
             transfers,
             readAhead,
-            LeaseClock::nanos);
+            Scheduler.SYSTEM::bootNanos);
     this.siblings = new SiblingReadAhead(namespace, file -> {});
     timer.scheduleWithFixedDelay(() -> runMaintenance(commitAge), 1, 1, TimeUnit.SECONDS);
-    this.discarder = new BlockDiscarder(meta, devices, freshness, LeaseClock::nanos);
+    this.discarder = new BlockDiscarder(meta, devices, freshness, Scheduler.SYSTEM::bootNanos);
   }
 
   /**
@@ -161,7 +161,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
                 reclaimWaitMax,
                 background,
                 this::scheduleSpaceRelease,
-                LeaseClock::nanos));
+                Scheduler.SYSTEM::bootNanos));
   }
 
   /**

@@ -24,6 +24,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -161,7 +162,9 @@ class StagedUploadsTest {
             null,
             new TailMerger(null),
             null);
-    state = new UncommittedFileWrites(store, INODE, new FileExtentCache(null, INODE, null));
+    state =
+        new UncommittedFileWrites(
+            store, INODE, new FileExtentCache(null, Scheduler.SYSTEM, INODE, null));
     commits = new JournaledBlockUploader(store, INODE, null, state, uploads, inode -> {});
   }
 
@@ -295,7 +298,8 @@ class StagedUploadsTest {
       underWay.add(objects.await());
     }
     UncommittedFileWrites otherState =
-        new UncommittedFileWrites(store, INODE, new FileExtentCache(null, INODE, null));
+        new UncommittedFileWrites(
+            store, INODE, new FileExtentCache(null, Scheduler.SYSTEM, INODE, null));
     JournaledBlockUploader other =
         new JournaledBlockUploader(store, INODE, null, otherState, uploads, inode -> {});
     uploads.add(commits, staged(101));

@@ -1,4 +1,4 @@
-package io.curvefs.client.meta.lease;
+package io.curvefs.runtime.time;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -6,15 +6,15 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 
-class LeaseClockTest {
+class BootClockTest {
   private static final long HUNDREDTH_NANOS = 10_000_000;
 
   /** The kernel counts a host's suspended time in both; see proc_uptime(5). */
   @Test
   void it_is_the_time_since_the_host_was_started() throws Exception {
-    long before = LeaseClock.nanos();
+    long before = Scheduler.SYSTEM.bootNanos();
     String uptime = Files.readString(Path.of("/proc/uptime")).split(" ")[0];
-    long after = LeaseClock.nanos();
+    long after = Scheduler.SYSTEM.bootNanos();
     assertThat(Long.parseLong(uptime.replace(".", "")) * HUNDREDTH_NANOS)
         .isBetween(before - HUNDREDTH_NANOS, after);
   }
