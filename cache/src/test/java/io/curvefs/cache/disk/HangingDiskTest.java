@@ -19,7 +19,7 @@ import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.tier.TieredBlockCache;
 import io.curvefs.cache.tier.TieredCacheOptions;
-import io.curvefs.runtime.libc.LibC;
+import io.curvefs.testing.BlockedThreads;
 import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -55,6 +55,7 @@ class HangingDiskTest {
   private final TierFixture fixture = new TierFixture();
   private final AtomicLong nanos = new AtomicLong();
   private final AtomicInteger opening = new AtomicInteger();
+  private final AtomicInteger hungThreads = new AtomicInteger();
   private final CountDownLatch goOn = new CountDownLatch(1);
 
   /** Name of the threads that do not come back from asking for free space. */
@@ -98,6 +99,7 @@ class HangingDiskTest {
 
   private long spareBytes() {
     if (Thread.currentThread().getName().equals(hanging)) {
+      hungThreads.incrementAndGet();
       Threads.await(goOn);
     }
     return Long.MAX_VALUE / 2;
@@ -155,6 +157,7 @@ class HangingDiskTest {
 
   private static final class Reader {
     final AtomicReference<Thread> thread = new AtomicReference<>();
+    final AtomicReference<Path> task = new AtomicReference<>();
     final Future<@Nullable PagedBytes> outcome;
 
     Reader(Read read) {
@@ -164,6 +167,7 @@ class HangingDiskTest {
                   i ->
                       () -> {
                         thread.set(Thread.currentThread());
+                        task.set(BlockedThreads.currentTask());
                         return read.read();
                       })
               .get(0);
@@ -171,13 +175,7 @@ class HangingDiskTest {
 
     /** Whether it is within open(2). */
     boolean isInOpen() {
-      Thread reader = thread.get();
-      return reader != null
-          && Arrays.stream(reader.getStackTrace())
-              .anyMatch(
-                  frame ->
-                      frame.getClassName().startsWith(LibC.class.getName())
-                          && frame.getMethodName().equals("open"));
+      return task.get() != null && BlockedThreads.opensPipe(task.get());
     }
   }
 
@@ -269,7 +267,7 @@ class HangingDiskTest {
       tier.offer(small(i), content);
       content.release();
     }
-    Threads.until(() -> writersInHang() == 4);
+    Threads.until(() -> hungThreads.get() == 4);
     assertThat(fixture.reads(tier, small(0))).isTrue();
     moveTime(DiskHangDetector.OPERATION_TIMEOUT.plusSeconds(1));
     assertThat(fixture.reads(tier, small(0))).isFalse();
@@ -303,7 +301,7 @@ class HangingDiskTest {
     for (int i = 0; i < 10; i++) {
       offerOne(tier, i);
     }
-    Threads.until(() -> writersInHang() == 4);
+    Threads.until(() -> hungThreads.get() == 4);
     int pagesEach = (1 << 20) / PagePool.PAGE_BYTES;
     assertThat(fixture.pool.inUse()).isEqualTo(10 * pagesEach);
     moveTime(DiskHangDetector.OPERATION_TIMEOUT.plusSeconds(1));
@@ -318,18 +316,9 @@ class HangingDiskTest {
     content.release();
   }
 
-  private static long writersInHang() {
-    return threads(WRITER).filter(HangingDiskTest::isInHang).count();
-  }
-
   private static Stream<Thread> threads(String name) {
     return Thread.getAllStackTraces().keySet().stream()
         .filter(thread -> thread.getName().equals(name));
-  }
-
-  private static boolean isInHang(Thread thread) {
-    return Arrays.stream(thread.getStackTrace())
-        .anyMatch(frame -> frame.getClassName().equals(Threads.class.getName()));
   }
 
   @Test
@@ -406,7 +395,7 @@ class HangingDiskTest {
     for (int i = 0; i < 4; i++) {
       offerOne(tier, i);
     }
-    Threads.until(() -> writersInHang() == 4);
+    Threads.until(() -> hungThreads.get() == 4);
     moveTime(DiskHangDetector.OPERATION_TIMEOUT.plusSeconds(1));
     assertThatThrownBy(tier::dropAll).hasMessageContaining("is out of service");
   }
@@ -417,7 +406,7 @@ class HangingDiskTest {
     hanging = "looks";
     Thread looks = new Thread(() -> TierFixture.look(tier), hanging);
     looks.start();
-    Threads.until(() -> isInHang(looks));
+    Threads.until(() -> hungThreads.get() == 1);
     int blocks = 4; // more than a 64th of the limit: then it is time to look what others wrote
     Future<Integer> warmup =
         Threads.startAll(

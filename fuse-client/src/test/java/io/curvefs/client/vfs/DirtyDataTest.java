@@ -157,7 +157,7 @@ class DirtyDataTest extends WritebackFixture {
             });
     Thread syncing = new Thread(fsync);
     syncing.start();
-    awaitThat("a waiting fsync", () -> isIn(syncing, "awaitChange"));
+    awaitThat("a waiting fsync", () -> waitsForPendingBlocks(syncing));
 
     objects.release(Operation.PUT);
     fsync.get();

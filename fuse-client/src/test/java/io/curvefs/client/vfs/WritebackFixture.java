@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.WriteBackBacklogStats;
+import io.curvefs.client.file.object.UncommittedFileWrites;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -13,6 +14,7 @@ import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.fault.FaultyObjectStore;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.testing.BlockedThreads;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -139,13 +141,9 @@ abstract class WritebackFixture {
     }
   }
 
-  static boolean waitsForCommit(Thread thread) {
-    return isIn(thread, "awaitCommitted");
-  }
-
-  static boolean isIn(Thread thread, String method) {
-    return Arrays.stream(thread.getStackTrace())
-        .anyMatch(frame -> frame.getMethodName().equals(method));
+  /** Whether the thread waits for a file's pending blocks to make progress. */
+  static boolean waitsForPendingBlocks(Thread thread) {
+    return BlockedThreads.waitsOn(thread, UncommittedFileWrites.class);
   }
 
   WriteBackBacklogStats staged() {

@@ -60,7 +60,7 @@ class WritebackLocksTest extends WritebackFixture {
     Thread unlocking = new Thread(unlock);
     unlocking.start();
 
-    awaitThat("the unlock to wait", () -> unlock.isDone() || isIn(unlocking, "awaitVisible"));
+    awaitThat("the unlock to wait", () -> unlock.isDone() || waitsForPendingBlocks(unlocking));
     assertThat(unlock.isDone()).as("unlocked before the upload").isFalse();
     objects.release(Operation.PUT);
     unlock.get(LONG.toSeconds(), TimeUnit.SECONDS);

@@ -148,7 +148,9 @@ class WritebackVfsTest extends WritebackFixture {
             });
     Thread closing = new Thread(close);
     closing.start();
-    awaitThat("the close to wait", () -> close.isDone() || isIn(closing, "close"));
+    // Until then, the close waits for the journal.
+    awaitThat("the uploads of all blocks", () -> objects.held(Operation.PUT) == 3);
+    awaitThat("the close to wait", () -> close.isDone() || waitsForPendingBlocks(closing));
     assertThat(close.isDone()).as("closed before it was uploaded").isFalse();
     objects.release(Operation.PUT);
     close.get(LONG.toSeconds(), TimeUnit.SECONDS);
@@ -260,7 +262,7 @@ class WritebackVfsTest extends WritebackFixture {
             });
     Thread renaming = new Thread(rename);
     renaming.start();
-    awaitThat("the rename to wait", () -> rename.isDone() || waitsForCommit(renaming));
+    awaitThat("the rename to wait", () -> rename.isDone() || waitsForPendingBlocks(renaming));
     assertThat(rename.isDone()).as("renamed before it was uploaded").isFalse();
     objects.heal();
     rename.get(LONG.toSeconds(), TimeUnit.SECONDS);
@@ -360,17 +362,14 @@ class WritebackVfsTest extends WritebackFixture {
     assertThat(read(mount, caught.get())).isEqualTo(content);
   }
 
-  /** Also waits until the last refused upload is reported, because that would fail a truncate. */
-  private void endOutage() throws Exception {
+  /**
+   * Also waits until the last refused upload is reported, because that would fail a truncate. One
+   * thread starts all uploads and reports those refusals, so a later upload proves that it has.
+   */
+  private void endOutage(String marker) throws Exception {
     objects.heal();
-    List<Thread> uploaders =
-        Thread.getAllStackTraces().keySet().stream()
-            .filter(thread -> thread.getName().startsWith("writeback-upload"))
-            .toList();
-    assertThat(uploaders).isNotEmpty();
-    awaitThat(
-        "the uploader to be between two blocks",
-        () -> uploaders.stream().noneMatch(thread -> isIn(thread, "send")));
+    InodeId later = write(marker, new byte[1]);
+    awaitThat("a later upload", () -> read(other, later).length == 1);
   }
 
   @RepeatedTest(2)
@@ -391,7 +390,7 @@ class WritebackVfsTest extends WritebackFixture {
           if (shut) {
             shut();
           } else {
-            endOutage();
+            endOutage("marker-" + step);
           }
         }
         case 1 -> crash(shut);

@@ -5,10 +5,12 @@ import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
+import io.curvefs.testing.BlockedThreads;
 import java.io.RandomAccessFile;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Arrays;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -25,9 +27,20 @@ class OrderedPrefetchWindowTest {
     OrderedPrefetchWindow window =
         new OrderedPrefetchWindow(
             1, 10, FakeTiers.disk(10), manifest, new CancellationToken(), System::nanoTime);
-    Thread job = new Thread(() -> admit(window));
-    job.start();
-    while (!isInOpen(job)) {
+    CompletableFuture<Path> task = new CompletableFuture<>();
+    FutureTask<Void> admission =
+        new FutureTask<>(
+            () -> {
+              task.complete(BlockedThreads.currentTask());
+              assertThat(
+                      window.admit(
+                          new BlockListFetcher.TargetFile(
+                              ByteString.copyFromUtf8("/f"), new InodeId(11), 10)))
+                  .isNotNull();
+              return null;
+            });
+    new Thread(admission).start();
+    while (!BlockedThreads.opensPipe(task.get())) {
       LockSupport.parkNanos(100_000);
     }
     try {
@@ -36,22 +49,7 @@ class OrderedPrefetchWindowTest {
       try (RandomAccessFile pipe = new RandomAccessFile(manifest.toFile(), "rw")) {
         pipe.write(0);
       }
-      job.join();
+      admission.get();
     }
-  }
-
-  private static void admit(OrderedPrefetchWindow window) {
-    try {
-      window.admit(
-          new BlockListFetcher.TargetFile(ByteString.copyFromUtf8("/f"), new InodeId(11), 10));
-    } catch (InterruptedException e) {
-      throw new AssertionError(e);
-    }
-  }
-
-  private static boolean isInOpen(Thread thread) {
-    return Arrays.stream(thread.getStackTrace())
-        .limit(3)
-        .anyMatch(frame -> frame.getMethodName().startsWith("open0"));
   }
 }

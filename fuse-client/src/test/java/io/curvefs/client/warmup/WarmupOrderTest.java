@@ -8,15 +8,10 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupHold;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicReference;
-import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
 /** Jobs that run ahead of a reader. */
@@ -213,12 +208,13 @@ class WarmupOrderTest extends JobsInMemory {
   }
 
   private OrderedPrefetchWindow window(long bytesMax) {
-    return window(bytesMax, directory.resolve("no-manifest"));
-  }
-
-  private OrderedPrefetchWindow window(long bytesMax, Path manifest) {
     return new OrderedPrefetchWindow(
-        1, bytesMax, tiers, manifest, new CancellationToken(), System::nanoTime);
+        1,
+        bytesMax,
+        tiers,
+        directory.resolve("no-manifest"),
+        new CancellationToken(),
+        System::nanoTime);
   }
 
   private static BlockListFetcher.TargetFile target(InodeId file, long length) {
@@ -250,36 +246,6 @@ class WarmupOrderTest extends JobsInMemory {
     assertThat(second.get()).isNotNull();
     assertThat(tiers.blocks(PersistentCacheTier.DISK)).isEmpty();
     assertThat(window.describe()).startsWith("1 files ahead");
-  }
-
-  @Test
-  void no_open_waits_for_the_disk_that_has_the_order() throws Exception {
-    Path hung = directory.resolve("hung");
-    assertThat(new ProcessBuilder("mkfifo", hung.toString()).start().waitFor()).isZero();
-    OrderedPrefetchWindow window = window(10, hung);
-    InodeId file = new InodeId(11);
-    AtomicReference<OrderedPrefetchWindow.@Nullable WindowEntry> admitted = new AtomicReference<>();
-    Thread job =
-        new Thread(
-            () -> {
-              try {
-                admitted.set(window.admit(target(file, 10)));
-              } catch (InterruptedException e) {
-                throw new AssertionError(e);
-              }
-            });
-    job.start();
-    while (Arrays.stream(job.getStackTrace()).noneMatch(at -> at.getMethodName().equals("page"))) {
-      pause();
-    }
-    try {
-      CompletableFuture.runAsync(() -> window.opened(file)).get(60, TimeUnit.SECONDS);
-    } finally {
-      Files.newOutputStream(hung).close();
-    }
-    job.join();
-
-    assertThat(admitted.get()).isNotNull();
   }
 
   @Test
