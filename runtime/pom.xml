@@ -24,6 +24,7 @@
             <configuration>
               <includes>
                 <include>io/curvefs/runtime/rpc/testing/**</include>
+                <include>io/curvefs/runtime/simulation/**</include>
               </includes>
               <excludes><exclude>**/*Test.class</exclude><exclude>**/*Test$*.class</exclude></excludes>
             </configuration>

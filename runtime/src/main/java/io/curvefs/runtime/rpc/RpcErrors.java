@@ -32,7 +32,7 @@ public final class RpcErrors {
    * Converts a failure to its wire form. Expected errors keep their code; any other failure becomes
    * an internal error.
    */
-  static RefusalMessage toMessage(Throwable failure) {
+  public static RefusalMessage toMessage(Throwable failure) {
     Throwable cause = unwrap(failure);
     if (cause instanceof NotLeaderException notLeader) {
       RefusalMessage.Builder message =
@@ -62,7 +62,8 @@ public final class RpcErrors {
     return RefusalMessage.newBuilder().setCode(refusal.code()).setDetail(detail);
   }
 
-  static Exception toException(RefusalMessage message) {
+  /** Converts an error from its wire form. */
+  public static Exception toException(RefusalMessage message) {
     ErrorCode refusal = ErrorCode.ofCode(message.getCode());
     if (refusal == ErrorCode.NOT_LEADER) {
       return new NotLeaderException(message.hasLeader() ? message.getLeader() : null);
