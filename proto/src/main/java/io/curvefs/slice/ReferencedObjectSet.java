@@ -74,6 +74,11 @@ public final class ReferencedObjectSet {
     }
   }
 
+  public boolean contains(long slice, int block) {
+    SliceBlockMask blocks = slices.get(slice);
+    return blocks != null && (blocks.mask & 1 << block) != 0;
+  }
+
   /** Returns the number of objects. */
   public int size() {
     return slices.values().stream().mapToInt(blocks -> Integer.bitCount(blocks.mask)).sum();

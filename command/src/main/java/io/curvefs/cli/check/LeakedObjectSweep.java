@@ -19,6 +19,10 @@ import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.Slice;
+import io.curvefs.slice.ObjectDeletionPolicy;
+import io.curvefs.slice.ObjectDeletionPolicy.Verdict;
+import io.curvefs.slice.ObjectFacts;
+import io.curvefs.slice.ObjectFacts.Fact;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.time.Duration;
@@ -31,15 +35,18 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Consumer;
+import java.util.function.IntFunction;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 
 /**
- * Finds objects that are not referenced and never will be, and optionally deletes them. The order
- * of its steps makes this safe while mounts and metaservers are running; see
- * docs/internals/objects.md. Not thread-safe; single use.
+ * Finds objects that are not referenced and never will be, and optionally deletes them. It gathers
+ * facts in the order that {@link ObjectDeletionPolicy#decide} requires, so it is safe while mounts
+ * and metaservers are running. Not thread-safe; single use.
  */
 public final class LeakedObjectSweep {
   private static final int THREADS = 8;
@@ -63,6 +70,22 @@ public final class LeakedObjectSweep {
     JOURNAL,
     YOUNG,
     LEAKED
+  }
+
+  /** What the listing and the scans have found out about an object. */
+  private enum Finding {
+    OLD,
+    YOUNG,
+    IN_GARBAGE,
+    IN_FILE,
+    IN_CLONE,
+    /** Old, and no clone references it. */
+    NOT_CLONED,
+    /** Also still old in the second listing. */
+    STILL_OLD,
+    UPLOADED_AGAIN,
+    /** Missing from the second listing, so the collector has deleted it. */
+    GONE
   }
 
   /**
@@ -132,9 +155,11 @@ public final class LeakedObjectSweep {
   void run(Instant now, int objectsMax) throws IOException {
     requireSameFileSystem();
     requireClaims();
+    ObjectFacts ofBucket = ObjectFacts.of(ObjectFacts.Source.LISTING);
     if (options.delete) {
       String cluster = reads.reader().latestRouting().getClusterUuid();
       new BucketOwnership(store, fileSystem.getUuid(), cluster).requireNotRevoked();
+      ofBucket = ofBucket.with(Fact.BUCKET_REVOKED, false);
     }
     String prefix = ObjectKeys.prefix(fileSystem.getUuid());
     // The store's clock determines the age of objects, and this host's may be ahead of it.
@@ -146,9 +171,8 @@ public final class LeakedObjectSweep {
           new BucketBatchLister(store, fileSystem.getUuid(), threads, objectsMax, progress);
       while (runs.hasNext()) {
         sweep(
-            runs.next(
-                ObjectDisposition.class,
-                item -> isOlder(item, old) ? ObjectDisposition.LEAKED : ObjectDisposition.YOUNG),
+            runs.next(Finding.class, item -> isOlder(item, old) ? Finding.OLD : Finding.YOUNG),
+            ofBucket,
             old);
       }
       foreign = runs.foreign();
@@ -197,37 +221,88 @@ public final class LeakedObjectSweep {
     }
   }
 
-  private void sweep(ListedObjects<ObjectDisposition> run, Instant old) throws IOException {
-    // Before scanning the metadata: a session that has ended by now will commit nothing more.
+  private void sweep(ListedObjects<Finding> run, ObjectFacts ofBucket, Instant old)
+      throws IOException {
     Set<Integer> live = liveSessions();
     Map<Integer, JournalClaimMarker> claims = claims();
     requireSameFileSystem();
     markReferenced(run);
     claims.putAll(claims());
-    for (int at = 0; at < run.size(); at++) {
-      if (run.mark(at) == ObjectDisposition.LEAKED || run.mark(at) == ObjectDisposition.YOUNG) {
-        int session = (int) (run.slice(at) >>> Integer.SIZE);
-        JournalClaimMarker claim = claims.get(session);
-        if (live.contains(session)) {
-          run.mark(at, ObjectDisposition.SESSION);
-        } else if (claim != null) {
-          run.mark(at, ObjectDisposition.JOURNAL);
-          claimed.merge(claim, new ObjectCount(1, run.bytes(at)), ObjectCount::plus);
-        }
-      }
-    }
-    markCloned(run);
+    IntFunction<Verdict> verdicts =
+        at ->
+            ObjectDeletionPolicy.decide(
+                withFinding(ofBucket, run.mark(at))
+                    .with(Fact.SESSION_LIVE, live.contains(sessionOf(run, at)))
+                    .with(Fact.JOURNAL_CLAIM, claims.containsKey(sessionOf(run, at))));
+    markCloned(run, candidates(run, verdicts));
     requireSameFileSystem();
     if (options.delete) {
-      delete(run, old);
+      delete(run, verdicts, old);
     } else {
-      for (int at : run.marked(ObjectDisposition.LEAKED)) {
+      for (int at : candidates(run, verdicts)) {
         listener.accept(ObjectKeys.block(run.block(at)));
       }
     }
     for (int at = 0; at < run.size(); at++) {
-      counts.merge(run.mark(at), new ObjectCount(1, run.bytes(at)), ObjectCount::plus);
+      ObjectDisposition disposition = dispositionOf(verdicts.apply(at));
+      ObjectCount object = new ObjectCount(1, run.bytes(at));
+      counts.merge(disposition, object, ObjectCount::plus);
+      if (disposition == ObjectDisposition.JOURNAL) {
+        claimed.merge(
+            Objects.requireNonNull(claims.get(sessionOf(run, at))), object, ObjectCount::plus);
+      }
     }
+  }
+
+  private static int sessionOf(ListedObjects<Finding> run, int at) {
+    return (int) (run.slice(at) >>> Integer.SIZE);
+  }
+
+  /** Returns the positions of the objects that no known fact keeps. */
+  private static int[] candidates(ListedObjects<Finding> run, IntFunction<Verdict> verdicts) {
+    return IntStream.range(0, run.size()).filter(at -> !verdicts.apply(at).isFinalKeep()).toArray();
+  }
+
+  /** Adds the facts that a finding implies once the scans have ended. */
+  private static ObjectFacts withFinding(ObjectFacts facts, Finding finding) {
+    ObjectFacts old =
+        facts.with(Fact.FILE_REFERENCE, false).with(Fact.QUEUED, false).with(Fact.YOUNG, false);
+    ObjectFacts notCloned = old.with(Fact.CLONE_REFERENCE, false);
+    return switch (finding) {
+      case IN_FILE -> facts.with(Fact.FILE_REFERENCE, true);
+      case IN_GARBAGE, GONE -> facts.with(Fact.QUEUED, true);
+      case YOUNG -> old.with(Fact.YOUNG, true);
+      case OLD -> old;
+      case IN_CLONE -> old.with(Fact.CLONE_REFERENCE, true);
+      case NOT_CLONED -> notCloned;
+      case UPLOADED_AGAIN -> notCloned.with(Fact.UPLOADED_AGAIN, true);
+      case STILL_OLD -> notCloned.with(Fact.UPLOADED_AGAIN, false);
+    };
+  }
+
+  /** A dry run gathers fewer facts, and counts an object as leaked if none of them keeps it. */
+  private static ObjectDisposition dispositionOf(Verdict verdict) {
+    if (!verdict.isFinalKeep()) {
+      return ObjectDisposition.LEAKED;
+    }
+    return switch (Objects.requireNonNull(verdict.reason())) {
+      case FILE_REFERENCE, CLONE_REFERENCE -> ObjectDisposition.USED;
+      case QUEUED -> ObjectDisposition.QUEUED;
+      case SESSION_LIVE -> ObjectDisposition.SESSION;
+      case JOURNAL_CLAIM -> ObjectDisposition.JOURNAL;
+      case YOUNG, UPLOADED_AGAIN -> ObjectDisposition.YOUNG;
+      case BUCKET_REVOKED,
+          WRITE_PENDING,
+          COMMIT_SENT,
+          HOLD_OPEN,
+          COMPACTION_UNSETTLED,
+          UPLOAD_IN_FLIGHT,
+          SHARED,
+          HOLD_PLACED_SINCE,
+          LEADER_CHANGED,
+          BACKUP_REFERENCE ->
+          throw new IllegalStateException("a sweep never finds " + verdict.reason());
+    };
   }
 
   private Set<Integer> liveSessions() throws IOException {
@@ -248,40 +323,40 @@ public final class LeakedObjectSweep {
    * Scans the garbage before the chunks, because a compaction's output moves from there into a
    * chunk, and after them, because a backup may need objects that moved the other way.
    */
-  private void markReferenced(ListedObjects<ObjectDisposition> run) throws IOException {
+  private void markReferenced(ListedObjects<Finding> run) throws IOException {
     markGarbage(run);
     reads.scan(
         ScanChunks.newBuilder(),
         progress,
         page -> {
           for (ScannedChunk each : page.getScannedList()) {
-            ObjectDisposition fate =
+            Finding finding =
                 each.getHolder() == ScannedChunk.Holder.NOBODY
-                    ? ObjectDisposition.QUEUED
-                    : ObjectDisposition.USED;
-            mark(run, ReferencedObjectSet.of(each.getChunk().getExtentsList()), fate);
+                    ? Finding.IN_GARBAGE
+                    : Finding.IN_FILE;
+            mark(run, ReferencedObjectSet.of(each.getChunk().getExtentsList()), finding);
           }
         });
     markGarbage(run);
   }
 
-  private void markGarbage(ListedObjects<ObjectDisposition> run) throws IOException {
+  private void markGarbage(ListedObjects<Finding> run) throws IOException {
     reads.scan(
         ScanChunks.newBuilder().setGarbage(true),
         page -> {
           ReferencedObjectSet garbage = new ReferencedObjectSet();
           page.getSlicesList().forEach(garbage::add);
-          mark(run, garbage, ObjectDisposition.QUEUED);
+          mark(run, garbage, Finding.IN_GARBAGE);
         });
   }
 
   private static void mark(
-      ListedObjects<ObjectDisposition> run, ReferencedObjectSet objects, ObjectDisposition fate) {
+      ListedObjects<Finding> run, ReferencedObjectSet objects, Finding finding) {
     objects.forEach(
         (slice, block, length) -> {
           int at = run.find(slice, block, length);
-          if (at >= 0 && run.mark(at) != ObjectDisposition.USED) {
-            run.mark(at, fate);
+          if (at >= 0 && run.mark(at) != Finding.IN_FILE) {
+            run.mark(at, finding);
           }
         });
   }
@@ -290,8 +365,7 @@ public final class LeakedObjectSweep {
    * Rechecks shared objects: a clone may have moved a reference from an unscanned file to an
    * already scanned one.
    */
-  private void markCloned(ListedObjects<ObjectDisposition> run) throws IOException {
-    int[] leaked = run.marked(ObjectDisposition.LEAKED);
+  private void markCloned(ListedObjects<Finding> run, int[] leaked) throws IOException {
     for (int first = 0; first < leaked.length; first += SLICES_PER_REQUEST) {
       int[] some =
           Arrays.copyOfRange(leaked, first, Math.min(leaked.length, first + SLICES_PER_REQUEST));
@@ -305,9 +379,9 @@ public final class LeakedObjectSweep {
       }
       Map<Long, Integer> used = shared(doubtful.toSlices());
       for (int at : some) {
-        if ((used.getOrDefault(run.slice(at), 0) & (1 << run.block(at).blockIndex())) != 0) {
-          run.mark(at, ObjectDisposition.USED);
-        }
+        int blocks = used.getOrDefault(run.slice(at), 0);
+        boolean isCloned = (blocks & (1 << run.block(at).blockIndex())) != 0;
+        run.mark(at, isCloned ? Finding.IN_CLONE : Finding.NOT_CLONED);
       }
       progress.show("checking for clones", first + some.length, leaked.length);
     }
@@ -349,8 +423,9 @@ public final class LeakedObjectSweep {
    * Lists each object again just before deleting it, because a journal recovered after a crash
    * uploads its blocks again under the same keys and then commits them.
    */
-  private void delete(ListedObjects<ObjectDisposition> run, Instant old) throws IOException {
-    int[] leaked = run.marked(ObjectDisposition.LEAKED);
+  private void delete(ListedObjects<Finding> run, IntFunction<Verdict> verdicts, Instant old)
+      throws IOException {
+    int[] leaked = candidates(run, verdicts);
     int next = 0;
     while (next < leaked.length) {
       String first = ObjectKeys.block(run.block(leaked[next]));
@@ -368,10 +443,13 @@ public final class LeakedObjectSweep {
           break;
         }
         ObjectListPage.ListedObject item = found.get(key);
-        if (item != null && isOlder(item, old)) {
-          toDelete.add(key);
+        if (item == null) {
+          run.mark(leaked[next], Finding.GONE);
         } else {
-          run.mark(leaked[next], item == null ? ObjectDisposition.QUEUED : ObjectDisposition.YOUNG);
+          run.mark(leaked[next], isOlder(item, old) ? Finding.STILL_OLD : Finding.UPLOADED_AGAIN);
+        }
+        if (verdicts.apply(leaked[next]).allowsDeletion()) {
+          toDelete.add(key);
         }
       }
       store.delete(toDelete);

@@ -37,6 +37,7 @@ public final class FaultyLink implements AutoCloseable {
   private volatile boolean down;
   private volatile boolean releasedServer;
   private volatile boolean declinesInline;
+  private volatile boolean losesCommitReplies;
   private volatile Fault fault = new Fault(request -> false, Loss.REQUEST);
 
   /** What is lost of the request at which the link goes down. */
@@ -74,7 +75,13 @@ public final class FaultyLink implements AutoCloseable {
     down = true;
   }
 
+  /** Until {@link #heal}, commits are delivered but their replies are lost. */
+  public void loseCommitReplies() {
+    losesCommitReplies = true;
+  }
+
   public void heal() {
+    losesCommitReplies = false;
     down = false;
   }
 
@@ -128,6 +135,9 @@ public final class FaultyLink implements AutoCloseable {
         && request instanceof MutateRequest change
         && change.getCommit().getInlineBlocksCount() > 0) {
       return RpcErrors.failedWith(ErrorCode.INLINE_DECLINED, "declined by the link");
+    }
+    if (losesCommitReplies && request instanceof MutateRequest change && change.hasCommit()) {
+      return forward(method, request).thenCompose(applied -> unreachable());
     }
     Fault next = fault;
     if (next.happened.isDone() || !next.at.test(request)) {

@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.id.InodeId;
@@ -256,6 +257,47 @@ class WritebackRecoveryTest extends WritebackFixture {
     awaitUploaded();
     assertThat(read(mount, file)).isEqualTo(content);
     assertThat(staged().failure()).isNull();
+  }
+
+  @Test
+  void a_clone_keeps_its_data_when_a_commit_loses_its_response_and_the_file_is_removed()
+      throws Exception {
+    byte[] content = random(1, 1_000_000);
+    InodeId clone;
+    try (FaultyLink link = new FaultyLink(cluster)) {
+      mount.close();
+      cluster.connectThrough(link.address());
+      try {
+        mount = mounted(false, SHORT_META, LONG);
+      } finally {
+        cluster.connectThrough(null);
+      }
+      link.loseCommitReplies();
+      InodeId file = write("file", content);
+      mount.meta.opens().reportNow(); // that it is closed
+      awaitThat("the commit", () -> other.namespace.freshAttributes(file).length() > 0);
+      clone = cloneOnOtherMount(file, content.length);
+      other.vfs.entries().unlink(other.vfs.root(), name("file"));
+      awaitThat("a failed commit", () -> staged().failures() > 0);
+      link.heal();
+      awaitUploaded();
+      write("later", content); // its upload follows any deletion that the mount has started
+      awaitUploaded();
+      mount.close();
+      mount = mounted(false);
+    }
+    assertThat(read(mount, clone)).isEqualTo(content);
+  }
+
+  private InodeId cloneOnOtherMount(InodeId file, int length) throws IOException {
+    Vfs vfs = other.vfs;
+    long source = vfs.handles().open(file, OpenMode.READ).handle();
+    long target = vfs.handles().createOpen(CALLER, vfs.root(), name("clone"), 0644).handle();
+    InodeId clone = vfs.handles().inodeOf(target);
+    assertThat(vfs.clones().copy(source, 0, target, 0, length)).isEqualTo(length);
+    vfs.handles().release(source);
+    vfs.handles().release(target);
+    return clone;
   }
 
   @Test

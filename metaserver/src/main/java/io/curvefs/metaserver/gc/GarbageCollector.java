@@ -26,6 +26,10 @@ import io.curvefs.proto.ObjectHolds;
 import io.curvefs.proto.RetainObjects;
 import io.curvefs.proto.Slice;
 import io.curvefs.slice.HoldStates;
+import io.curvefs.slice.ObjectDeletionPolicy;
+import io.curvefs.slice.ObjectDeletionPolicy.Action;
+import io.curvefs.slice.ObjectFacts;
+import io.curvefs.slice.ObjectFacts.Fact;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -38,8 +42,8 @@ import org.jspecify.annotations.Nullable;
  * Deletes unreferenced objects, then records their deletion in the Raft log. A crash in between
  * repeats the deletion, which is harmless because keys are never reused. Not thread-safe.
  *
- * <p>Invariant: a round obeys holds that were current after it found its objects unreferenced. A
- * view is taken after its hold is placed, so the view of any later hold cannot refer to them.
+ * <p>A round gathers facts in the order that {@link ObjectDeletionPolicy#decide} requires, and
+ * deletes only the objects that it allows.
  */
 final class GarbageCollector {
   /** Enough for several parallel batch deletes if each row is a small file. */
@@ -79,7 +83,7 @@ final class GarbageCollector {
   /**
    * The work for one garbage row, or one retained slice.
    *
-   * @param areShared whether other files may reference some of the objects
+   * @param facts what is known about all of the objects
    * @param rowsToDelete the rows to delete once the objects are deleted
    * @param last whether this step finishes the garbage row
    * @param cost the number of objects, but at least one for each chunk
@@ -87,10 +91,22 @@ final class GarbageCollector {
   private record GarbageBatch(
       Row row,
       ReferencedObjectSet objects,
-      boolean areShared,
+      ObjectFacts facts,
       ForgetGarbage rowsToDelete,
       boolean last,
-      int cost) {}
+      int cost) {
+    boolean areShared() {
+      return facts.isTrue(Fact.SHARED);
+    }
+
+    GarbageBatch with(Fact fact, boolean value) {
+      return new GarbageBatch(row, objects, facts.with(fact, value), rowsToDelete, last, cost);
+    }
+
+    GarbageBatch withObjects(ReferencedObjectSet some) {
+      return new GarbageBatch(row, some, facts, rowsToDelete, last, cost);
+    }
+  }
 
   /**
    * Deletes a batch of garbage of one file system in one group.
@@ -120,7 +136,10 @@ final class GarbageCollector {
       return false;
     }
     HoldsReply held = holds.read(fileSystem);
-    if (HoldStates.suspendsCollection(held.getHolds())) {
+    ObjectFacts round =
+        ObjectFacts.of(ObjectFacts.Source.GARBAGE)
+            .with(Fact.HOLD_OPEN, HoldStates.suspendsCollection(held.getHolds()));
+    if (isFinalKeep(round)) {
       return false;
     }
     // a snapshot takes objects from its view, which their file may have dropped as unshared
@@ -129,36 +148,60 @@ final class GarbageCollector {
     int taken = 0;
     for (int budget = OBJECTS_PER_ROUND; budget > 0 && taken < garbage.size(); taken++) {
       Row row = garbage.get(taken);
-      if (isCollectable(group, leadership, row)) {
-        GarbageBatch step = step(group, row, budget, sharedUpTo);
+      ObjectFacts facts =
+          round.with(Fact.COMPACTION_UNSETTLED, !isCollectable(group, leadership, row));
+      if (!isFinalKeep(facts)) {
+        GarbageBatch step = step(group, row, facts, budget, sharedUpTo);
         budget -= step.cost;
         steps.add(step);
       }
     }
     InlineUploadQueue uploads =
         steps.isEmpty() ? null : leadership.uploads().current(fileSystem.getId());
-    if (uploads != null) {
-      steps.removeIf(step -> !cancelUploads(uploads, step, held.getHolds().getHadSnapshot()));
+    boolean hadSnapshot = held.getHolds().getHadSnapshot();
+    steps.replaceAll(
+        step ->
+            step.with(
+                Fact.UPLOAD_IN_FLIGHT,
+                uploads != null && !cancelUploads(uploads, step, hadSnapshot)));
+    steps.removeIf(step -> isFinalKeep(step.facts));
+    ReferencedObjectSet cloned = checkClones(fileSystem, steps, held.getHolds());
+    ReferencedObjectSet inBackups = findInBackups(group, steps, held);
+    boolean leaderChanged = group.leadership() != leadership;
+
+    List<GarbageBatch> decided = new ArrayList<>();
+    ReferencedObjectSet retained = new ReferencedObjectSet();
+    for (GarbageBatch step : steps) {
+      ObjectFacts ofRow = step.facts.with(Fact.LEADER_CHANGED, leaderChanged);
+      GarbageVerdicts verdicts =
+          new GarbageVerdicts(
+              step.objects,
+              (slice, block) ->
+                  (cloned.contains(slice, block) ? ofRow.with(Fact.CLONE_REFERENCE, true) : ofRow)
+                      .with(Fact.BACKUP_REFERENCE, inBackups.contains(slice, block)));
+      if (!verdicts.keepsRow()) {
+        retained.addAll(verdicts.objects(Action.RETAIN));
+        decided.add(step.withObjects(verdicts.objects(Action.DELETE)));
+      }
     }
-    if (!excludeReferenced(fileSystem, steps, held.getHolds())) {
-      steps.removeIf(GarbageBatch::areShared);
+    if (leaderChanged) {
+      return false;
     }
     // only the step that exhausted the budget can be unfinished
-    int finished = steps.stream().allMatch(GarbageBatch::last) ? taken : taken - 1;
+    int finished = decided.stream().allMatch(GarbageBatch::last) ? taken : taken - 1;
     boolean more = garbage.size() == GARBAGE_PER_ROUND || finished < garbage.size();
     if (more) {
       page.resumeAt(finished);
     }
-    if (group.leadership() != leadership) {
-      // the next leader's compactions may be about to use objects that appear to be garbage
-      return false;
+    if (!decided.isEmpty()) {
+      retain(group, leadership, fileSystem, retained, held);
+      deleteAndForget(group, leadership, fileSystem, page, decided);
     }
-    if (steps.isEmpty()) {
-      return more;
-    }
-    retain(group, leadership, fileSystem, steps, held);
-    deleteAndForget(group, leadership, fileSystem, page, steps);
     return more;
+  }
+
+  private static boolean isFinalKeep(ObjectFacts facts) {
+    return ObjectDeletionPolicy.decide(facts).isFinalKeep();
   }
 
   /** Returns false if an upload is in flight. A snapshot may have uploaded any block itself. */
@@ -172,28 +215,33 @@ final class GarbageCollector {
     return uploads.cancel(RowKeys.inodeOf(step.row.key()), objects);
   }
 
-  /** Moves the objects that a backup may refer to from the steps to the retained table. */
-  private static void retain(
-      MetadataRaftGroup group,
-      LeaderState leadership,
-      FileSystem fileSystem,
-      List<GarbageBatch> steps,
-      HoldsReply held)
-      throws ErrorCodeException {
-    ReferencedObjectSet retained = new ReferencedObjectSet();
+  /** Returns the objects of the steps that a complete backup may refer to. */
+  private static ReferencedObjectSet findInBackups(
+      MetadataRaftGroup group, List<GarbageBatch> steps, HoldsReply held) {
+    ReferencedObjectSet found = new ReferencedObjectSet();
     for (BackupReferences references : held.getReferencesList()) {
       BackupSliceFilter backup = new BackupSliceFilter(references);
       for (GarbageBatch step : steps) {
         // a clone may have kept older garbage in use until after the backup
-        if (step.areShared
+        if (step.areShared()
             || !backup.includesEntry(group.id(), RowKeys.garbageNumberOf(step.row.key()))) {
           step.objects.toSlices().stream()
               .filter(slice -> backup.mayInclude(new SliceId(slice.getId())))
-              .forEach(retained::add);
+              .forEach(found::add);
         }
       }
     }
-    steps.forEach(step -> step.objects.removeAll(retained));
+    return found;
+  }
+
+  /** Records objects in the retained table, under the newest hold. */
+  private static void retain(
+      MetadataRaftGroup group,
+      LeaderState leadership,
+      FileSystem fileSystem,
+      ReferencedObjectSet retained,
+      HoldsReply held)
+      throws ErrorCodeException {
     List<Slice> slices = retained.toSlices();
     List<ObjectHold> backups = held.getHolds().getHoldsList();
     BlockingProposer.proposeYielding(
@@ -213,7 +261,7 @@ final class GarbageCollector {
   private boolean collectReleased(
       MetadataRaftGroup group, LeaderState leadership, FileSystem fileSystem) throws IOException {
     Predicate<Row> isReleased =
-        row -> HoldStates.isReleased(fileSystem.getHolds(), HoldKeys.holdOf(row.key()));
+        row -> ObjectDeletionPolicy.decide(retainedFacts(fileSystem, row)).allowsDeletion();
     if (!fileSystem.hasHolds()
         || group.rows().scan(HoldKeys.retainedBytes(fileSystem.getId()), null, 1).stream()
             .noneMatch(isReleased)) {
@@ -235,7 +283,9 @@ final class GarbageCollector {
       objects.add(row.parse(Slice.parser()));
       ForgetGarbage forget =
           ForgetGarbage.newBuilder().addKeys(ByteString.copyFrom(row.key())).build();
-      steps.add(new GarbageBatch(row, objects, false, forget, true, objects.size()));
+      steps.add(
+          new GarbageBatch(
+              row, objects, retainedFacts(fileSystem, row), forget, true, objects.size()));
       budget -= objects.size();
     }
     boolean more = budget <= 0 || steps.size() == GARBAGE_PER_ROUND;
@@ -244,6 +294,13 @@ final class GarbageCollector {
     }
     deleteAndForget(group, leadership, fileSystem, page, steps);
     return more;
+  }
+
+  private static ObjectFacts retainedFacts(FileSystem fileSystem, Row row) {
+    return ObjectFacts.of(ObjectFacts.Source.RETAINED)
+        .with(
+            Fact.BACKUP_REFERENCE,
+            !HoldStates.isReleased(fileSystem.getHolds(), HoldKeys.holdOf(row.key())));
   }
 
   private void deleteAndForget(
@@ -292,25 +349,31 @@ final class GarbageCollector {
   }
 
   /**
-   * Removes objects that other files still reference from the steps. The last file to release an
-   * object deletes it.
+   * Asks all groups about the shared steps, and adds the facts that hold for a whole step. They
+   * stay unknown if the references cannot be determined right now.
    *
-   * @return false if the references cannot be determined right now
+   * @return the objects that other files were found to reference
    */
-  private boolean excludeReferenced(
+  private ReferencedObjectSet checkClones(
       FileSystem fileSystem, List<GarbageBatch> steps, ObjectHolds held) {
     ReferencedObjectSet possiblyShared = new ReferencedObjectSet();
     steps.stream()
         .filter(GarbageBatch::areShared)
         .forEach(step -> possiblyShared.addAll(step.objects));
+    ReferencedObjectSet used = new ReferencedObjectSet();
     try {
-      ReferencedObjectSet used = shared.findReferenced(fileSystem, possiblyShared);
-      steps.forEach(step -> step.objects.removeAll(used));
-      // a view taken during the check may contain a clone that was deleted before its group replied
-      return possiblyShared.isEmpty()
-          || holds.read(fileSystem).getHolds().getGeneration() == held.getGeneration();
+      used.addAll(shared.findReferenced(fileSystem, possiblyShared));
+      boolean holdPlaced =
+          !possiblyShared.isEmpty()
+              && holds.read(fileSystem).getHolds().getGeneration() != held.getGeneration();
+      steps.replaceAll(
+          step ->
+              step.areShared()
+                  ? step.with(Fact.CLONE_REFERENCE, false).with(Fact.HOLD_PLACED_SINCE, holdPlaced)
+                  : step);
+      return used;
     } catch (ErrorCodeException e) {
-      return false;
+      return used;
     }
   }
 
@@ -375,7 +438,8 @@ final class GarbageCollector {
   /**
    * Builds the step for a garbage row. It takes chunks of a deleted file until the budget is spent.
    */
-  private static GarbageBatch step(MetadataRaftGroup group, Row row, int budget, long sharedUpTo) {
+  private static GarbageBatch step(
+      MetadataRaftGroup group, Row row, ObjectFacts facts, int budget, long sharedUpTo) {
     Garbage left = row.parse(Garbage.parser());
     int fileSystem = RowKeys.fileSystemOf(row.key());
     long inode = RowKeys.inodeOf(row.key());
@@ -405,7 +469,8 @@ final class GarbageCollector {
     if (last) {
       forget.addKeys(ByteString.copyFrom(row.key()));
     }
-    return new GarbageBatch(row, objects, areShared, forget.build(), last, cost);
+    return new GarbageBatch(
+        row, objects, facts.with(Fact.SHARED, areShared), forget.build(), last, cost);
   }
 
   private static List<String> keys(FileSystem fileSystem, ReferencedObjectSet blocks) {

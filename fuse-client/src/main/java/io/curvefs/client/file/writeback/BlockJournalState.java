@@ -2,6 +2,8 @@ package io.curvefs.client.file.writeback;
 
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
+import io.curvefs.slice.ObjectDeletionPolicy;
+import io.curvefs.slice.ObjectFacts;
 
 /** The write-back journal state of one block. Guarded by its file's lock. */
 final class BlockJournalState implements PendingBlock.StagingState {
@@ -36,11 +38,20 @@ final class BlockJournalState implements PendingBlock.StagingState {
   /** Whether an upload from memory was started because the journal did not accept the block. */
   boolean dispatched;
 
-  /**
-   * Whether the block's object will never be referenced. An upload in flight deletes it on
-   * completion.
-   */
-  boolean unwanted;
+  /** Whether the block was dropped, so that no further commit of it will be sent. */
+  boolean dropped;
+
+  /** The number of its commits that were sent and not certainly rejected. */
+  int commitsSent;
+
+  /** Whether the mount may delete the block's object. */
+  boolean mayDeleteObject() {
+    return ObjectDeletionPolicy.decide(
+            ObjectFacts.of(ObjectFacts.Source.WRITER)
+                .with(ObjectFacts.Fact.WRITE_PENDING, !dropped)
+                .with(ObjectFacts.Fact.COMMIT_SENT, commitsSent > 0))
+        .allowsDeletion();
+  }
 
   /** Marks the block as durable in a journal under the given sequence number. */
   void markDurable(long itsWriter, long itsSequence) {

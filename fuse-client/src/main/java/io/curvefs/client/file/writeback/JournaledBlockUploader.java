@@ -247,12 +247,11 @@ final class JournaledBlockUploader
     boolean unwanted;
     boolean commitDue;
     synchronized (state) {
-      boolean wanted = state.pending.contains(block);
       block.uploaded |= good;
       if (good) {
         block.failedAttempt = 0;
       }
-      unwanted = good && !wanted && block.inline == null && BlockJournalState.of(block).unwanted;
+      unwanted = good && isDeletable(block);
       // A failed block holds up the blocks after it, but not those before it.
       BlockJournalState.of(block).uploadFailed = !good;
       commitDue = good ? bucket.isCommitDue() : bucket.isCommitDue(1);
@@ -292,6 +291,11 @@ final class JournaledBlockUploader
         onFileDeleted();
       }
     }
+  }
+
+  /** The caller holds the file's lock. */
+  private static boolean isDeletable(PendingBlock block) {
+    return block.uploaded && block.inline == null && BlockJournalState.of(block).mayDeleteObject();
   }
 
   /** Deletes objects that will never be referenced, in the background. */
@@ -349,6 +353,7 @@ final class JournaledBlockUploader
   @GuardedBy("state")
   public void prepare(List<PendingBlock> blocks, CommitExtents.Builder request) {
     PendingBlock last = blocks.get(blocks.size() - 1);
+    blocks.forEach(block -> BlockJournalState.of(block).commitsSent++);
     previousVisibleTurn = visibleTurn;
     visibleTurn = Math.max(visibleTurn, last.sequence);
     boolean late = !last.isWriteThrough() && state.attributes.isEmpty();
@@ -489,7 +494,7 @@ final class JournaledBlockUploader
   /** Removes the given blocks after the metaserver has truncated the file to zero length. */
   @GuardedBy("state")
   void onTruncatedToZero(List<PendingBlock> dropped) {
-    dropped.forEach(block -> BlockJournalState.of(block).unwanted = true);
+    dropped.forEach(block -> BlockJournalState.of(block).dropped = true);
     state.pending.removeAll(dropped);
     state.openSlice = null;
     lengthened = false;
@@ -503,7 +508,7 @@ final class JournaledBlockUploader
     List<PendingBlock> dropped;
     synchronized (state) {
       dropped = state.pending.all();
-      dropped.forEach(block -> BlockJournalState.of(block).unwanted = true);
+      dropped.forEach(block -> BlockJournalState.of(block).dropped = true);
       state.pending.removeAll(dropped.stream().filter(block -> !block.isWriteThrough()).toList());
       commitInDoubt = false;
       recovering = false;
@@ -513,8 +518,8 @@ final class JournaledBlockUploader
   }
 
   /**
-   * Removes blocks that are no longer pending from the journal, and deletes their unreferenced
-   * objects.
+   * Removes blocks that are no longer pending from the journal, and deletes the objects that no
+   * commit can have referenced.
    */
   void dropFromJournal(List<PendingBlock> dropped) {
     List<SliceBlockId> uploaded;
@@ -522,7 +527,7 @@ final class JournaledBlockUploader
     synchronized (state) {
       uploaded =
           dropped.stream()
-              .filter(block -> block.uploaded && block.inline == null)
+              .filter(JournaledBlockUploader::isDeletable)
               .map(block -> block.id)
               .toList();
       upTo =
@@ -543,6 +548,7 @@ final class JournaledBlockUploader
       for (StagedBlock block : blocks) {
         PendingBlock pending = JournaledBlockQueue.of(block);
         pending.sent = true; // a commit may have been sent
+        BlockJournalState.of(pending).commitsSent = 1;
         state.pending.add(pending);
         chunks.setBorn(block.generation());
         state.changed = block.staged();
@@ -580,6 +586,11 @@ final class JournaledBlockUploader
       throws ErrorCodeException {
     if (blocks.get(0).isWriteThrough()) {
       throw refused;
+    }
+    if (refused.errorCode() == ErrorCode.ENOENT) { // a retry of an applied commit gets its reply
+      synchronized (state) {
+        blocks.forEach(block -> BlockJournalState.of(block).commitsSent--);
+      }
     }
     handleCommitFailure(refused);
   }
