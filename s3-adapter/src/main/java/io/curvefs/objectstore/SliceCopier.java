@@ -3,6 +3,7 @@ package io.curvefs.objectstore;
 import io.curvefs.id.SliceId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.ImportedObject;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
@@ -15,10 +16,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Future;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
@@ -47,6 +49,8 @@ public final class SliceCopier {
           new ThreadPoolExecutor.CallerRunsPolicy());
 
   private final ImportedRangeReader imported;
+  private final Scheduler scheduler;
+  private final Executor fetchers;
 
   /** Reads a range of an imported slice, filling the buffers without moving their positions. */
   @FunctionalInterface
@@ -56,13 +60,30 @@ public final class SliceCopier {
 
   /** Creates a copier for extents that are not imported. */
   public SliceCopier() {
+    this(Scheduler.SYSTEM, FETCHERS);
+  }
+
+  /**
+   * Creates a copier for extents that are not imported.
+   *
+   * @param fetchers runs the blocking GETs, at most 64 for each copy
+   */
+  public SliceCopier(Scheduler scheduler, Executor fetchers) {
     this(
+        scheduler,
+        fetchers,
         (object, sliceOffset, into) -> {
           throw new IllegalArgumentException("this copier cannot read imported extents");
         });
   }
 
   public SliceCopier(ImportedRangeReader imported) {
+    this(Scheduler.SYSTEM, FETCHERS, imported);
+  }
+
+  private SliceCopier(Scheduler scheduler, Executor fetchers, ImportedRangeReader imported) {
+    this.scheduler = scheduler;
+    this.fetchers = fetchers;
     this.imported = imported;
   }
 
@@ -196,7 +217,7 @@ public final class SliceCopier {
    * Reads source objects in parallel batches. Each is read whole, even if little of it is visible,
    * so that its checksum is verified and corrupt data is never rewritten with a valid checksum.
    */
-  private static final class SourceReader {
+  private final class SourceReader {
     private final ObjectStore store;
     private final String uuid;
     private final ObjectCache cache;
@@ -243,27 +264,28 @@ public final class SliceCopier {
       return next;
     }
 
+    private void load(Source source, ByteBuffer whole) {
+      try {
+        if (!cache.tryLoad(source.slice, source.index, whole.duplicate())) {
+          store.get(source.key, source.length, 0, source.length, List.of(whole.duplicate()));
+        }
+      } catch (IOException e) {
+        throw new CompletionException(e);
+      }
+    }
+
     private void fetch(Set<Source> next) throws IOException {
       batch.keySet().retainAll(next);
-      List<Callable<ByteBuffer>> gets = new ArrayList<>();
+      List<CompletableFuture<Void>> gets = new ArrayList<>();
       for (Source source : next) {
         if (batch.computeIfAbsent(source, absent -> cache.find(absent.key)) == null) {
           ByteBuffer whole = ByteBuffer.allocate(source.length);
           batch.put(source, whole);
-          gets.add(
-              () -> {
-                if (!cache.tryLoad(source.slice, source.index, whole.duplicate())) {
-                  store.get(
-                      source.key, source.length, 0, source.length, List.of(whole.duplicate()));
-                }
-                return whole;
-              });
+          gets.add(CompletableFuture.runAsync(() -> load(source, whole), fetchers));
         }
       }
       try {
-        for (Future<ByteBuffer> get : FETCHERS.invokeAll(gets)) {
-          get.get();
-        }
+        scheduler.await(CompletableFuture.allOf(gets.toArray(CompletableFuture<?>[]::new)));
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
         throw new InterruptedIOException("interrupted while reading the objects to compact");

@@ -17,6 +17,7 @@ import io.curvefs.proto.BackupHeader;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.ObjectHold;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.BufferedOutputStream;
 import java.io.FileOutputStream;
 import java.io.IOException;
@@ -97,7 +98,8 @@ public final class BackupCommand extends MetaServerRequestCommand {
       AdminClient client, List<FileSystem> held, AtomicFileReplacement whole) throws IOException {
     BackupHolds.CoordinatorCall coordinator =
         request -> client.callCoordinatorIfSupported(request, "upgrade them, or omit --hold");
-    try (BackupHolds holds = BackupHolds.begin(coordinator, ObjectHold.Kind.MANUAL_BACKUP, held)) {
+    try (BackupHolds holds =
+        BackupHolds.begin(Scheduler.SYSTEM, coordinator, ObjectHold.Kind.MANUAL_BACKUP, held)) {
       BackupSummary saved;
       try (MetadataSnapshot cut = ManualViews.take(client)) {
         saved = write(cut, holds, whole.partial());

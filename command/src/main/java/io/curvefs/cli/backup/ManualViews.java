@@ -12,7 +12,22 @@ public final class ManualViews {
   public static MetadataSnapshot take(AdminClient client) throws IOException {
     return MetadataSnapshot.take(
         new MetadataSnapshot.Source(
-            client.rpc(), client.leaders(), timeout -> client.route("", timeout)),
+            client.rpc(),
+            client.leaders(),
+            timeout -> client.route("", timeout),
+            ManualViews::addShutdownHook),
         BackupHold.Purpose.MANUAL);
+  }
+
+  private static Runnable addShutdownHook(Runnable task) {
+    Thread hook = new Thread(task, "release-view");
+    Runtime.getRuntime().addShutdownHook(hook);
+    return () -> {
+      try {
+        Runtime.getRuntime().removeShutdownHook(hook);
+      } catch (IllegalStateException e) {
+        // the JVM is already shutting down
+      }
+    };
   }
 }

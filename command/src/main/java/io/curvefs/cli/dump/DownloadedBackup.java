@@ -21,6 +21,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.HoldChange;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.ObjectHold;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.InlineBlocks;
 import java.io.IOException;
@@ -142,6 +143,7 @@ record DownloadedBackup(FileSystem settings, DumpSnapshotRowStore rows, DumpFile
     }
     try (BackupHolds hold =
         BackupHolds.begin(
+            Scheduler.SYSTEM,
             request -> client.callCoordinator(request, CommandTimeouts.LONG),
             ObjectHold.Kind.AUTOMATIC_BACKUP,
             List.of(recovered))) {

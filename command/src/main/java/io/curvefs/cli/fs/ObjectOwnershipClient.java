@@ -13,6 +13,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.SetBucketRequest;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
@@ -44,7 +45,9 @@ public final class ObjectOwnershipClient {
     }
     UnownedBucketMarker parked =
         UnownedBucketMarker.withNewToken(
-            UnownedBucketMarker.Reason.RELEASED, fileSystem.getObjectStore().getBucket());
+            UnownedBucketMarker.Reason.RELEASED,
+            fileSystem.getObjectStore().getBucket(),
+            Scheduler.SYSTEM.random());
     sendDetach(
         CoordinateRequest.newBuilder()
             .setSetBucket(
@@ -59,7 +62,9 @@ public final class ObjectOwnershipClient {
   public UnownedBucketMarker create(CreateFsRequest.Builder request) throws IOException {
     UnownedBucketMarker parked =
         UnownedBucketMarker.withNewToken(
-            UnownedBucketMarker.Reason.LOADING, request.getObjectStore().getBucket());
+            UnownedBucketMarker.Reason.LOADING,
+            request.getObjectStore().getBucket(),
+            Scheduler.SYSTEM.random());
     request.setName(name).getObjectStoreBuilder().setBucket(parked.text());
     sendDetach(CoordinateRequest.newBuilder().setCreateFs(request), parked);
     FsCreateCommand.warnAboutIgnoredSettings(client, request.build());

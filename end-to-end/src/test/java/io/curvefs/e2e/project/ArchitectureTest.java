@@ -490,6 +490,21 @@ class ArchitectureTest {
           .dependOnClassesThat()
           .resideInAPackage("picocli..");
 
+  /** The classes of the metadata layer that the simulation replaces. */
+  private static final DescribedPredicate<JavaClass> SYSTEM_ADAPTERS =
+      resideInAnyPackage("io.curvefs.metaserver.raft..") // JRaft
+          .or(nameMatching(".*[.](ServerEnvironment|RaftPortConnectivity)([$].*)?"));
+
+  /** Otherwise the simulation could not replay a failure from its seed. */
+  @ArchTest
+  static final ArchRule theMetadataLayerUsesOnlyItsSchedulerAndNetwork =
+      noClasses()
+          .that(
+              resideInAnyPackage("io.curvefs.metaserver..", "io.curvefs.client.meta..")
+                  .or(nameMatching(".*[.]LeaderClient([$].*)?"))
+                  .and(not(SYSTEM_ADAPTERS)))
+          .should(new BypassTheScheduler());
+
   @ArchTest
   static final ArchRule packagesFormNoCycle =
       slices().matching("io.curvefs.(**)").should().beFreeOfCycles();

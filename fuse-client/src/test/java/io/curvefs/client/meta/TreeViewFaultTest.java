@@ -160,7 +160,8 @@ class TreeViewFaultTest {
             timeout ->
                 reads.getAndIncrement() == 0
                     ? Routing.getDefaultInstance()
-                    : real.routing().read(timeout)),
+                    : real.routing().read(timeout),
+            real.exitHooks()),
         BackupHold.Purpose.SNAPSHOT);
   }
 

@@ -16,10 +16,13 @@ import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.ConnectionAcceptor;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
-import io.curvefs.runtime.rpc.RpcClient;
+import io.curvefs.runtime.rpc.Network;
+import io.curvefs.runtime.rpc.ReplyBacklog;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.RpcListener;
 import io.curvefs.runtime.rpc.RpcMethod;
-import io.curvefs.runtime.rpc.RpcServer;
+import io.curvefs.runtime.rpc.RpcTransport;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.time.Duration;
@@ -31,7 +34,6 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.locks.LockSupport;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -43,7 +45,12 @@ import org.slf4j.LoggerFactory;
  *
  * @param waiting called once if this server is listening but has to wait for another
  */
-public record ClusterKeyBootstrap(MetaServerConfig config, ClusterKeyStore keys, Runnable waiting) {
+public record ClusterKeyBootstrap(
+    MetaServerConfig config,
+    ClusterKeyStore keys,
+    Runnable waiting,
+    Scheduler scheduler,
+    Network network) {
   private static final Logger log = LoggerFactory.getLogger(ClusterKeyBootstrap.class);
   private static final Duration HELLO_TIMEOUT = Duration.ofSeconds(3);
   private static final Duration KEY_TIMEOUT = Duration.ofSeconds(10);
@@ -69,7 +76,7 @@ public record ClusterKeyBootstrap(MetaServerConfig config, ClusterKeyStore keys,
       awaitFirst();
       return;
     }
-    Deadline deadline = Deadline.in(ClusterJoiner.JOIN_TIMEOUT);
+    Deadline deadline = Deadline.in(scheduler, ClusterJoiner.JOIN_TIMEOUT);
     while (!retryAfterPause()) {
       if (deadline.hasPassed()) {
         throw ClusterJoiner.noServerRespondsError(config.join());
@@ -85,28 +92,30 @@ public record ClusterKeyBootstrap(MetaServerConfig config, ClusterKeyStore keys,
         ("metaserver %s is waiting for metaserver %s at %s, which generates the key of a"
                 + " new cluster: start it")
             .formatted(config.id(), first(), config.peers().get(first()));
-    RpcServer placeholderServer =
-        RpcServer.start(
+    RpcListener placeholderServer =
+        network.listen(
             config.listen(),
             1,
             ConnectionAcceptor.unauthenticated(
-                (method, request, deadline) -> RpcErrors.failedWith(ErrorCode.BUSY, why)));
+                (method, request, deadline) -> RpcErrors.failedWith(ErrorCode.BUSY, why)),
+            new ReplyBacklog(1),
+            () -> {});
     try (placeholderServer) {
       waiting.run();
-      Deadline reminder = Deadline.in(Duration.ZERO);
+      Deadline reminder = Deadline.in(scheduler, Duration.ZERO);
       while (!retryAfterPause()) {
         if (reminder.hasPassed()) {
           log.warn(
               "{}. If the cluster is not new, pass this server an admin token with --token-file",
               why);
-          reminder = Deadline.in(REMINDER_INTERVAL);
+          reminder = Deadline.in(scheduler, REMINDER_INTERVAL);
         }
       }
     }
   }
 
   private boolean retryAfterPause() throws IOException {
-    LockSupport.parkNanos(PAUSE.toNanos());
+    scheduler.pause(PAUSE);
     if (Thread.interrupted()) {
       throw new InterruptedIOException("interrupted while waiting for other metaservers");
     }
@@ -143,7 +152,7 @@ public record ClusterKeyBootstrap(MetaServerConfig config, ClusterKeyStore keys,
     others.addAll(config.peers().values());
     others.remove(config.peers().get(config.id()));
     Map<HostPort, PeerAuthMode> seen = new LinkedHashMap<>();
-    try (RpcClient rpc = new RpcClient(1, ClientCredentials.none())) {
+    try (RpcTransport rpc = network.connect(1, ClientCredentials.none())) {
       Map<HostPort, CompletableFuture<PeerAuthMode>> asked = new LinkedHashMap<>();
       for (HostPort other : others) {
         asked.put(
@@ -161,7 +170,7 @@ public record ClusterKeyBootstrap(MetaServerConfig config, ClusterKeyStore keys,
                             ? PeerAuthMode.CLOSED
                             : PeerAuthMode.NOTHING));
       }
-      asked.forEach((other, answer) -> seen.put(other, answer.join()));
+      asked.forEach((other, answer) -> seen.put(other, scheduler.join(answer)));
     }
     return seen;
   }
@@ -209,10 +218,10 @@ public record ClusterKeyBootstrap(MetaServerConfig config, ClusterKeyStore keys,
 
   private void fetch(HostPort server, ClientCredentials passport, KeyRequest.Builder request)
       throws IOException {
-    try (RpcClient rpc = new RpcClient(1, passport)) {
+    try (RpcTransport rpc = network.connect(1, passport)) {
       KeptKey theirs =
-          rpc.call(server, RpcMethod.KEY, request.build(), KeyReply.class, KEY_TIMEOUT)
-              .join()
+          scheduler
+              .join(rpc.call(server, RpcMethod.KEY, request.build(), KeyReply.class, KEY_TIMEOUT))
               .getKept();
       if (!theirs.getKey().equals(keys.forOthers().getKey())) {
         keys.store(theirs);

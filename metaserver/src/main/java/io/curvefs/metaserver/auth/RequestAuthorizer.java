@@ -28,6 +28,7 @@ import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcHandler;
 import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.time.HostClock;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.util.Map;
@@ -52,6 +53,7 @@ public record RequestAuthorizer(
     ClusterKeyStore keys,
     Map<ServerId, HostPort> peers,
     HeartbeatSender heartbeats,
+    HostClock clock,
     Executor blockingExecutor,
     RpcHandler delegate)
     implements ConnectionAcceptor {
@@ -113,7 +115,7 @@ public record RequestAuthorizer(
   private final class ConnectionAuthorizer implements ConnectionHandler {
     private final InetAddress from;
     private final boolean hasTls;
-    private final AdminRequestLog adminRequests = new AdminRequestLog(System::nanoTime);
+    private final AdminRequestLog adminRequests = new AdminRequestLog(clock::nanoTime);
 
     /** The caller's identity, which has no grant until the connection has authenticated. */
     private Asker caller;

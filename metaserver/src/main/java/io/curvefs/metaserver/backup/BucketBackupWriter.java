@@ -7,6 +7,7 @@ import io.curvefs.proto.BackupManifest;
 import io.curvefs.proto.BackupRow;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Partition;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.util.ArrayList;
@@ -33,7 +34,8 @@ public final class BucketBackupWriter implements AutoCloseable {
   private boolean mayBePublished;
   private boolean isPublished;
 
-  public BucketBackupWriter(BucketBackups bucket, String name, int fileSystem, BackupHeader header)
+  public BucketBackupWriter(
+      Scheduler scheduler, BucketBackups bucket, String name, int fileSystem, BackupHeader header)
       throws IOException {
     this.bucket = bucket;
     this.name = name;
@@ -41,7 +43,7 @@ public final class BucketBackupWriter implements AutoCloseable {
     partitions = ByteString.copyFrom(RowKeys.partitions(fileSystem));
     settings = ByteString.copyFrom(RowKeys.fileSystem(fileSystem));
     manifest.setHeader(header).setPartBytes(PartOutputStream.PART_BYTES);
-    parts = new PartOutputStream(bucket, name);
+    parts = new PartOutputStream(scheduler, bucket, name);
     gzip = new FastGzipStream(parts);
     writer = new BackupWriter(gzip, header);
   }

@@ -31,9 +31,8 @@ import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.rpc.RpcTransport;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
-import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -44,7 +43,7 @@ import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
+import java.util.concurrent.Semaphore;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -67,14 +66,14 @@ public final class MetadataSnapshot implements AutoCloseable {
 
   private static final int READ_ATTEMPTS_MAX = 4;
   private static final int ATTEMPTS_MAX = 5;
-  private static final SecureRandom RANDOM = new SecureRandom();
 
   private static final Comparator<ByteString> KEY_ORDER =
       ByteString.unsignedLexicographicalComparator();
 
   private final Source source;
+  private final Scheduler scheduler;
   private final BackupHold hold;
-  private final long number = RANDOM.nextLong();
+  private final long number;
 
   /** Groups with rows that have not been read yet. */
   private final Queue<SnapshotReadCursor> cursors = new ArrayDeque<>();
@@ -83,7 +82,7 @@ public final class MetadataSnapshot implements AutoCloseable {
   private final List<SnapshotReadCursor> frozen = new CopyOnWriteArrayList<>();
 
   /** Releases a command's snapshot on exit, instead of letting it expire on the servers. */
-  private final Thread atExit = new Thread(() -> release().join(), "release-view");
+  private Runnable removeExitHook = () -> {};
 
   private long estimatedRows;
   private Duration writePause = Duration.ZERO;
@@ -103,8 +102,32 @@ public final class MetadataSnapshot implements AutoCloseable {
     Routing read(Duration timeout) throws IOException;
   }
 
-  /** A connection to a cluster, with admin rights. Thread-safe. */
-  public record Source(RpcTransport rpc, LeaderClient leaders, RoutingReader routing) {
+  /** Runs tasks when the process is terminated. */
+  @FunctionalInterface
+  public interface ExitHooks {
+    /** For a process whose snapshots may simply expire. */
+    ExitHooks NONE = task -> () -> {};
+
+    /** Returns the action that removes the task again. */
+    Runnable add(Runnable task);
+  }
+
+  /**
+   * A connection to a cluster, with admin rights. Thread-safe.
+   *
+   * @param pauseTurn admits one pause at a time, because overlapping ones add up to a long one
+   */
+  public record Source(
+      RpcTransport rpc,
+      LeaderClient leaders,
+      RoutingReader routing,
+      ExitHooks exitHooks,
+      Semaphore pauseTurn) {
+    public Source(
+        RpcTransport rpc, LeaderClient leaders, RoutingReader routing, ExitHooks exitHooks) {
+      this(rpc, leaders, routing, exitHooks, rpc.scheduler().newSemaphore(1, false));
+    }
+
     /** For a client that learns the members of the groups by itself. */
     public Source(RpcTransport rpc, LeaderClient leaders) {
       this(
@@ -112,16 +135,20 @@ public final class MetadataSnapshot implements AutoCloseable {
           leaders,
           timeout ->
               await(
+                      rpc.scheduler(),
                       leaders.coordinate(
                           CoordinateRequest.newBuilder()
                               .setGetRouting(GetRouting.getDefaultInstance()),
                           timeout))
-                  .getRouting());
+                  .getRouting(),
+          ExitHooks.NONE);
     }
   }
 
   private MetadataSnapshot(Source source, BackupHold hold) {
     this.source = source;
+    this.scheduler = source.rpc.scheduler();
+    this.number = scheduler.random().nextLong();
     this.hold = hold;
   }
 
@@ -133,8 +160,7 @@ public final class MetadataSnapshot implements AutoCloseable {
   public static MetadataSnapshot take(Source source, BackupHold.Purpose purpose)
       throws IOException {
     Routing routing = source.routing.read(RPC_TIMEOUT);
-    boolean isCommand = purpose == BackupHold.Purpose.MANUAL;
-    if (isCommand) {
+    if (purpose == BackupHold.Purpose.MANUAL) {
       requireNewServers(source, routing);
     }
     for (int attempt = 1; ; attempt++) {
@@ -145,11 +171,13 @@ public final class MetadataSnapshot implements AutoCloseable {
       }
       MetadataSnapshot snapshot = new MetadataSnapshot(source, hold.build());
       try {
-        if (isCommand) {
-          Runtime.getRuntime().addShutdownHook(snapshot.atExit);
-        }
-        synchronized (source) { // overlapping pauses would add up to a long one
+        snapshot.removeExitHook =
+            source.exitHooks.add(() -> snapshot.scheduler.join(snapshot.release()));
+        source.pauseTurn.acquireUninterruptibly();
+        try {
           snapshot.freeze();
+        } finally {
+          source.pauseTurn.release();
         }
         return snapshot;
       } catch (IOException | RuntimeException | Error e) {
@@ -160,7 +188,7 @@ public final class MetadataSnapshot implements AutoCloseable {
           throw e;
         }
       }
-      backOff(attempt);
+      backOff(source.rpc.scheduler(), attempt);
     }
   }
 
@@ -176,7 +204,7 @@ public final class MetadataSnapshot implements AutoCloseable {
     }
     for (CompletableFuture<BackupReply> probe : probes) {
       try {
-        await(probe);
+        await(source.rpc.scheduler(), probe);
       } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.BAD_REQUEST) { // from an older metaserver
           throw e;
@@ -192,7 +220,7 @@ public final class MetadataSnapshot implements AutoCloseable {
         RpcMethod.BACKUP,
         request.build(),
         BackupReply.class,
-        Deadline.in(timeout));
+        Deadline.in(source.rpc.scheduler(), timeout));
   }
 
   private static void requireNewServers(Source source, Routing routing) throws IOException {
@@ -201,6 +229,7 @@ public final class MetadataSnapshot implements AutoCloseable {
       try {
         hello =
             await(
+                source.rpc.scheduler(),
                 source.rpc.call(
                     LeaderClient.address(server),
                     RpcMethod.HELLO,
@@ -222,7 +251,7 @@ public final class MetadataSnapshot implements AutoCloseable {
   }
 
   private void freeze() throws IOException {
-    long begun = System.nanoTime();
+    long begun = scheduler.nanoTime();
     pauseGroups(List.of(0));
     Routing routing = source.routing.read(RPC_TIMEOUT); // no new group can be created from here on
     CoordinateRequest.Builder list =
@@ -230,10 +259,12 @@ public final class MetadataSnapshot implements AutoCloseable {
     header =
         header.toBuilder()
             .setClusterUuid(routing.getClusterUuid())
-            .setTime(WallClock.SYSTEM.now())
+            .setTime(scheduler.now())
             .setFormatVersion(routing.getFormatVersion())
             .setImports(
-                await(source.leaders.coordinate(list, RPC_TIMEOUT)).getFileSystemsList().stream()
+                await(scheduler, source.leaders.coordinate(list, RPC_TIMEOUT))
+                    .getFileSystemsList()
+                    .stream()
                     .anyMatch(status -> status.getFileSystem().getSourcesCount() > 0))
             .build();
     pauseGroups(routing.getGroupsList().stream().map(GroupInfo::getId).toList());
@@ -242,9 +273,9 @@ public final class MetadataSnapshot implements AutoCloseable {
       going.add(send(part, request(part.group).setGoOn(BackupGoOn.getDefaultInstance())));
     }
     for (CompletableFuture<BackupReply> one : going) {
-      await(one);
+      await(scheduler, one);
     }
-    writePause = Duration.ofNanos(System.nanoTime() - begun);
+    writePause = Duration.ofNanos(scheduler.nanoTime() - begun);
   }
 
   private void pauseGroups(List<Integer> groups) throws IOException {
@@ -256,7 +287,7 @@ public final class MetadataSnapshot implements AutoCloseable {
     IOException failure = null;
     for (int i = 0; i < asked.size(); i++) { // await all, to record every group that was paused
       try {
-        BackupReply reply = await(asked.get(i));
+        BackupReply reply = await(scheduler, asked.get(i));
         int group = groups.get(i);
         SnapshotReadCursor part =
             new SnapshotReadCursor(group, reply.getServer(), ByteString.EMPTY);
@@ -337,7 +368,7 @@ public final class MetadataSnapshot implements AutoCloseable {
       if (after != null) {
         cursors.add(new SnapshotReadCursor(part.group, part.server, after));
       } else if (hold.getPurpose() != BackupHold.Purpose.SNAPSHOT || part.group == 0) {
-        release(part).join(); // no mount will read it
+        scheduler.join(release(part)); // no mount will read it
         frozen.removeIf(other -> other.group == part.group);
       }
       cursors.remove();
@@ -411,31 +442,30 @@ public final class MetadataSnapshot implements AutoCloseable {
       throws IOException {
     for (int attempt = 1; ; attempt++) {
       try {
-        return await(send(part, request, READ_TIMEOUT));
+        return await(scheduler, send(part, request, READ_TIMEOUT));
       } catch (ErrorCodeException e) {
         if (!RpcErrors.isTransient(e) || attempt == READ_ATTEMPTS_MAX) {
           throw new IOException(
               "reading group " + part.group + " failed; run the command again: " + e.getMessage(),
               e);
         }
-        backOff(attempt);
+        backOff(source.rpc.scheduler(), attempt);
       }
     }
   }
 
-  private static void backOff(int attempt) throws ErrorCodeException {
-    try {
-      TimeUnit.SECONDS.sleep(attempt);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
+  private static void backOff(Scheduler scheduler, int attempt) throws ErrorCodeException {
+    scheduler.pause(Duration.ofSeconds(attempt));
+    if (Thread.currentThread().isInterrupted()) {
       throw new ErrorCodeException(ErrorCode.EINTR);
     }
   }
 
   @CanIgnoreReturnValue
-  private static <T> T await(CompletableFuture<T> reply) throws ErrorCodeException {
+  private static <T> T await(Scheduler scheduler, CompletableFuture<T> reply)
+      throws ErrorCodeException {
     try {
-      return reply.get();
+      return scheduler.await(reply);
     } catch (ExecutionException e) {
       Throwable cause = RpcErrors.unwrap(e);
       if (cause instanceof ErrorCodeException rejected) {
@@ -465,12 +495,8 @@ public final class MetadataSnapshot implements AutoCloseable {
 
   @Override
   public void close() {
-    release().join();
+    scheduler.join(release());
     cursors.clear();
-    try {
-      Runtime.getRuntime().removeShutdownHook(atExit);
-    } catch (IllegalStateException e) {
-      // the JVM is already shutting down
-    }
+    removeExitHook.run();
   }
 }

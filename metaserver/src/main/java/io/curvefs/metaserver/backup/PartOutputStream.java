@@ -2,6 +2,7 @@ package io.curvefs.metaserver.backup;
 
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.ByteBuffer;
@@ -17,6 +18,7 @@ final class PartOutputStream extends OutputStream {
   static final int PART_BYTES = 2 << 20;
   static final int PUTS_MAX = 4;
 
+  private final Scheduler scheduler;
   private final BucketBackups bucket;
   private final String name;
   private final List<String> keys = new ArrayList<>();
@@ -24,7 +26,8 @@ final class PartOutputStream extends OutputStream {
   private ByteBuffer part = ByteBuffer.allocate(PART_BYTES);
   private long bytes;
 
-  PartOutputStream(BucketBackups bucket, String name) {
+  PartOutputStream(Scheduler scheduler, BucketBackups bucket, String name) {
+    this.scheduler = scheduler;
     this.bucket = bucket;
     this.name = name;
   }
@@ -77,7 +80,7 @@ final class PartOutputStream extends OutputStream {
   /** The store's timeout bounds the wait. */
   private void await(CompletableFuture<Void> put) throws IOException {
     try {
-      put.get();
+      scheduler.await(put);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw ObjectStoreException.interrupted("writing backup " + name, e);

@@ -128,9 +128,8 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
     if (older.stream().allMatch(server -> lost.contains(server.getId()))) {
       for (ServerInfo server : older) {
         ServerInfo updated = server.toBuilder().setFeatures(ServerFeatures.CURRENT).build();
-        JobStepRunner.await(
-            coordinator.propose(reign, ServerJoinLeaveHandler.register(updated)),
-            Deadline.in(STEP_TIMEOUT));
+        coordinator.await(
+            coordinator.propose(reign, ServerJoinLeaveHandler.register(updated)), STEP_TIMEOUT);
       }
     }
   }
@@ -204,7 +203,8 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
               .setGroup(move.group().value())
               .setLead(server(tables, move.to()))
               .build();
-      return steering.send(move.group(), request, Deadline.in(STEP_TIMEOUT));
+      return steering.send(
+          move.group(), request, Deadline.in(coordinator.scheduler(), STEP_TIMEOUT));
     }
     BalanceStep.Builder move = BalanceStepTracker.describe(step);
     return moves

@@ -20,7 +20,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
@@ -51,15 +50,15 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
     CompletedBackup backUp(FileSystem fileSystem, LongConsumer rowsWritten) throws IOException;
   }
 
-  private static final class Attempt {
-    final long id = ThreadLocalRandom.current().nextLong(1, Long.MAX_VALUE);
+  private final class Attempt {
+    final long id = coordinator.scheduler().random().nextLong(1, Long.MAX_VALUE);
     final AtomicLong rows = new AtomicLong();
     @Nullable CompletedBackup completed;
     String error = "";
   }
 
   /** One file system's attempts. Requests share the one that has not started yet. */
-  private static final class Attempts {
+  private final class Attempts {
     @Nullable Attempt requested;
     @Nullable Attempt running;
     @Nullable Attempt finished;

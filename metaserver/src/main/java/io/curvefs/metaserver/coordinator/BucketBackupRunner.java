@@ -48,7 +48,7 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
   /** Bounds the memory and the views of concurrent backups. */
   private static final int STREAMS_MAX = 4;
 
-  private final Semaphore streams = new Semaphore(STREAMS_MAX, true);
+  private final Semaphore streams;
   private final Coordinator coordinator;
   private final ObjectStoreProvider stores;
   private final LeaderClient leaders;
@@ -60,6 +60,7 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
       LeaderClient leaders,
       MetadataSnapshot.Source views) {
     this.coordinator = coordinator;
+    this.streams = coordinator.scheduler().newSemaphore(STREAMS_MAX, true);
     this.stores = stores;
     this.leaders = leaders;
     this.views = views;
@@ -82,11 +83,11 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
             RpcMethod.COORDINATE,
             request.build(),
             CoordinateReply.class,
-            Deadline.in(STEP_TIMEOUT)));
+            Deadline.in(coordinator.scheduler(), STEP_TIMEOUT)));
   }
 
-  private static <T> T await(CompletableFuture<T> step) throws IOException {
-    return JobStepRunner.await(step, Deadline.in(STEP_TIMEOUT));
+  private <T> T await(CompletableFuture<T> step) throws IOException {
+    return coordinator.await(step, STEP_TIMEOUT);
   }
 
   private static IOException leaderChanged() {
@@ -146,16 +147,19 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
     }
 
     private CompletedBackup write(List<BucketBackups.Listed> existing) throws IOException {
-      long begun = System.nanoTime();
-      String name = BucketBackups.nextName(Instant.now(), existing);
+      long begun = coordinator.scheduler().nanoTime();
+      String name =
+          BucketBackups.nextName(Instant.ofEpochMilli(coordinator.scheduler().millis()), existing);
       try (BackupHolds holds =
               BackupHolds.begin(
+                  coordinator.scheduler(),
                   BucketBackupRunner.this::call,
                   ObjectHold.Kind.AUTOMATIC_BACKUP,
                   List.of(fileSystem));
           MetadataSnapshot view = MetadataSnapshot.take(views, BackupHold.Purpose.AUTOMATIC);
           BucketBackupWriter writer =
-              new BucketBackupWriter(bucket, name, fileSystem.getId(), view.header())) {
+              new BucketBackupWriter(
+                  coordinator.scheduler(), bucket, name, fileSystem.getId(), view.header())) {
         List<ByteString> prefixes =
             new ArrayList<>(new BucketBackupRows(fileSystem.getId()).prefixes());
         prefixes.add(ByteString.copyFrom(RowKeys.appliedIndex())); // for the hold
@@ -177,7 +181,7 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
             .setName(name)
             .setTime(view.header().getTime())
             .setBytes(bytes)
-            .setMillis(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - begun))
+            .setMillis(TimeUnit.NANOSECONDS.toMillis(coordinator.scheduler().nanoTime() - begun))
             .build();
       }
     }

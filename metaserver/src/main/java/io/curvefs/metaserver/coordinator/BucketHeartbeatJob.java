@@ -12,7 +12,6 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SetObjectStore;
-import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -45,11 +44,11 @@ public final class BucketHeartbeatJob extends PeriodicCoordinatorJob {
       return result.getNow(Optional.empty()).equals(Optional.of(status));
     }
 
-    boolean isNextDue(FileSystem fileSystem) {
+    boolean isNextDue(FileSystem fileSystem, long nowNanos) {
       return found(Status.UNTRACKED)
           ? fileSystem.hasBucketBackup()
           : result.isDone()
-              && System.nanoTime() - startNanos >= BucketOwnership.HEARTBEAT_INTERVAL.toNanos();
+              && nowNanos - startNanos >= BucketOwnership.HEARTBEAT_INTERVAL.toNanos();
     }
   }
 
@@ -66,7 +65,7 @@ public final class BucketHeartbeatJob extends PeriodicCoordinatorJob {
       Executor calls) {
     super(thread);
     this.coordinator = coordinator;
-    this.steps = new JobStepRunner(coordinator, groups, WallClock.SYSTEM);
+    this.steps = new JobStepRunner(coordinator, groups, coordinator.scheduler());
     this.buckets = buckets;
     this.calls = calls;
   }
@@ -101,12 +100,12 @@ public final class BucketHeartbeatJob extends PeriodicCoordinatorJob {
     Attempt last = attempts.get(fileSystem.getId());
     if (last != null && last.found(Status.REVOKED)) {
       giveUp(term, fileSystem);
-    } else if (last == null || last.isNextDue(fileSystem)) {
+    } else if (last == null || last.isNextDue(fileSystem, coordinator.scheduler().nanoTime())) {
       String cluster = coordinator.tables().cluster().getUuid();
       attempts.put(
           fileSystem.getId(),
           new Attempt(
-              System.nanoTime(),
+              coordinator.scheduler().nanoTime(),
               CompletableFuture.supplyAsync(() -> send(fileSystem, cluster), calls)));
     }
   }
@@ -135,7 +134,10 @@ public final class BucketHeartbeatJob extends PeriodicCoordinatorJob {
   private void giveUp(LeaderTerm term, FileSystem fileSystem) throws IOException {
     ObjectStoreConfig store = fileSystem.getObjectStore();
     UnownedBucketMarker marker =
-        UnownedBucketMarker.withNewToken(UnownedBucketMarker.Reason.REVOKED, store.getBucket());
+        UnownedBucketMarker.withNewToken(
+            UnownedBucketMarker.Reason.REVOKED,
+            store.getBucket(),
+            coordinator.scheduler().random());
     SetObjectStore.Builder detach =
         SetObjectStore.newBuilder()
             .setFileSystem(fileSystem.getId())

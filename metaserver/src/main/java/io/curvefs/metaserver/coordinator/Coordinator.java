@@ -15,6 +15,7 @@ import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.runtime.time.ProgressClock;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.time.Duration;
@@ -22,6 +23,8 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -33,10 +36,11 @@ import org.jspecify.annotations.Nullable;
 public final class Coordinator {
   private final Duration sessionLease;
   private volatile @Nullable RaftGroupReplica<CoordinatorOutcome> raft;
+  private final Scheduler scheduler;
   private final WallClock clock;
   private final ClockJumpFilter clockBounds;
   private final LongSupplier nanoTime;
-  private final ProgressClock sessionClock = new ProgressClock(System::nanoTime);
+  private final ProgressClock sessionClock;
   private volatile @Nullable LeaderTerm leaderTerm;
 
   /** The in-memory state of one leadership term. */
@@ -48,13 +52,19 @@ public final class Coordinator {
       ServerReports reports,
       BalanceStepTracker balance) {}
 
+  public Coordinator(Duration sessionLease, Scheduler scheduler) {
+    this(sessionLease, scheduler, scheduler, scheduler::nanoTime);
+  }
+
   /**
    * Creates a coordinator without a replica.
    *
    * @param sessionLease a client that sends no heartbeat for this long is fenced
    * @param nanoTime the monotonic clock for server reports and balancing steps
    */
-  public Coordinator(Duration sessionLease, WallClock clock, LongSupplier nanoTime) {
+  Coordinator(Duration sessionLease, Scheduler scheduler, WallClock clock, LongSupplier nanoTime) {
+    this.scheduler = scheduler;
+    this.sessionClock = new ProgressClock(scheduler::nanoTime);
     this.sessionLease = sessionLease;
     this.nanoTime = nanoTime;
     this.clock = clock;
@@ -89,7 +99,7 @@ public final class Coordinator {
                     term,
                     leases,
                     new HoldLeases(nanoTime),
-                    new LostMountTracker(System::nanoTime, fileSystems),
+                    new LostMountTracker(scheduler::nanoTime, fileSystems),
                     new ServerReports(nanoTime),
                     new BalanceStepTracker(nanoTime));
           }
@@ -99,6 +109,10 @@ public final class Coordinator {
             leaderTerm = null;
           }
         });
+  }
+
+  Scheduler scheduler() {
+    return scheduler;
   }
 
   Duration sessionLease() {
@@ -211,5 +225,21 @@ public final class Coordinator {
         throw new CompletionException(e);
       }
     };
+  }
+
+  <T> T await(CompletableFuture<T> answer, Duration timeout) throws IOException {
+    try {
+      return scheduler.await(answer, timeout);
+    } catch (ExecutionException e) {
+      if (RpcErrors.unwrap(e) instanceof IOException refused) {
+        throw refused;
+      }
+      throw new ErrorCodeException(ErrorCode.BUSY, "a leader change is in progress");
+    } catch (TimeoutException e) {
+      throw new ErrorCodeException(ErrorCode.TIMED_OUT, "the request timed out");
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new ErrorCodeException(ErrorCode.BUSY, "the metaserver is stopping");
+    }
   }
 }

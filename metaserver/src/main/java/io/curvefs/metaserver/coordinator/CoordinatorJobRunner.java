@@ -3,6 +3,7 @@ package io.curvefs.metaserver.coordinator;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
+import io.curvefs.metaserver.node.RandomUuids;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.ActivateFileSystem;
@@ -25,7 +26,6 @@ import io.curvefs.proto.SetBucketKeysRequest;
 import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.proto.SetObjectStore;
 import io.curvefs.proto.SetReadOnlyKeysRequest;
-import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.SmallWritesStates;
 import java.io.IOException;
@@ -33,7 +33,6 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -74,7 +73,10 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
   private final CoordinatorBucketClient buckets;
   private final List<GroupInfo> firstGroups;
 
-  /** The {@link System#nanoTime} until which each file system whose work failed is skipped. */
+  /**
+   * The {@link io.curvefs.runtime.time.HostClock#nanoTime} until which each file system whose work
+   * failed is skipped.
+   */
   private final Map<Integer, Long> backoffUntil = new HashMap<>();
 
   /**
@@ -121,7 +123,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     }
     JobStepRunner.attempt("adding Raft groups", () -> growth.formGroups(leaderTerm));
     for (FileSystem fileSystem : tables.fileSystems()) {
-      long begun = System.nanoTime();
+      long begun = coordinator.scheduler().nanoTime();
       Long backoffEnd = backoffUntil.get(fileSystem.getId());
       if (backoffEnd != null && begun - backoffEnd < 0) {
         continue;
@@ -129,14 +131,14 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
       backoffUntil.remove(fileSystem.getId());
       if (!JobStepRunner.attempt(
           "file system '" + fileSystem.getName() + "'", () -> resume(leaderTerm, fileSystem))) {
-        long now = System.nanoTime();
+        long now = coordinator.scheduler().nanoTime();
         backoffUntil.put(fileSystem.getId(), now + BACKOFF_FACTOR * (now - begun));
       }
     }
   }
 
   private void form(LeaderTerm leaderTerm) throws IOException {
-    String uuid = UUID.randomUUID().toString();
+    String uuid = RandomUuids.next(coordinator.scheduler().random()).toString();
     steps.propose(
         leaderTerm,
         CoordinatorChange.newBuilder()
@@ -596,7 +598,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
   }
 
   private CoordinatorTables readTables() throws IOException {
-    return JobStepRunner.await(coordinator.read(), Deadline.in(STEP_TIMEOUT));
+    return coordinator.await(coordinator.read(), STEP_TIMEOUT);
   }
 
   /** Runs a job, or joins the one already in flight under the same key. */

@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.coordinator;
 
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
@@ -16,9 +15,6 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -63,8 +59,8 @@ record JobStepRunner(Coordinator coordinator, GroupLeaderClient groups, WallCloc
   /** Sends a request to a group's leader and waits for the response. */
   ParticipateReply send(int group, ParticipateRequest.Builder request, Duration timeout)
       throws IOException {
-    Deadline deadline = Deadline.in(timeout);
-    return await(send(group, request, deadline), deadline);
+    Deadline deadline = Deadline.in(coordinator.scheduler(), timeout);
+    return coordinator.await(send(group, request, deadline), deadline.left());
   }
 
   void createPartition(int group, int fileSystem, int partition, Duration timeout)
@@ -77,7 +73,7 @@ record JobStepRunner(Coordinator coordinator, GroupLeaderClient groups, WallCloc
   /** Proposes a change to the coordinator's tables and waits for the outcome. */
   CoordinatorOutcome propose(Coordinator.LeaderTerm reign, CoordinatorChange.Builder change)
       throws IOException {
-    return await(coordinator.propose(reign, change), Deadline.in(PROPOSAL_TIMEOUT));
+    return coordinator.await(coordinator.propose(reign, change), PROPOSAL_TIMEOUT);
   }
 
   /** Proposes independent changes together and waits for all of them. */
@@ -87,7 +83,7 @@ record JobStepRunner(Coordinator coordinator, GroupLeaderClient groups, WallCloc
         changes.stream()
             .map(change -> coordinator.propose(reign, change))
             .toArray(CompletableFuture<?>[]::new);
-    await(CompletableFuture.allOf(outcomes), Deadline.in(PROPOSAL_TIMEOUT));
+    coordinator.await(CompletableFuture.allOf(outcomes), PROPOSAL_TIMEOUT);
   }
 
   /** Returns a user-facing description of the failure. */
@@ -96,21 +92,5 @@ record JobStepRunner(Coordinator coordinator, GroupLeaderClient groups, WallCloc
     return cause instanceof ErrorCodeException refused
         ? String.valueOf(refused.getMessage())
         : String.valueOf(cause);
-  }
-
-  static <T> T await(CompletableFuture<T> answer, Deadline deadline) throws IOException {
-    try {
-      return answer.get(deadline.left().toMillis(), TimeUnit.MILLISECONDS);
-    } catch (ExecutionException e) {
-      if (RpcErrors.unwrap(e) instanceof IOException refused) {
-        throw refused;
-      }
-      throw new ErrorCodeException(ErrorCode.BUSY, "a leader change is in progress");
-    } catch (TimeoutException e) {
-      throw new ErrorCodeException(ErrorCode.TIMED_OUT, "the request timed out");
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw new ErrorCodeException(ErrorCode.BUSY, "the metaserver is stopping");
-    }
   }
 }

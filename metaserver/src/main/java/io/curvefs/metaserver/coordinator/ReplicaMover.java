@@ -255,7 +255,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
         groupAdmin.send(
             new RaftGroupId(move.getGroup()),
             SteerRequest.newBuilder().setGroup(move.getGroup()).setChangeMembers(change).build(),
-            Deadline.in(RESPONSE_TIMEOUT));
+            Deadline.in(coordinator.scheduler(), RESPONSE_TIMEOUT));
     progress.response.thenRun(this::wake);
   }
 
@@ -269,9 +269,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
       throws IOException {
     SteerReply reply;
     try {
-      reply =
-          JobStepRunner.await(
-              Objects.requireNonNull(progress.response), Deadline.in(RESPONSE_TIMEOUT));
+      reply = coordinator.await(Objects.requireNonNull(progress.response), RESPONSE_TIMEOUT);
     } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.BUSY) { // the membership change is in progress
         progress.lastProgressAt = nanoTime.getAsLong();
@@ -308,9 +306,9 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
             .setGroup(move.getGroup())
             .setEpoch(move.getEpoch())
             .setProblem(problem);
-    JobStepRunner.await(
+    coordinator.await(
         coordinator.propose(reign, CoordinatorChange.newBuilder().setEndMove(end)),
-        Deadline.in(PROPOSAL_TIMEOUT));
+        PROPOSAL_TIMEOUT);
     log.info("{} {}", text(move), problem.isEmpty() ? "is done" : "was rolled back: " + problem);
   }
 

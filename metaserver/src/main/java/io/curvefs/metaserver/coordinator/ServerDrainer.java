@@ -18,7 +18,6 @@ import io.curvefs.proto.EmptyServerRequest;
 import io.curvefs.proto.RemoveServer;
 import io.curvefs.proto.ReplicaMove;
 import io.curvefs.proto.SetLeaving;
-import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.io.IOException;
 import java.time.Duration;
@@ -65,9 +64,9 @@ public final class ServerDrainer {
   void removeDrained(LeaderTerm leaderTerm, CoordinatorTables tables) throws IOException {
     for (int server : tables.cluster().getLeavingServersList()) {
       if (replicas(tables, server) == 0) {
-        JobStepRunner.await(
+        coordinator.await(
             membership.remove(leaderTerm, RemoveServer.newBuilder().setId(server).build()),
-            Deadline.in(REMOVE_TIMEOUT));
+            REMOVE_TIMEOUT);
       }
     }
   }

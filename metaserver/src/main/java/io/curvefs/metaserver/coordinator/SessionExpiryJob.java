@@ -116,7 +116,7 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
   private void notifyGroups(
       LeaderTerm reign, CoordinatorTables tables, List<Integer> sessions, Set<Integer> unresponsive)
       throws IOException {
-    Deadline deadline = Deadline.in(RESPONSE_TIMEOUT);
+    Deadline deadline = Deadline.in(coordinator.scheduler(), RESPONSE_TIMEOUT);
     Map<Integer, CompletableFuture<?>> responses = new LinkedHashMap<>();
     List<GroupInfo> groups = tables.groups();
     for (int session : sessions) {
@@ -134,7 +134,7 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
     }
     for (Map.Entry<Integer, CompletableFuture<?>> answer : responses.entrySet()) {
       try {
-        JobStepRunner.await(answer.getValue(), deadline);
+        coordinator.await(answer.getValue(), deadline.left());
       } catch (ErrorCodeException e) {
         log.info(
             "cannot notify group {} of expired sessions, will retry: {}",

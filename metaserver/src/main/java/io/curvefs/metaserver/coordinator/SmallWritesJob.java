@@ -146,7 +146,7 @@ public final class SmallWritesJob extends PeriodicCoordinatorJob {
   @SuppressWarnings("FutureReturnValueIgnored") // the callback only reports the returned result
   private CompletableFuture<?> startDrain(FileSystem fileSystem) {
     int id = fileSystem.getId();
-    Deadline deadline = Deadline.in(ATTEMPT_TIMEOUT);
+    Deadline deadline = Deadline.in(coordinator.scheduler(), ATTEMPT_TIMEOUT);
     ParticipateRequest.Builder fence =
         ParticipateRequest.newBuilder()
             .setFenceSmallWrites(

@@ -2,7 +2,7 @@ package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.proto.FileSystem;
 import java.util.Locale;
-import java.util.UUID;
+import java.util.random.RandomGenerator;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -34,9 +34,9 @@ public record UnownedBucketMarker(Reason reason, String token, String bucket) {
   }
 
   /** Creates an instance with a new random token. */
-  public static UnownedBucketMarker withNewToken(Reason reason, String bucket) {
-    UUID random = UUID.randomUUID();
-    long token = random.getMostSignificantBits() ^ random.getLeastSignificantBits();
+  public static UnownedBucketMarker withNewToken(
+      Reason reason, String bucket, RandomGenerator random) {
+    long token = random.nextLong();
     return new UnownedBucketMarker(reason, "%016x".formatted(token), bucket);
   }
 

@@ -12,6 +12,7 @@ import io.curvefs.proto.Target;
 import io.curvefs.proto.TrashedBytes;
 import io.curvefs.runtime.metrics.GaugeTable.Series;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.Tags;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -20,6 +21,7 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -33,7 +35,7 @@ import org.slf4j.LoggerFactory;
  * Sums the usage counters of the Raft groups into the series of docs/reference/metrics.md.
  * Invariant: a value includes each group of its file system exactly once, or is absent.
  */
-public record UsageCollector(GroupReader groups) {
+public record UsageCollector(Scheduler scheduler, GroupReader groups) {
   private static final Logger log = LoggerFactory.getLogger(UsageCollector.class);
 
   static final int FILE_SYSTEMS_MAX = 1000;
@@ -135,16 +137,17 @@ public record UsageCollector(GroupReader groups) {
       return List.of();
     }
     Map<Integer, CompletableFuture<ReadReply>> pending = new HashMap<>();
-    for (int group : Set.copyOf(fileSystem.getPartitionGroupsList())) {
+    for (int group : new LinkedHashSet<>(fileSystem.getPartitionGroupsList())) {
       request.setTarget(Target.newBuilder().setGroup(group).setFileSystem(fileSystem.getId()));
       pending.put(
-          group, groups.read(new RaftGroupId(group), request.build(), Deadline.in(TIMEOUT)));
+          group,
+          groups.read(new RaftGroupId(group), request.build(), Deadline.in(scheduler, TIMEOUT)));
     }
     List<ReadReply> replies = new ArrayList<>();
     pending.forEach(
         (group, reply) -> {
           try {
-            replies.add(reply.join());
+            replies.add(scheduler.join(reply));
           } catch (CompletionException e) {
             log.debug("group {} did not report its usage: {}", group, e.getMessage());
             failed.add(group);

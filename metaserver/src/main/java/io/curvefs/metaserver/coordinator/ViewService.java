@@ -10,7 +10,6 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectHold;
 import io.curvefs.proto.ViewReply;
 import io.curvefs.proto.ViewRequest;
-import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.io.IOException;
 import java.time.Duration;
@@ -21,7 +20,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 
 /**
@@ -38,7 +36,7 @@ public final class ViewService {
 
   private static final Duration FAILED_PAUSE = Duration.ofSeconds(1);
   private static final Duration CANCEL_TIMEOUT = Duration.ofSeconds(10);
-  private static final int POLL_MILLIS = 1000;
+  private static final Duration POLL = Duration.ofSeconds(1);
 
   private final Coordinator coordinator;
   private final HoldService holds;
@@ -108,11 +106,12 @@ public final class ViewService {
           }
           view = open(term, key);
         }
-        yield view.thenApply(open -> CoordinateReply.newBuilder().setView(open.reply).build())
+        yield coordinator
+            .scheduler()
             .completeOnTimeout(
+                view.thenApply(open -> CoordinateReply.newBuilder().setView(open.reply).build()),
                 waiting("a Raft group is slow or has no leader; see 'curvefs cluster'"),
-                POLL_MILLIS,
-                TimeUnit.MILLISECONDS);
+                POLL);
       }
       case RENEW ->
           held.contains(request.getRenew())
@@ -169,8 +168,9 @@ public final class ViewService {
         (open, failure) -> {
           // The mount repeats a request that failed with BUSY, and must then start afresh.
           boolean isRetried = failure != null && RpcErrors.hasCode(failure, ErrorCode.BUSY);
-          CompletableFuture.delayedExecutor(
-                  isRetried ? 0 : HoldService.LEASE.toSeconds(), TimeUnit.SECONDS, Runnable::run)
+          coordinator
+              .scheduler()
+              .after(isRetried ? Duration.ZERO : HoldService.LEASE)
               .execute(() -> recent.remove(key, view));
         });
     return view;
@@ -190,9 +190,7 @@ public final class ViewService {
       // Waits, so that the mount's retry does not get the hold that is being cancelled.
       JobStepRunner.attempt(
           "cancelling a snapshot's hold",
-          () ->
-              JobStepRunner.await(
-                  holds.cancel(term, fileSystem, hold), Deadline.in(CANCEL_TIMEOUT)));
+          () -> coordinator.await(holds.cancel(term, fileSystem, hold), CANCEL_TIMEOUT));
       ErrorCode code = snapshot == null ? ErrorCode.EAGAIN : ErrorCode.VIEW_LOST;
       if (RpcErrors.isTransient(e)) {
         // The next attempt pauses nothing until all groups have leaders.

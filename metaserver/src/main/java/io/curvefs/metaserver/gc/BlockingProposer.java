@@ -11,6 +11,7 @@ import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -19,11 +20,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.concurrent.locks.LockSupport;
 
 /** Proposes log entries for background tasks and waits for their outcomes. */
 final class BlockingProposer {
-  private static final int TIMEOUT_SECONDS = 30;
+  private static final Duration TIMEOUT = Duration.ofSeconds(30);
   static final Duration REMOTE_TIMEOUT = Duration.ofSeconds(5);
 
   /** The number of rows per entry while applications are using the server. */
@@ -50,10 +50,13 @@ final class BlockingProposer {
     for (int from = 0; from < items; ) {
       boolean yields = items > ROWS_UNDER_LOAD && group.foreground().isPresent();
       int to = yields ? Math.min(items, from + ROWS_UNDER_LOAD) : items;
-      long begun = System.nanoTime();
+      long begun = group.scheduler().nanoTime();
       propose(group, leadership, part.of(from, to));
       if (yields) {
-        LockSupport.parkNanos(Math.min(System.nanoTime() - begun, PAUSE_NANOS_MAX));
+        group
+            .scheduler()
+            .pause(
+                Duration.ofNanos(Math.min(group.scheduler().nanoTime() - begun, PAUSE_NANOS_MAX)));
       }
       from = to;
     }
@@ -69,27 +72,28 @@ final class BlockingProposer {
 
   static Outcome propose(MetadataRaftGroup group, LeaderState leadership, LogEntry.Builder entry)
       throws ErrorCodeException {
-    return await(group.id(), group.proposeNow(leadership, entry));
+    return await(group.scheduler(), group.id(), group.proposeNow(leadership, entry));
   }
 
   /** Sends requests to the leaders of several groups in parallel and waits for their responses. */
   static Map<RaftGroupId, ParticipateReply> callAll(
-      GroupLeaderClient groups, Map<RaftGroupId, ParticipateRequest> requests)
+      Scheduler scheduler, GroupLeaderClient groups, Map<RaftGroupId, ParticipateRequest> requests)
       throws ErrorCodeException {
     Map<RaftGroupId, CompletableFuture<ParticipateReply>> asked = new HashMap<>();
     requests.forEach(
         (group, request) ->
-            asked.put(group, groups.send(group, request, Deadline.in(REMOTE_TIMEOUT))));
+            asked.put(group, groups.send(group, request, Deadline.in(scheduler, REMOTE_TIMEOUT))));
     Map<RaftGroupId, ParticipateReply> answers = new HashMap<>();
     for (Map.Entry<RaftGroupId, CompletableFuture<ParticipateReply>> each : asked.entrySet()) {
-      answers.put(each.getKey(), await(each.getKey(), each.getValue()));
+      answers.put(each.getKey(), await(scheduler, each.getKey(), each.getValue()));
     }
     return answers;
   }
 
-  static <T> T await(RaftGroupId group, CompletableFuture<T> answer) throws ErrorCodeException {
+  static <T> T await(Scheduler scheduler, RaftGroupId group, CompletableFuture<T> answer)
+      throws ErrorCodeException {
     try {
-      return answer.get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
+      return scheduler.await(answer, TIMEOUT);
     } catch (ExecutionException | TimeoutException e) {
       throw new ErrorCodeException(
           ErrorCode.BUSY, "group " + group + " does not respond: " + e.getMessage());

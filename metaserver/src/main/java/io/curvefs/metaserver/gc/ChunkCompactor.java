@@ -21,7 +21,6 @@ import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.ReserveSlice;
 import io.curvefs.proto.Slice;
-import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ExtentMergePlan;
 import io.curvefs.slice.ImportedExtents;
 import io.curvefs.slice.InlineBlocks;
@@ -57,9 +56,10 @@ final class ChunkCompactor {
 
   private final ObjectStoreProvider stores;
 
-  private final SliceCopier copy = new SliceCopier();
+  private final SliceCopier copy;
 
-  ChunkCompactor(ObjectStoreProvider stores) {
+  ChunkCompactor(ObjectStoreProvider stores, SliceCopier copy) {
+    this.copy = copy;
     this.stores = stores;
   }
 
@@ -99,7 +99,7 @@ final class ChunkCompactor {
       return;
     }
     long reserved = work.reserve();
-    OptionalInt seconds = CompactionSliceTime.of(work.fileSystem, WallClock.SYSTEM);
+    OptionalInt seconds = CompactionSliceTime.of(work.fileSystem, work.group.scheduler());
     if (seconds.isEmpty()) {
       log.warn(
           "group {}: compaction postponed because this server's clock is wrong", work.group.id());

@@ -9,6 +9,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.Slice;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.util.HashMap;
 import java.util.List;
@@ -21,7 +22,7 @@ import java.util.Objects;
  * group to a file in another. So a second round of requests checks that no group has gained shared
  * objects.
  */
-record CloneReferenceCheck(GroupLeaderClient groups) {
+record CloneReferenceCheck(Scheduler scheduler, GroupLeaderClient groups) {
   private static final int SLICES_PER_REQUEST = 5000;
 
   /**
@@ -58,6 +59,6 @@ record CloneReferenceCheck(GroupLeaderClient groups) {
             .build();
     Map<RaftGroupId, ParticipateRequest> all = new HashMap<>();
     fileSystem.getPartitionGroupsList().forEach(group -> all.put(new RaftGroupId(group), request));
-    return BlockingProposer.callAll(groups, all);
+    return BlockingProposer.callAll(scheduler, groups, all);
   }
 }

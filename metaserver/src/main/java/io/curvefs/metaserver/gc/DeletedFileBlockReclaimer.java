@@ -9,6 +9,7 @@ import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.FreeChunks;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.runtime.time.Scheduler;
 import java.util.List;
 
 /**
@@ -21,7 +22,11 @@ final class DeletedFileBlockReclaimer {
   /** A step ends with the chunk that reaches this many extents. */
   private static final int EXTENTS_PER_STEP = 4000;
 
-  private final QueueScanner queues = new QueueScanner();
+  private final QueueScanner queues;
+
+  DeletedFileBlockReclaimer(Scheduler scheduler) {
+    queues = new QueueScanner(scheduler);
+  }
 
   /**
    * Frees a batch of chunks of one file system in one group.

@@ -66,7 +66,7 @@ final class GarbageCollector {
   private final SnapshotGarbageBound snapshots = new SnapshotGarbageBound();
 
   GarbageCollector(ObjectStoreProvider stores, CloneReferenceCheck shared, HoldReader holds) {
-    this(stores, shared, holds, new QueueScanner());
+    this(stores, shared, holds, new QueueScanner(shared.scheduler()));
   }
 
   GarbageCollector(

@@ -25,6 +25,7 @@ public interface HoldReader {
   static HoldReader of(LeaderClient leaders) {
     return fileSystem ->
         BlockingProposer.await(
+            leaders.scheduler(),
             RaftGroupId.COORDINATOR,
             leaders
                 .coordinate(

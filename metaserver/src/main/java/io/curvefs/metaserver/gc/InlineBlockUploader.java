@@ -19,6 +19,7 @@ import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.slice.InlineBlocks;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -28,7 +29,6 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
@@ -138,8 +138,9 @@ public final class InlineBlockUploader {
     drains.add(new WaitingDrain(led.queue, bounded, ended));
     step(led, false);
     long millis = Math.min(Integer.toUnsignedLong(request.getWaitMillis()), DRAIN_WAIT_MILLIS_MAX);
-    return ended
-        .completeOnTimeout(false, millis, TimeUnit.MILLISECONDS)
+    return led.group
+        .scheduler()
+        .completeOnTimeout(ended, false, Duration.ofMillis(millis))
         .thenApplyAsync(drained -> led.queue.expedite(bounded), thread);
   }
 

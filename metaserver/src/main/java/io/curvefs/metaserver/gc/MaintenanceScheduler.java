@@ -10,9 +10,10 @@ import io.curvefs.metaserver.supply.BlockGroupReconciler;
 import io.curvefs.metaserver.supply.SpaceBorrower;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.metaserver.transaction.TransactionFinisher;
+import io.curvefs.objectstore.SliceCopier;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.runtime.time.ClockJumpFilter;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.HashMap;
@@ -60,11 +61,11 @@ public final class MaintenanceScheduler implements AutoCloseable {
   private final IntPredicate isInUse;
   private final TransactionFinisher transactions;
   private final TrashExpiry trash;
-  private final OrphanReclaimer orphans = new OrphanReclaimer();
+  private final OrphanReclaimer orphans;
   private final DeletionScheduler deletions;
   private final ChunkCompactor compactor;
   private final QuotaRecounter recounts;
-  private final DeletedFileBlockReclaimer deletedFileReclaimer = new DeletedFileBlockReclaimer();
+  private final DeletedFileBlockReclaimer deletedFileReclaimer;
   private final QuarantineReleaser quarantineReleaser;
   private final BlockGroupReconciler blockGroups;
   private final SpaceBorrower loans;
@@ -94,12 +95,15 @@ public final class MaintenanceScheduler implements AutoCloseable {
       IntPredicate isInUse,
       TransactionFinisher transactions,
       ObjectStoreProvider stores,
+      SliceCopier copier,
       GroupLeaderClient others,
       HoldReader holds,
       Function<SessionId, CompletableFuture<Boolean>> isLive,
       BooleanSupplier sessionRecovery,
       BlockGroupReconciler blockGroups,
       SpaceBorrower loans,
+      Scheduler scheduler,
+      ClockJumpFilter clockBounds,
       LongSupplier nanoTime,
       ScheduledExecutorService threads,
       Executor deletionThreads) {
@@ -109,17 +113,19 @@ public final class MaintenanceScheduler implements AutoCloseable {
     this.transactions = transactions;
     this.deletions =
         new DeletionScheduler(
-            () -> new GarbageCollector(stores, new CloneReferenceCheck(others), holds),
+            () -> new GarbageCollector(stores, new CloneReferenceCheck(scheduler, others), holds),
             nanoTime,
             deletionThreads);
     this.recounts = new QuotaRecounter(others);
-    this.compactor = new ChunkCompactor(stores);
-    this.sessionReaper = new SessionReaper(isLive, sessionRecovery, WallClock.SYSTEM);
+    this.orphans = new OrphanReclaimer(scheduler);
+    this.deletedFileReclaimer = new DeletedFileBlockReclaimer(scheduler);
+    this.compactor = new ChunkCompactor(stores, copier);
+    this.sessionReaper = new SessionReaper(isLive, sessionRecovery, scheduler);
     this.blockGroups = blockGroups;
     this.loans = loans;
     this.nanoTime = nanoTime;
     this.quarantineReleaser = new QuarantineReleaser(nanoTime);
-    this.trash = new TrashExpiry(ClockJumpFilter.SYSTEM, nanoTime);
+    this.trash = new TrashExpiry(scheduler, clockBounds, nanoTime);
     this.threads = threads;
   }
 

@@ -9,6 +9,7 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.ReclaimOrphans;
+import io.curvefs.runtime.time.Scheduler;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -22,7 +23,11 @@ import java.util.Map;
 final class OrphanReclaimer {
   private static final int ORPHANS_PER_STEP = 1000;
 
-  private final QueueScanner queues = new QueueScanner();
+  private final QueueScanner queues;
+
+  OrphanReclaimer(Scheduler scheduler) {
+    queues = new QueueScanner(scheduler);
+  }
 
   /**
    * Scans a batch of a group's orphans and removes those that are not open.
@@ -30,7 +35,7 @@ final class OrphanReclaimer {
    * @return whether more orphans remain in this pass
    */
   boolean reclaim(MetadataRaftGroup group, LeaderState leadership) throws ErrorCodeException {
-    leadership.opens().releaseRetained(System.nanoTime());
+    leadership.opens().releaseRetained(group.scheduler().nanoTime());
     QueueScanner.QueuePage page =
         queues.next(group.id(), group.rows(), RowKeys.orphans(), ORPHANS_PER_STEP);
     List<Row> orphans = page.rows();

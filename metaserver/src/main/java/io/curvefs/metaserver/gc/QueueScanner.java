@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
-import java.lang.management.ManagementFactory;
+import io.curvefs.runtime.time.Scheduler;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -31,8 +31,8 @@ final class QueueScanner {
 
   private record QueueKey(RaftGroupId group, ByteString prefix) {}
 
-  QueueScanner() {
-    this(System::nanoTime, ManagementFactory.getThreadMXBean()::getCurrentThreadCpuTime);
+  QueueScanner(Scheduler scheduler) {
+    this(scheduler::nanoTime, scheduler::threadCpuNanos);
   }
 
   QueueScanner(LongSupplier nanoTime, LongSupplier cpuTime) {

@@ -142,7 +142,8 @@ record QuotaRecounter(GroupLeaderClient groups) {
       ParticipateRequest request = ParticipateRequest.newBuilder().setLookAt(look).build();
       ParticipateReply seen =
           Objects.requireNonNull(
-              BlockingProposer.callAll(groups, Map.of(group, request)).get(group));
+              BlockingProposer.callAll(home.scheduler(), groups, Map.of(group, request))
+                  .get(group));
       return seen.hasInode() ? seen.getInode() : null;
     }
 
@@ -158,7 +159,7 @@ record QuotaRecounter(GroupLeaderClient groups) {
       moves.forEach(
           (group, move) ->
               requests.put(group, ParticipateRequest.newBuilder().setMoveIntoTrees(move).build()));
-      BlockingProposer.callAll(groups, requests);
+      BlockingProposer.callAll(home.scheduler(), groups, requests);
       moves.clear();
       count = 0;
     }

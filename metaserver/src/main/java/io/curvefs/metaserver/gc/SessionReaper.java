@@ -10,11 +10,12 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.ExpireSession;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
@@ -37,13 +38,14 @@ record SessionReaper(
     WallClock clock) {
   private static final Logger log = LoggerFactory.getLogger(SessionReaper.class);
   private static final int SESSIONS_MAX = 1_000_000;
-  private static final int TIMEOUT_SECONDS = 10;
+  private static final Duration TIMEOUT = Duration.ofSeconds(10);
 
   void expire(MetadataRaftGroup group, LeaderState leadership) throws ErrorCodeException {
     for (Row row : group.rows().scan(RowKeys.sessions(), null, SESSIONS_MAX)) {
       SessionId session = new SessionId(RowKeys.numberOf(row.key()));
       // A session row of an expired session was left by an admission entry that arrived late.
-      if (ReplyCache.isExpired(group.rows(), session.value()) || !isLive(session)) {
+      if (ReplyCache.isExpired(group.rows(), session.value())
+          || !isLive(group.scheduler(), session)) {
         BlockingProposer.propose(
             group,
             leadership,
@@ -77,9 +79,9 @@ record SessionReaper(
     }
   }
 
-  private boolean isLive(SessionId session) throws ErrorCodeException {
+  private boolean isLive(Scheduler scheduler, SessionId session) throws ErrorCodeException {
     try {
-      return isLive.apply(session).get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
+      return scheduler.await(isLive.apply(session), TIMEOUT);
     } catch (ExecutionException | TimeoutException e) {
       throw new ErrorCodeException(ErrorCode.BUSY, "the coordinator does not respond: " + e);
     } catch (InterruptedException e) {

@@ -20,6 +20,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Mutation;
 import io.curvefs.runtime.time.ClockJumpFilter;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.VolumeLayout;
 import java.time.Duration;
 import java.util.Collections;
@@ -60,7 +61,7 @@ final class TrashExpiry {
   private final ClockJumpFilter clock;
   private final LongSupplier nanoTime;
   private final Map<SearchKey, SpaceSearch> searches = new HashMap<>();
-  private final QueueScanner queues = new QueueScanner();
+  private final QueueScanner queues;
 
   private record SearchKey(RaftGroupId group, int fileSystem, String poolSet) {}
 
@@ -73,7 +74,8 @@ final class TrashExpiry {
   private record SpaceSearch(
       long nanos, VolumePool pool, TrashRowReader.@Nullable TrashedInode last) {}
 
-  TrashExpiry(ClockJumpFilter clock, LongSupplier nanoTime) {
+  TrashExpiry(Scheduler scheduler, ClockJumpFilter clock, LongSupplier nanoTime) {
+    this.queues = new QueueScanner(scheduler);
     this.clock = clock;
     this.nanoTime = nanoTime;
   }

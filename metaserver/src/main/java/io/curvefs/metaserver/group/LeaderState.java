@@ -17,13 +17,14 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.TransactionId;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.Scheduler;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
@@ -36,22 +37,27 @@ public final class LeaderState {
   private static final int SESSIONS_MAX = 1_000_000;
   private static final int UNSETTLED_MAX = 100;
 
+  private static final Comparator<TransactionId> TRANSACTION_ORDER =
+      Comparator.comparingInt(TransactionId::getHomeGroup)
+          .thenComparingLong(TransactionId::getTerm)
+          .thenComparingLong(TransactionId::getNumber);
+
   private final RaftGroupId group;
   private final long term;
-  private final int era = WallClock.SYSTEM.idSeconds();
+  private final int era;
   private final InodeAllocator inodes;
   private final SessionOpenInodeTracker opens;
   private final FileLockQueues locks;
   private final InodeLeaseTable leases;
   private final InodeVersionReader versions;
-  private final KernelNameDeadlines kernelNames = new KernelNameDeadlines(System::nanoTime);
+  private final KernelNameDeadlines kernelNames;
 
   /** Inode changes of prepared transactions. */
   private final Map<TransactionId, List<InodeChange>> prepared = new ConcurrentHashMap<>();
 
   private final FreeBlockAllocator space;
   private final InlineUploadQueues uploads;
-  private final BlockDiscardDispatcher discards = new BlockDiscardDispatcher(System::nanoTime);
+  private final BlockDiscardDispatcher discards;
   private final AtomicLong transactionNumbers = new AtomicLong();
 
   private final CompactionBacklog compactions = new CompactionBacklog();
@@ -79,17 +85,19 @@ public final class LeaderState {
       RowView rows,
       LeasePeriods periods,
       Predicate<SessionId> mayHaveLeases,
-      RecallCounters recalls) {
+      RecallCounters recalls,
+      Scheduler scheduler) {
     this.group = group;
     this.term = term;
+    this.era = scheduler.idSeconds();
+    this.kernelNames = new KernelNameDeadlines(scheduler::nanoTime);
+    this.discards = new BlockDiscardDispatcher(scheduler::nanoTime);
     this.inodes = new InodeAllocator(rows);
     this.locks =
         new FileLockQueues(
             file -> FileLockRows.of(rows, file.fileSystem(), file.inode().value()),
             (delay, task) ->
-                CompletableFuture.delayedExecutor(
-                        delay.toNanos(), TimeUnit.NANOSECONDS, Runnable::run)
-                    .execute(task));
+                scheduler.completeOnTimeout(new CompletableFuture<>(), true, delay).thenRun(task));
     this.space = new FreeBlockAllocator(rows);
     this.uploads = new InlineUploadQueues(rows);
     List<SessionId> sessions =
@@ -104,7 +112,7 @@ public final class LeaderState {
             term,
             periods,
             sessions.stream().filter(mayHaveLeases).toList(),
-            System::nanoTime,
+            scheduler::nanoTime,
             this::onUnresponsiveSession,
             recalls);
     this.versions = new InodeVersionReader(rows, leases);
@@ -191,7 +199,9 @@ public final class LeaderState {
   }
 
   public Set<TransactionId> prepared() {
-    return Set.copyOf(prepared.keySet());
+    Set<TransactionId> sorted = new TreeSet<>(TRANSACTION_ORDER);
+    sorted.addAll(prepared.keySet());
+    return sorted;
   }
 
   /** Ends the prepared changes of a transaction that has committed or aborted. */

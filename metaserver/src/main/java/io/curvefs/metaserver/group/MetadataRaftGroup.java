@@ -26,14 +26,13 @@ import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.ClockJumpFilter;
+import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ForkJoinPool;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
@@ -52,6 +51,8 @@ public final class MetadataRaftGroup {
 
   private final RaftGroupReplica<Outcome> raft;
   private final ForegroundLoad foreground;
+  private final Scheduler scheduler;
+  private final ClockJumpFilter clockBounds;
   private final LongAdder requests = new LongAdder();
   private final LongAdder kernelNameWaits = new LongAdder();
   private final RecallCounters recalls = new RecallCounters();
@@ -67,7 +68,11 @@ public final class MetadataRaftGroup {
       RaftGroupReplica<Outcome> raft,
       LeasePeriods periods,
       Predicate<SessionId> mayHaveLeases,
-      ForegroundLoad foreground) {
+      ForegroundLoad foreground,
+      Scheduler scheduler,
+      ClockJumpFilter clockBounds) {
+    this.scheduler = scheduler;
+    this.clockBounds = clockBounds;
     this.foreground = foreground;
     this.raft = raft;
     raft.listen(
@@ -75,7 +80,8 @@ public final class MetadataRaftGroup {
           @Override
           public void started(long term) {
             leadership =
-                new LeaderState(raft.id(), term, raft.rows(), periods, mayHaveLeases, recalls);
+                new LeaderState(
+                    raft.id(), term, raft.rows(), periods, mayHaveLeases, recalls, scheduler);
           }
 
           @Override
@@ -85,8 +91,10 @@ public final class MetadataRaftGroup {
             if (ended != null) {
               // the free-space map is large, and background tasks keep references to old terms
               ended.space().end();
-              ForkJoinPool.commonPool().execute(ended.locks()::close);
-              ForkJoinPool.commonPool().execute(ended.leases()::close); // completes all waiters
+              scheduler.after(Duration.ZERO).execute(ended.locks()::close);
+              scheduler
+                  .after(Duration.ZERO)
+                  .execute(ended.leases()::close); // completes all waiters
             }
           }
         });
@@ -112,6 +120,15 @@ public final class MetadataRaftGroup {
 
   public ForegroundLoad foreground() {
     return foreground;
+  }
+
+  public Scheduler scheduler() {
+    return scheduler;
+  }
+
+  /** Returns this server's bounds for the time of day. */
+  public ClockJumpFilter clockBounds() {
+    return clockBounds;
   }
 
   public RaftGroupId id() {
@@ -187,13 +204,15 @@ public final class MetadataRaftGroup {
    *
    * @param isStalled whether a holder has already taken too long
    */
-  private static CompletableFuture<Outcome> proposeWithRecallTimeout(
+  private CompletableFuture<Outcome> proposeWithRecallTimeout(
       boolean isStalled,
       CompletableFuture<Long> nameDelay,
       Supplier<CompletableFuture<Outcome>> propose) {
-    return nameDelay
-        .thenApply(nanos -> nanos == 0)
-        .completeOnTimeout(false, isStalled ? 0 : RECALL_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
+    return scheduler
+        .completeOnTimeout(
+            nameDelay.thenApply(nanos -> nanos == 0),
+            false,
+            isStalled ? Duration.ZERO : RECALL_TIMEOUT)
         .thenCompose(free -> free ? propose.get() : CompletableFuture.completedFuture(CONFLICT));
   }
 
@@ -281,7 +300,7 @@ public final class MetadataRaftGroup {
       Supplier<CompletableFuture<Outcome>> propose) {
     return endAfter(
         nameDelay(leader, change, mutation)
-            .thenCompose(MetadataRaftGroup::elapse)
+            .thenCompose(this::elapse)
             .thenCompose(free -> propose.get()),
         change,
         lease);
@@ -335,13 +354,13 @@ public final class MetadataRaftGroup {
             });
   }
 
-  private static CompletableFuture<Long> elapse(long nanos) {
+  private CompletableFuture<Long> elapse(long nanos) {
     return nanos == 0
         ? CompletableFuture.completedFuture(nanos)
-        : new CompletableFuture<Long>().completeOnTimeout(nanos, nanos, TimeUnit.NANOSECONDS);
+        : scheduler.completeOnTimeout(new CompletableFuture<>(), nanos, Duration.ofNanos(nanos));
   }
 
-  private static InodeChange beginTransactionPart(
+  private InodeChange beginTransactionPart(
       LeaderState leader, int fileSystem, List<Effect> effects, @Nullable SessionId session) {
     Collection<InodeId> inodes = ChangedInodes.of(effects);
     InodeChange change = begin(leader, fileSystem, inodes, effects, session);
@@ -351,7 +370,7 @@ public final class MetadataRaftGroup {
     return change;
   }
 
-  private static InodeChange begin(
+  private InodeChange begin(
       LeaderState leader,
       int fileSystem,
       Collection<InodeId> inodes,
@@ -369,9 +388,7 @@ public final class MetadataRaftGroup {
           .recalled()
           .whenComplete((done, failure) -> leader.kernelNames().endRemoval(fileSystem, losingName));
     }
-    change.scheduleExpiry(
-        (nanos, task) ->
-            CompletableFuture.delayedExecutor(nanos, TimeUnit.NANOSECONDS).execute(task));
+    change.scheduleExpiry((nanos, task) -> scheduler.after(Duration.ofNanos(nanos)).execute(task));
     return change;
   }
 
@@ -458,7 +475,7 @@ public final class MetadataRaftGroup {
 
   /** Like {@link #propose(LeaderState, LogEntry)}, but stamps the entry with this server's time. */
   public CompletableFuture<Outcome> proposeNow(LeaderState leader, LogEntry.Builder entry) {
-    return propose(leader, entry.setTime(WallClock.SYSTEM.now()).build());
+    return propose(leader, entry.setTime(scheduler.now()).build());
   }
 
   private CompletableFuture<Outcome> put(LeaderState leader, LogEntry entry) {

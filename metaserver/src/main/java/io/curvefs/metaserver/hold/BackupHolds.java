@@ -15,18 +15,17 @@ import io.curvefs.proto.HoldsReply;
 import io.curvefs.proto.ObjectHold;
 import io.curvefs.proto.PlaceHold;
 import io.curvefs.proto.RenewHold;
-import io.netty.util.concurrent.DefaultThreadFactory;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
-import java.security.SecureRandom;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.random.RandomGenerator;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -38,7 +37,6 @@ import org.slf4j.LoggerFactory;
  */
 public final class BackupHolds implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(BackupHolds.class);
-  private static final SecureRandom RANDOM = new SecureRandom();
   private static final int RENEWAL_SECONDS = 10;
 
   /** Half an hour. A backup that hangs, as on a dead NFS server, then lets its holds expire. */
@@ -53,8 +51,8 @@ public final class BackupHolds implements AutoCloseable {
   private final Map<Integer, Long> completed = new HashMap<>();
   private final AtomicInteger idleRenewals = new AtomicInteger();
 
-  private final ScheduledExecutorService renewals =
-      Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("hold-renewal", true));
+  private final ScheduledExecutorService renewals;
+  private final RandomGenerator random;
 
   /** Sends a request to the coordinator and waits for a bounded time. Thread-safe; may retry. */
   @FunctionalInterface
@@ -62,7 +60,9 @@ public final class BackupHolds implements AutoCloseable {
     CoordinateReply call(CoordinateRequest.Builder request) throws IOException;
   }
 
-  private BackupHolds(CoordinatorCall coordinator) {
+  private BackupHolds(Scheduler scheduler, CoordinatorCall coordinator) {
+    this.renewals = scheduler.newScheduledPool("hold-renewal", 1);
+    this.random = scheduler.random();
     this.coordinator = coordinator;
   }
 
@@ -73,9 +73,12 @@ public final class BackupHolds implements AutoCloseable {
    */
   @SuppressWarnings("FutureReturnValueIgnored") // close() ends the renewals
   public static BackupHolds begin(
-      CoordinatorCall coordinator, ObjectHold.Kind kind, List<FileSystem> fileSystems)
+      Scheduler scheduler,
+      CoordinatorCall coordinator,
+      ObjectHold.Kind kind,
+      List<FileSystem> fileSystems)
       throws IOException {
-    BackupHolds holds = new BackupHolds(coordinator);
+    BackupHolds holds = new BackupHolds(scheduler, coordinator);
     try {
       holds.renewals.scheduleWithFixedDelay(
           holds::renew, RENEWAL_SECONDS, RENEWAL_SECONDS, TimeUnit.SECONDS);
@@ -90,7 +93,7 @@ public final class BackupHolds implements AutoCloseable {
   }
 
   private void place(int fileSystem, ObjectHold.Kind kind) throws IOException {
-    PlaceHold.Builder place = PlaceHold.newBuilder().setKind(kind).setNonce(RANDOM.nextLong());
+    PlaceHold.Builder place = PlaceHold.newBuilder().setKind(kind).setNonce(random.nextLong());
     HoldsReply placed = change(fileSystem, HoldChange.newBuilder().setPlace(place));
     open.put(fileSystem, placed.getId());
     filters.put(

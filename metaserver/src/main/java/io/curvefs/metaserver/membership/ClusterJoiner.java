@@ -22,7 +22,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -47,7 +46,7 @@ public record ClusterJoiner(
   /** Long enough for an election. */
   public static final Duration JOIN_TIMEOUT = Duration.ofSeconds(15);
 
-  private static final long GREET_PAUSE_NANOS = 200_000_000;
+  private static final Duration GREET_PAUSE = Duration.ofMillis(200);
 
   /**
    * The result of a handshake.
@@ -210,7 +209,7 @@ public record ClusterJoiner(
             .setJoinServer(JoinServer.newBuilder().setServer(self.get()));
     CoordinateReply reply;
     try {
-      reply = leaders.coordinate(request, JOIN_TIMEOUT).join();
+      reply = leaders.scheduler().join(leaders.coordinate(request, JOIN_TIMEOUT));
     } catch (CompletionException e) {
       if (!(RpcErrors.unwrap(e) instanceof ErrorCodeException refused)) {
         throw e;
@@ -225,7 +224,7 @@ public record ClusterJoiner(
 
   /** Finds a server of the cluster to join. Retries, because all of them may still be starting. */
   private HelloReply findMember() throws IOException {
-    Deadline deadline = Deadline.in(JOIN_TIMEOUT);
+    Deadline deadline = Deadline.in(leaders.scheduler(), JOIN_TIMEOUT);
     while (true) {
       Optional<HelloReply> member =
           join.stream()
@@ -239,7 +238,7 @@ public record ClusterJoiner(
       if (deadline.hasPassed()) {
         throw noServerRespondsError(join);
       }
-      LockSupport.parkNanos(GREET_PAUSE_NANOS);
+      leaders.scheduler().pause(GREET_PAUSE);
     }
   }
 

@@ -16,9 +16,13 @@ import io.curvefs.proto.Session;
 import io.curvefs.proto.VolumeStorage;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.time.HostClock;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.SmallWritesStates;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -26,6 +30,7 @@ import java.util.Set;
 import java.util.function.Supplier;
 import java.util.random.RandomGenerator;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** The cluster as the coordinator last described it. Thread-safe. */
@@ -34,6 +39,7 @@ public final class ClusterMap implements PartitionPlacement {
   private static final double BASELINE_INODES = 1000;
 
   private final Supplier<List<HostPort>> coordinator;
+  private final HostClock clock;
   private final RandomGenerator random;
   private volatile CoordinateReply latest = CoordinateReply.getDefaultInstance();
   private volatile Map<Integer, FileSystem> fileSystems = Map.of();
@@ -45,19 +51,18 @@ public final class ClusterMap implements PartitionPlacement {
    * Creates an empty map.
    *
    * @param coordinator supplies the coordinator's addresses
-   * @param random used to choose partitions
+   * @param scheduler its random numbers choose partitions
    */
-  public ClusterMap(Supplier<List<HostPort>> coordinator, RandomGenerator random) {
+  public ClusterMap(Supplier<List<HostPort>> coordinator, Scheduler scheduler) {
     this.coordinator = coordinator;
-    this.random = random;
+    this.clock = scheduler;
+    this.random = scheduler.random();
   }
 
   void update(CoordinateReply reply) {
-    fileSystems =
-        reply.getFileSystemTableList().stream()
-            .collect(Collectors.toUnmodifiableMap(FileSystem::getId, f -> f));
+    fileSystems = byId(reply.getFileSystemTableList().stream());
     if (reply.getLeases()) {
-      leasesSeen = System.nanoTime();
+      leasesSeen = clock.nanoTime();
     }
     latest = reply;
   }
@@ -107,9 +112,16 @@ public final class ClusterMap implements PartitionPlacement {
 
   /** File systems that can be used, by id. */
   public Map<Integer, FileSystem> activeFileSystems() {
-    return fileSystems.values().stream()
-        .filter(fileSystem -> fileSystem.getState() == FileSystem.State.ACTIVE)
-        .collect(Collectors.toUnmodifiableMap(FileSystem::getId, f -> f));
+    return byId(
+        fileSystems.values().stream()
+            .filter(fileSystem -> fileSystem.getState() == FileSystem.State.ACTIVE));
+  }
+
+  /** Keeps the order, in which background work visits the file systems. */
+  private static Map<Integer, FileSystem> byId(Stream<FileSystem> fileSystems) {
+    Map<Integer, FileSystem> byId = new LinkedHashMap<>();
+    fileSystems.forEachOrdered(fileSystem -> byId.put(fileSystem.getId(), fileSystem));
+    return Collections.unmodifiableMap(byId);
   }
 
   /**
@@ -213,7 +225,7 @@ public final class ClusterMap implements PartitionPlacement {
    */
   Set<SessionId> mayHaveLeases(CoordinateReply reply) {
     Long seen = leasesSeen;
-    if (seen == null || System.nanoTime() - seen > LeasePeriods.DEFAULT.metadata().toNanos()) {
+    if (seen == null || clock.nanoTime() - seen > LeasePeriods.DEFAULT.metadata().toNanos()) {
       return Set.of(); // some metaserver does not support leases
     }
     Set<Integer> sessions = new HashSet<>(reply.getLiveSessionsList());

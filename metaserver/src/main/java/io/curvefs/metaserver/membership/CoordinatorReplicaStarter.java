@@ -40,7 +40,7 @@ public final class CoordinatorReplicaStarter {
 
   private Handshake handshake;
   private String loggedReason = "";
-  private Deadline reminder = Deadline.in(Duration.ZERO);
+  private Deadline reminder;
 
   /**
    * Creates the starter.
@@ -51,6 +51,7 @@ public final class CoordinatorReplicaStarter {
   public CoordinatorReplicaStarter(
       ClusterJoiner joiner, Handshake handshake, HostedGroups groups, List<HostPort> founders) {
     this.joiner = joiner;
+    this.reminder = Deadline.in(groups.scheduler(), Duration.ZERO);
     this.directory = joiner.directory();
     this.handshake = handshake;
     this.groups = groups;
@@ -132,7 +133,7 @@ public final class CoordinatorReplicaStarter {
       log.warn(
           "this metaserver has no data, and waits to learn whether the cluster is new: {}", reason);
       loggedReason = reason;
-      reminder = Deadline.in(REMINDER_INTERVAL);
+      reminder = Deadline.in(groups.scheduler(), REMINDER_INTERVAL);
     }
   }
 }

@@ -13,8 +13,8 @@ import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
-import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.rpc.RpcTransport;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.HashSet;
@@ -41,7 +41,7 @@ public final class EmptyReplicaGuard {
 
   private final Supplier<ServerInfo> self;
   private final DataDirectory directory;
-  private final RpcClient rpc;
+  private final RpcTransport rpc;
   private final LeaderClient leaders;
 
   /** Groups whose wait has been logged. */
@@ -51,7 +51,7 @@ public final class EmptyReplicaGuard {
   private final Set<RaftGroupId> arriving = new HashSet<>();
 
   public EmptyReplicaGuard(
-      Supplier<ServerInfo> self, DataDirectory directory, RpcClient rpc, LeaderClient leaders) {
+      Supplier<ServerInfo> self, DataDirectory directory, RpcTransport rpc, LeaderClient leaders) {
     this.self = self;
     this.directory = directory;
     this.rpc = rpc;
@@ -128,15 +128,15 @@ public final class EmptyReplicaGuard {
             .setGroup(group.value())
             .setEndLoans(EndLoans.getDefaultInstance())
             .build();
-    Deadline deadline = Deadline.in(LEADER_TIMEOUT);
+    Deadline deadline = Deadline.in(leaders.scheduler(), LEADER_TIMEOUT);
     return awaitOrEmpty(
             leaders.call(group, RpcMethod.PARTICIPATE, noOp, ParticipateReply.class, deadline))
         .isPresent();
   }
 
-  private static <T> Optional<T> awaitOrEmpty(CompletableFuture<T> reply) {
+  private <T> Optional<T> awaitOrEmpty(CompletableFuture<T> reply) {
     try {
-      return Optional.of(reply.join());
+      return Optional.of(leaders.scheduler().join(reply));
     } catch (CompletionException e) {
       return Optional.empty();
     }

@@ -5,6 +5,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.node.DataDirectory;
+import io.curvefs.metaserver.node.DiskSpace;
 import io.curvefs.metaserver.node.RaftNames;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.service.SessionLivenessQuery;
@@ -17,9 +18,7 @@ import io.curvefs.proto.Session;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcErrors;
-import java.io.File;
 import java.io.IOException;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -29,6 +28,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -62,7 +62,7 @@ public final class HeartbeatSender implements SessionLivenessQuery {
   private final KnownServers servers;
   private final ClusterMap map;
   private final HostedGroups groups;
-  private final Path dataDirectory;
+  private final Supplier<DiskSpace> diskSpace;
   private final EmptyReplicaGuard emptyReplicaGuard;
   private final LocalReplicaReconciler replicaReconciler;
   private final RaftHost raft;
@@ -70,10 +70,7 @@ public final class HeartbeatSender implements SessionLivenessQuery {
   private final Consumer<String> fatal;
   private final LongSupplier nanoTime;
   private final long started;
-  private final ThrottledQuery<CoordinateReply> sessionList =
-      new ThrottledQuery<>(
-          this::sendHeartbeat,
-          CompletableFuture.delayedExecutor(SESSION_LIST_MILLIS, TimeUnit.MILLISECONDS));
+  private final ThrottledQuery<CoordinateReply> sessionList;
 
   /** The leader states for which lease holders were last requested from the coordinator. */
   private volatile Set<LeaderState> settling = Set.of();
@@ -91,20 +88,23 @@ public final class HeartbeatSender implements SessionLivenessQuery {
       KnownServers servers,
       ClusterMap map,
       HostedGroups groups,
-      Path dataDirectory,
+      Supplier<DiskSpace> diskSpace,
       EmptyReplicaGuard emptyReplicaGuard,
       LongSupplier nanoTime,
       RaftHost raft,
       HeartbeatAuthState keys,
       Consumer<String> fatal) {
     this.keys = keys;
+    this.sessionList =
+        new ThrottledQuery<>(
+            this::sendHeartbeat, leaders.scheduler().after(Duration.ofMillis(SESSION_LIST_MILLIS)));
     this.self = self;
     this.directory = directory;
     this.leaders = leaders;
     this.servers = servers;
     this.map = map;
     this.groups = groups;
-    this.dataDirectory = dataDirectory;
+    this.diskSpace = diskSpace;
     this.emptyReplicaGuard = emptyReplicaGuard;
     this.nanoTime = nanoTime;
     this.started = nanoTime.getAsLong();
@@ -129,10 +129,12 @@ public final class HeartbeatSender implements SessionLivenessQuery {
 
   private void runRound() {
     try {
-      sendHeartbeat().join();
+      leaders.scheduler().join(sendHeartbeat());
       hostNewGroups();
       if (replicaReconciler.reconcile()) {
-        sendHeartbeat().join(); // the coordinator is waiting for the report of the new replica
+        leaders
+            .scheduler()
+            .join(sendHeartbeat()); // the coordinator is waiting for the report of the new replica
       }
     } catch (IOException e) { // local disk failure
       fatal.accept(String.valueOf(e.getMessage()));
@@ -156,15 +158,15 @@ public final class HeartbeatSender implements SessionLivenessQuery {
   private CompletableFuture<CoordinateReply> sendHeartbeat() {
     Set<LeaderState> unsettled = groups.awaitingLeaseRecovery();
     settling = unsettled;
-    File disk = dataDirectory.toFile();
+    DiskSpace disk = diskSpace.get();
     ServerBeatRequest.Builder heartbeat =
         ServerBeatRequest.newBuilder()
             .setServer(self)
             .setClusterUuid(directory.clusterUuid())
             .addAllGroups(groups.loads())
             .setUpMillis(Duration.ofNanos(nanoTime.getAsLong() - started).toMillis())
-            .setDiskBytes(disk.getTotalSpace())
-            .setDiskFreeBytes(disk.getUsableSpace())
+            .setDiskBytes(disk.totalBytes())
+            .setDiskFreeBytes(disk.freeBytes())
             .setRoutingEpoch(map.epoch());
     keys.ownToken().ifPresent(heartbeat::setOwnToken);
     return leaders

@@ -24,8 +24,11 @@ import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.Partition;
 import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.time.ClockJumpFilter;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.Collection;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -42,6 +45,8 @@ public final class HostedGroups implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(HostedGroups.class);
   private static final int PARTITIONS_MAX = 100_000;
 
+  private final Scheduler scheduler;
+  private final ClockJumpFilter clockBounds;
   private final RaftHost host;
   private final DataDirectory directory;
   private final ServerMetrics metrics;
@@ -49,7 +54,7 @@ public final class HostedGroups implements AutoCloseable {
   private final LeasePeriods periods;
   private final Predicate<SessionId> mayHaveLeases;
   private final Map<RaftGroupId, MetadataRaftGroup> groups = new ConcurrentHashMap<>();
-  private final ForegroundLoad foreground = new ForegroundLoad(System::nanoTime);
+  private final ForegroundLoad foreground;
   private volatile @Nullable RaftGroupReplica<CoordinatorOutcome> coordinatorGroup;
 
   /**
@@ -58,18 +63,27 @@ public final class HostedGroups implements AutoCloseable {
    * @param mayHaveLeases see {@link ClusterMap#mayHaveLeases(SessionId)}
    */
   public HostedGroups(
+      Scheduler scheduler,
+      ClockJumpFilter clockBounds,
       RaftHost host,
       DataDirectory directory,
       ServerMetrics metrics,
       Coordinator coordinator,
       LeasePeriods periods,
       Predicate<SessionId> mayHaveLeases) {
+    this.scheduler = scheduler;
+    this.clockBounds = clockBounds;
+    this.foreground = new ForegroundLoad(scheduler::nanoTime);
     this.host = host;
     this.directory = directory;
     this.metrics = metrics;
     this.coordinator = coordinator;
     this.periods = periods;
     this.mayHaveLeases = mayHaveLeases;
+  }
+
+  Scheduler scheduler() {
+    return scheduler;
   }
 
   @GuardedBy("this")
@@ -102,7 +116,8 @@ public final class HostedGroups implements AutoCloseable {
         };
     RaftGroupReplica<Outcome> raft =
         host.startGroup(id, directory.group(id), members, applier, metrics.group(id));
-    MetadataRaftGroup group = new MetadataRaftGroup(raft, periods, mayHaveLeases, foreground);
+    MetadataRaftGroup group =
+        new MetadataRaftGroup(raft, periods, mayHaveLeases, foreground, scheduler, clockBounds);
     groups.put(id, group);
     metrics.registerGroup(group, () -> load(group));
     log.info("group {} is hosted here", id);
@@ -163,7 +178,7 @@ public final class HostedGroups implements AutoCloseable {
     return groups.values().stream()
         .map(MetadataRaftGroup::leadership)
         .filter(leadership -> leadership != null && !leadership.leases().isSettled())
-        .collect(Collectors.toUnmodifiableSet());
+        .collect(Collectors.toCollection(LinkedHashSet::new));
   }
 
   /** Groups whose log here is not empty. */

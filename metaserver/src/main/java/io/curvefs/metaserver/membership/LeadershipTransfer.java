@@ -14,6 +14,7 @@ import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -22,7 +23,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -51,6 +51,7 @@ public final class LeadershipTransfer {
    */
   private static final long MAX_LAG_ENTRIES = 1000;
 
+  private final Scheduler scheduler;
   private final ServerInfo self;
   private final Supplier<List<ServerInfo>> servers;
   private final Supplier<List<RaftGroupReplica<?>>> groups;
@@ -65,10 +66,12 @@ public final class LeadershipTransfer {
    * @param greet sends a hello request to a server, with a timeout of about a second
    */
   public LeadershipTransfer(
+      Scheduler scheduler,
       ServerInfo self,
       Supplier<List<ServerInfo>> servers,
       Supplier<List<RaftGroupReplica<?>>> groups,
       Function<HostPort, CompletableFuture<HelloReply>> greet) {
+    this.scheduler = scheduler;
     this.self = self;
     this.servers = servers;
     this.groups = groups;
@@ -94,7 +97,7 @@ public final class LeadershipTransfer {
       case LEAD -> transferTo(group, request.getLead());
       case CHANGE_MEMBERS ->
           RaftMembershipChangeHandler.handle(
-              group, request.getChangeMembers(), () -> stepDown(group));
+              scheduler, group, request.getChangeMembers(), () -> stepDown(group));
       case KIND_NOT_SET ->
           RpcErrors.failedWith(
               ErrorCode.BAD_REQUEST,
@@ -142,7 +145,7 @@ public final class LeadershipTransfer {
               for (Map.Entry<ServerInfo, CompletableFuture<@Nullable HelloReply>> one :
                   asked.entrySet()) {
                 ErrorCodeException obstacle =
-                    whyCannotLead(group, one.getKey(), one.getValue().join());
+                    whyCannotLead(group, one.getKey(), scheduler.join(one.getValue()));
                 if (obstacle == null) {
                   candidates.add(one.getKey());
                 } else if (obstacle.errorCode() == ErrorCode.BUSY) {
@@ -215,11 +218,11 @@ public final class LeadershipTransfer {
     if (asked.isEmpty()) {
       return;
     }
-    long begun = System.nanoTime();
+    long begun = scheduler.nanoTime();
     Map<ServerInfo, HelloReply> others = new LinkedHashMap<>();
     asked.forEach(
         (server, answer) -> {
-          HelloReply hello = answer.join();
+          HelloReply hello = scheduler.join(answer);
           if (hello != null) {
             others.put(server, hello);
           }
@@ -245,11 +248,12 @@ public final class LeadershipTransfer {
           some.add(transferToAny(group, candidates));
         }
       }
-      Duration rest = SHUTDOWN_TIMEOUT.minusNanos(System.nanoTime() - begun);
+      Duration rest = SHUTDOWN_TIMEOUT.minusNanos(scheduler.nanoTime() - begun);
       try {
-        CompletableFuture.allOf(some.toArray(CompletableFuture[]::new))
-            .orTimeout(Math.max(0, rest.toMillis()), TimeUnit.MILLISECONDS)
-            .join();
+        scheduler.join(
+            scheduler.orTimeout(
+                CompletableFuture.allOf(some.toArray(CompletableFuture[]::new)),
+                rest.isNegative() ? Duration.ZERO : rest));
       } catch (RuntimeException e) {
         log.warn(
             "leadership of some groups was not transferred within {}: the other servers will"
@@ -257,16 +261,16 @@ public final class LeadershipTransfer {
             SHUTDOWN_TIMEOUT);
         return;
       }
-      left -= (int) some.stream().filter(CompletableFuture::join).count();
+      left -= (int) some.stream().filter(scheduler::join).count();
     }
     log.info(
         "transferred leadership of {} of {} groups in {} ms",
         led.size() - left,
         led.size(),
-        Duration.ofNanos(System.nanoTime() - begun).toMillis());
+        Duration.ofNanos(scheduler.nanoTime() - begun).toMillis());
   }
 
-  private static CompletableFuture<Boolean> transferToAny(
+  private CompletableFuture<Boolean> transferToAny(
       RaftGroupReplica<?> group, List<ServerInfo> servers) {
     return group
         .transferLeadership(RaftNames.of(servers.get(0)))
@@ -274,6 +278,7 @@ public final class LeadershipTransfer {
             leads ->
                 leads || servers.size() == 1
                     ? CompletableFuture.completedFuture(leads)
-                    : transferToAny(group, servers.subList(1, servers.size())));
+                    : transferToAny(group, servers.subList(1, servers.size())),
+            scheduler.after(Duration.ZERO));
   }
 }

@@ -98,7 +98,12 @@ record LocalReplicaReconciler(
             .build();
     try {
       return !leaders
-          .call(group, RpcMethod.STEER, query, SteerReply.class, Deadline.in(RESPONSE_TIMEOUT))
+          .call(
+              group,
+              RpcMethod.STEER,
+              query,
+              SteerReply.class,
+              Deadline.in(leaders.scheduler(), RESPONSE_TIMEOUT))
           .join()
           .getHasRemoved();
     } catch (CompletionException e) {

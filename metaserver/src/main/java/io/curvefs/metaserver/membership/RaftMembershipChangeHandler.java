@@ -8,10 +8,10 @@ import io.curvefs.proto.ChangeMembers;
 import io.curvefs.proto.SteerReply;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -32,6 +32,7 @@ final class RaftMembershipChangeHandler {
    * @param stepDown transfers leadership to another member
    */
   static CompletableFuture<SteerReply> handle(
+      Scheduler scheduler,
       RaftGroupReplica<?> group,
       ChangeMembers change,
       Supplier<CompletableFuture<Boolean>> stepDown) {
@@ -42,15 +43,16 @@ final class RaftMembershipChangeHandler {
             // the barrier rules out a stale leader's view
             ? group.readBarrier().thenCompose(passed -> group.members())
             : group.replaceMember(added, removed, stepDown);
-    return members
-        .thenApply(
+    CompletableFuture<SteerReply> reply =
+        members.thenApply(
             now ->
                 SteerReply.newBuilder()
                     .setHasAdded(contains(now, added))
                     .setHasRemoved(contains(now, removed))
                     .setLooked(change.getLook())
-                    .build())
-        .orTimeout(RESPONSE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
+                    .build());
+    return scheduler
+        .orTimeout(reply, RESPONSE_TIMEOUT)
         .exceptionallyCompose(
             failure ->
                 CompletableFuture.failedFuture(

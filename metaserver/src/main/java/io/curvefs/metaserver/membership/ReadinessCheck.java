@@ -3,13 +3,13 @@ package io.curvefs.metaserver.membership;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 
 /**
  * Checks that this server has caught up: each replica assigned to it has applied every entry that
@@ -17,7 +17,7 @@ import java.util.concurrent.TimeUnit;
  * alike. Thread-safe.
  */
 public record ReadinessCheck(ServerId self, ClusterMap map, HostedGroups hosted) {
-  private static final int TIMEOUT_SECONDS = 2;
+  private static final Duration TIMEOUT = Duration.ofSeconds(2);
 
   /** Returns why the server is not ready; empty if it is. Blocks for up to two seconds. */
   public Optional<String> problem() {
@@ -26,7 +26,7 @@ public record ReadinessCheck(ServerId self, ClusterMap map, HostedGroups hosted)
     }
     Map<Integer, CompletableFuture<Boolean>> behind = new TreeMap<>();
     assignedGroups().forEach(group -> behind.put(group, isCaughtUp(new RaftGroupId(group))));
-    behind.values().removeIf(CompletableFuture::join);
+    behind.values().removeIf(hosted.scheduler()::join);
     return behind.isEmpty()
         ? Optional.empty()
         : Optional.of("catching up, or without a leader, in groups " + behind.keySet());
@@ -50,9 +50,9 @@ public record ReadinessCheck(ServerId self, ClusterMap map, HostedGroups hosted)
     RaftGroupReplica<?> replica = hosted.raft(group);
     return replica == null
         ? CompletableFuture.completedFuture(false)
-        : replica
-            .readBarrier()
-            .handle((passed, failure) -> failure == null)
-            .completeOnTimeout(false, TIMEOUT_SECONDS, TimeUnit.SECONDS);
+        : hosted
+            .scheduler()
+            .completeOnTimeout(
+                replica.readBarrier().handle((passed, failure) -> failure == null), false, TIMEOUT);
   }
 }

@@ -26,7 +26,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Properties;
 import java.util.TreeMap;
-import java.util.UUID;
+import java.util.random.RandomGenerator;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -105,7 +105,8 @@ public final class DataDirectory implements AutoCloseable {
    *
    * @throws IOException with a one-line message that names the directory and the fix
    */
-  public static DataDirectory open(MetaServerConfig config) throws IOException {
+  public static DataDirectory open(MetaServerConfig config, RandomGenerator random)
+      throws IOException {
     Path root = config.dataDirectory();
     Files.createDirectories(root, LocalFiles.OWNER_ONLY_DIRECTORY);
     FileChannel lockFile =
@@ -131,7 +132,7 @@ public final class DataDirectory implements AutoCloseable {
           identity.clear();
         }
         if (identity.isEmpty()) {
-          initializeIdentity(identity, config);
+          initializeIdentity(identity, config, random);
         }
       }
       // an initial server, or a directory of an earlier version
@@ -176,17 +177,18 @@ public final class DataDirectory implements AutoCloseable {
     }
   }
 
-  private static void initializeIdentity(Properties identity, MetaServerConfig config) {
+  private static void initializeIdentity(
+      Properties identity, MetaServerConfig config, RandomGenerator random) {
     identity.setProperty(ID, config.id().toString());
     if (config.join().isEmpty()) {
       identity.setProperty(PEERS, text(config.peers()));
       identity.setProperty(UNUSED, "true");
       // a tag derived from --peers would make it a member again after it loses its disk
       if (config.peers().size() == 1) {
-        identity.setProperty(RAFT_TAG, "curvefs-" + UUID.randomUUID());
+        identity.setProperty(RAFT_TAG, "curvefs-" + RandomUuids.next(random));
       }
     } else {
-      identity.setProperty(UUID_JOINING, UUID.randomUUID().toString());
+      identity.setProperty(UUID_JOINING, RandomUuids.next(random).toString());
       identity.setProperty(RAFT_NAME, RaftNames.ofJoinedServer(config.id()).toString());
     }
   }

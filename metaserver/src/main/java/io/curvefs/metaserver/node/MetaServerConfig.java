@@ -5,6 +5,8 @@ import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.runtime.rpc.HostPort;
 import java.nio.file.Path;
+import java.util.Collections;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -51,7 +53,9 @@ public record MetaServerConfig(
   private static final List<String> ANY_HOST = List.of("0.0.0.0", "::", "0:0:0:0:0:0:0:0");
 
   public MetaServerConfig {
-    peers = Map.copyOf(peers);
+    Map<ServerId, HostPort> sorted = new TreeMap<>(Comparator.comparingInt(ServerId::value));
+    sorted.putAll(peers);
+    peers = Collections.unmodifiableMap(sorted);
     join = List.copyOf(join);
     if (listen.port() == 0 || listen.port() == 65535) {
       throw new IllegalArgumentException(

@@ -27,6 +27,7 @@ import io.curvefs.runtime.metrics.MeterValues;
 import io.curvefs.runtime.metrics.ProcessLabels;
 import io.curvefs.runtime.metrics.ProcessMeters;
 import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.time.HostClock;
 import io.curvefs.space.VolumeLayout;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.FunctionCounter;
@@ -60,6 +61,7 @@ public final class ServerMetrics implements AutoCloseable {
   private static final Duration ROWS_COUNTED_EVERY = Duration.ofSeconds(10);
 
   private final MeterRegistry registry;
+  private final HostClock clock;
   private final Counter leasePolls;
   private final Counter overloads;
   private final Map<String, Timer> requests = new ConcurrentHashMap<>();
@@ -75,7 +77,8 @@ public final class ServerMetrics implements AutoCloseable {
   /** Gauges of the groups that are hosted here. */
   private final Map<RaftGroupId, List<Meter>> hosted = new ConcurrentHashMap<>();
 
-  public ServerMetrics(MeterRegistry registry, MetaServerConfig config) {
+  public ServerMetrics(MeterRegistry registry, MetaServerConfig config, HostClock clock) {
+    this.clock = clock;
     this.registry = registry;
     this.leasePolls = registry.counter("curvefs.server.lease.polls");
     this.overloads = registry.counter("curvefs.server.overload.rejections");
@@ -242,17 +245,17 @@ public final class ServerMetrics implements AutoCloseable {
     gauge(
         "curvefs.space." + what + ".bytes",
         group.id(),
-        new CachedGauge(bytes, ROWS_COUNTED_EVERY, System::nanoTime));
+        new CachedGauge(bytes, ROWS_COUNTED_EVERY, clock::nanoTime));
   }
 
-  private static LongSupplier rows(MetadataRaftGroup group, byte[] prefix) {
+  private LongSupplier rows(MetadataRaftGroup group, byte[] prefix) {
     return new CachedGauge(
         () ->
             group.leadership() == null
                 ? 0
                 : group.rows().scan(prefix, null, ROWS_COUNTED_MAX).size(),
         ROWS_COUNTED_EVERY,
-        System::nanoTime);
+        clock::nanoTime);
   }
 
   private void position(

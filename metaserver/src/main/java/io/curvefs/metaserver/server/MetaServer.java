@@ -38,10 +38,10 @@ import io.curvefs.metaserver.membership.KnownServers;
 import io.curvefs.metaserver.membership.LeadershipTransfer;
 import io.curvefs.metaserver.membership.ReadinessCheck;
 import io.curvefs.metaserver.node.DataDirectory;
+import io.curvefs.metaserver.node.DiskSpace;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.node.RaftNames;
 import io.curvefs.metaserver.node.ServerMetrics;
-import io.curvefs.metaserver.raft.JRaftHost;
 import io.curvefs.metaserver.raft.RaftAddresses;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
@@ -51,6 +51,7 @@ import io.curvefs.metaserver.supply.BlockGroupReconciler;
 import io.curvefs.metaserver.supply.SpaceBorrower;
 import io.curvefs.metaserver.transaction.TransactionDriver;
 import io.curvefs.metaserver.transaction.TransactionFinisher;
+import io.curvefs.objectstore.SliceCopier;
 import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.HelloReply;
@@ -62,10 +63,11 @@ import io.curvefs.runtime.fault.CrashPoint;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.ReplyBacklog;
-import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcHandler;
 import io.curvefs.runtime.rpc.RpcListener;
 import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.rpc.RpcTransport;
+import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
@@ -118,7 +120,7 @@ public final class MetaServer implements AutoCloseable {
     this.environment = environment;
     this.scheduler = environment.scheduler();
     this.config = config;
-    this.metrics = new ServerMetrics(registry, config);
+    this.metrics = new ServerMetrics(registry, config, scheduler);
   }
 
   /**
@@ -179,18 +181,18 @@ public final class MetaServer implements AutoCloseable {
 
   private void start(Runnable waiting, Consumer<String> fatal, LongSupplier maintenanceClock)
       throws IOException {
-    DataDirectory directory = closeOnShutdown(DataDirectory.open(config));
+    DataDirectory directory = closeOnShutdown(DataDirectory.open(config, scheduler.random()));
     ClusterKeyStore keys = new ClusterKeyStore(directory, config, scheduler, new SecureRandom());
     beginFromBackup(directory, keys);
     if (directory.clusterUuid().isEmpty()) {
-      new ClusterKeyBootstrap(config, keys, waiting).obtainKey();
+      new ClusterKeyBootstrap(config, keys, waiting, scheduler, environment.network()).obtainKey();
     }
     keys.activate();
-    RpcClient rpc = closeOnShutdown(new RpcClient(1, keys.credentials()));
+    RpcTransport rpc = closeOnShutdown(environment.network().connect(1, keys.credentials()));
     ScheduledExecutorService timer = closeOnShutdown(scheduler.newScheduledPool("timer", 1));
     RaftAddresses raftAddresses = new RaftAddresses();
     KnownServers servers = new KnownServers(directory, raftAddresses, configured());
-    ClusterMap map = new ClusterMap(servers::addresses, new SecureRandom());
+    ClusterMap map = new ClusterMap(servers::addresses, scheduler);
     LeaderClient leaders = new LeaderClient(rpc, map::members, timer);
     EmptyReplicaGuard rejoining =
         new EmptyReplicaGuard(() -> self(directory), directory, rpc, leaders);
@@ -205,26 +207,35 @@ public final class MetaServer implements AutoCloseable {
 
     RaftHost host =
         closeOnShutdown(
-            JRaftHost.open(
-                new RaftHost.Config(
-                    directory.raftName(),
-                    MetaServerConfig.raftAddress(config.listen()),
-                    raftAddresses,
-                    keys.peerAuthenticator(),
-                    directory.raftTag(),
-                    directory.logs(),
-                    config.blockCacheBytes(),
-                    config.writeBufferBytes(),
-                    config.raft(),
-                    fatal)));
+            environment
+                .raftHosts()
+                .open(
+                    new RaftHost.Config(
+                        directory.raftName(),
+                        MetaServerConfig.raftAddress(config.listen()),
+                        raftAddresses,
+                        keys.peerAuthenticator(),
+                        directory.raftTag(),
+                        directory.logs(),
+                        config.blockCacheBytes(),
+                        config.writeBufferBytes(),
+                        config.raft(),
+                        fatal)));
     metrics.gauge("curvefs.store.block.cache.bytes", host::blockCacheBytes);
-    Coordinator coordinator =
-        new Coordinator(config.periods().session(), scheduler, scheduler::nanoTime);
+    Coordinator coordinator = new Coordinator(config.periods().session(), scheduler);
     metrics.gauge("curvefs.sessions", coordinator::sessions);
+    ClockJumpFilter clockBounds = new ClockJumpFilter(scheduler, scheduler::nanoTime);
     HostedGroups hosted =
         closeOnShutdown(
             new HostedGroups(
-                host, directory, metrics, coordinator, config.periods(), map::mayHaveLeases));
+                scheduler,
+                clockBounds,
+                host,
+                directory,
+                metrics,
+                coordinator,
+                config.periods(),
+                map::mayHaveLeases));
     List<HostPort> raftPeers =
         config.peers().entrySet().stream()
             .map(peer -> servers.raftName(peer.getKey(), peer.getValue()))
@@ -246,9 +257,8 @@ public final class MetaServer implements AutoCloseable {
                   task.run();
                 });
     GroupLeaderRouter groupPort = new GroupLeaderRouter(hosted, leaders, readers);
-    TransactionFinisher finisher = new TransactionFinisher(groupPort);
-    TransactionDriver transactions =
-        new TransactionDriver(map, groupPort, finisher, new SecureRandom());
+    TransactionFinisher finisher = new TransactionFinisher(scheduler, groupPort);
+    TransactionDriver transactions = new TransactionDriver(map, groupPort, finisher, scheduler);
     HeartbeatSender heartbeats =
         new HeartbeatSender(
             self,
@@ -257,7 +267,7 @@ public final class MetaServer implements AutoCloseable {
             servers,
             map,
             hosted,
-            config.dataDirectory(),
+            this::diskSpace,
             rejoining,
             maintenanceClock,
             host,
@@ -265,7 +275,7 @@ public final class MetaServer implements AutoCloseable {
             fatal);
     CoordinatorBlockGroupClient blockGroups = new CoordinatorBlockGroupClient(leaders);
     SpaceBorrower loans =
-        new SpaceBorrower(new RpcBlockLoanClient(map, groupPort), scheduler::nanoTime);
+        new SpaceBorrower(new RpcBlockLoanClient(scheduler, map, groupPort), scheduler);
     BlockGroupAcquirer supply = new BlockGroupAcquirer(blockGroups, loans, scheduler::nanoTime);
     ExecutorService checkers = closeOnShutdown(pool("space-check", 1));
     NamespaceService namespace =
@@ -368,12 +378,15 @@ public final class MetaServer implements AutoCloseable {
                 map::isInUse,
                 finisher,
                 buckets::ofOwned,
+                new SliceCopier(scheduler, closeOnShutdown(scheduler.newCachedPool("slice-copy"))),
                 groupPort,
                 HoldReader.of(leaders),
                 heartbeats::isLive,
                 map::haveSessionRecovery,
                 new BlockGroupReconciler(blockGroups),
                 loans,
+                scheduler,
+                clockBounds,
                 maintenanceClock,
                 scheduler.newScheduledPool("caretaker", 6),
                 closeOnShutdown(scheduler.newScheduledPool("deleter", 8))));
@@ -410,6 +423,7 @@ public final class MetaServer implements AutoCloseable {
     HelloRequest whoIs = HelloRequest.getDefaultInstance();
     LeadershipTransfer leadershipTransfer =
         new LeadershipTransfer(
+            scheduler,
             self,
             map::servers,
             hosted::rafts,
@@ -442,6 +456,7 @@ public final class MetaServer implements AutoCloseable {
             },
             directory::clusterUuid,
             metrics,
+            scheduler,
             ids ->
                 RaftPortConnectivity.unreachable(
                     environment.raftPorts(),
@@ -458,7 +473,8 @@ public final class MetaServer implements AutoCloseable {
                 .listen(
                     config.listen(),
                     RPC_THREADS,
-                    new RequestAuthorizer(keys, config.peers(), heartbeats, control, dispatcher),
+                    new RequestAuthorizer(
+                        keys, config.peers(), heartbeats, scheduler, control, dispatcher),
                     replies,
                     metrics::recordOverload));
     listener.reportProgressTo(coordinator::recordProgress);
@@ -470,7 +486,7 @@ public final class MetaServer implements AutoCloseable {
     closeOnShutdown(
             new UsageMetricsJob(
                 coordinator,
-                new UsageCollector(groupPort::read),
+                new UsageCollector(scheduler, groupPort::read),
                 metrics.newGaugeTable(),
                 scheduler::nanoTime,
                 scheduler.newScheduledPool("usage-metrics", 1)))
@@ -586,6 +602,15 @@ public final class MetaServer implements AutoCloseable {
 
   private static ServerInfo at(HostPort address) {
     return ServerInfo.newBuilder().setHost(address.host()).setPort(address.port()).build();
+  }
+
+  /** Returns zeros for a failing disk, which the code that writes to it reports. */
+  private DiskSpace diskSpace() {
+    try {
+      return environment.disk().of(config.dataDirectory());
+    } catch (IOException e) {
+      return new DiskSpace(0, 0);
+    }
   }
 
   private ExecutorService pool(String name, int threads) {

@@ -34,6 +34,7 @@ import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcHandler;
 import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.time.HostClock;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -63,6 +64,7 @@ record RequestDispatcher(
     Function<HelloRequest, HelloReply> hello,
     Supplier<String> cluster,
     ServerMetrics metrics,
+    HostClock clock,
     Function<List<Integer>, CompletableFuture<List<Integer>>> unreachable,
     Executor readers,
     Executor control)
@@ -70,10 +72,10 @@ record RequestDispatcher(
   @Override
   public CompletableFuture<? extends MessageLite> handle(
       RpcMethod method, MessageLite request, Deadline deadline) {
-    long begun = System.nanoTime();
+    long begun = clock.nanoTime();
     return dispatch(method, request, deadline)
         .whenComplete(
-            (answer, failure) -> metrics.recordRequest(method, request, System.nanoTime() - begun));
+            (answer, failure) -> metrics.recordRequest(method, request, clock.nanoTime() - begun));
   }
 
   private CompletableFuture<? extends MessageLite> dispatch(

@@ -12,7 +12,7 @@ import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.RenewLoans;
 import io.curvefs.runtime.rpc.Deadline;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.HostClock;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
@@ -20,7 +20,8 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /** Requests loans of free blocks from the leaders of other Raft groups. Thread-safe. */
-record RpcBlockLoanClient(ClusterMap map, GroupLeaderClient groups) implements BlockLoanClient {
+record RpcBlockLoanClient(HostClock clock, ClusterMap map, GroupLeaderClient groups)
+    implements BlockLoanClient {
   private static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(5);
 
   /**
@@ -62,6 +63,6 @@ record RpcBlockLoanClient(ClusterMap map, GroupLeaderClient groups) implements B
   private CompletableFuture<ParticipateReply> send(
       RaftGroupId lender, ParticipateRequest.Builder request) {
     return groups.send(
-        lender, request.setTime(WallClock.SYSTEM.now()).build(), Deadline.in(RESPONSE_TIMEOUT));
+        lender, request.setTime(clock.now()).build(), Deadline.in(clock, RESPONSE_TIMEOUT));
   }
 }

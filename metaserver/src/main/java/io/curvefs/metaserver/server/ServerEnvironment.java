@@ -2,6 +2,8 @@ package io.curvefs.metaserver.server;
 
 import io.curvefs.metaserver.coordinator.RaftPortProbe;
 import io.curvefs.metaserver.node.DiskSpace;
+import io.curvefs.metaserver.raft.JRaftHost;
+import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.runtime.rpc.Network;
 import io.curvefs.runtime.time.Scheduler;
 
@@ -12,6 +14,7 @@ import io.curvefs.runtime.time.Scheduler;
 public record ServerEnvironment(
     Scheduler scheduler,
     Network network,
+    RaftHost.Factory raftHosts,
     ObjectStoreFactory objectStores,
     RaftPortProbe raftPorts,
     DiskSpace.Reader disk) {
@@ -19,6 +22,7 @@ public record ServerEnvironment(
       new ServerEnvironment(
           Scheduler.SYSTEM,
           Network.TCP,
+          JRaftHost::open,
           ObjectStoreFactory.S3,
           RaftPortConnectivity::problem,
           DiskSpace::of);

@@ -12,7 +12,6 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.RpcErrors;
-import io.curvefs.runtime.time.WallClock;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
@@ -52,7 +51,7 @@ public final class NamespaceService {
     SessionAdmission admission = new SessionAdmission(liveSessions);
     this.reads =
         new NamespaceReadService(
-            new DirectoryPageReader(WallClock.SYSTEM),
+            new DirectoryPageReader(transactions.scheduler()),
             admission,
             new SpaceQueryService(readers, checkers),
             readers,

@@ -14,11 +14,13 @@ import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.OpenInode;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.time.Scheduler;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Receives sessions' reports of their open files on a group's leader, and delivers lease recalls in
@@ -103,12 +105,11 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
     CompletableFuture<?> wait =
         renewal.isNew() // the session is waiting for its new lease
             ? CompletableFuture.completedFuture(null)
-            : leases
-                .awaitRecall(session)
-                .completeOnTimeout(
-                    null,
-                    Math.min(request.getWaitMillis(), leases.periods().pollMillisMax()),
-                    TimeUnit.MILLISECONDS);
+            : atMost(
+                group.scheduler(),
+                leases.awaitRecall(session),
+                Duration.ofMillis(
+                    Math.min(request.getWaitMillis(), leases.periods().pollMillisMax())));
     return wait.thenCompose(
             waited ->
                 group.leadership() == leadership
@@ -144,5 +145,11 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
 
   private static FileKey file(int fileSystem, OpenInode inode) {
     return new FileKey(fileSystem, new InodeId(inode.getInode()));
+  }
+
+  @SuppressWarnings("NullAway") // it does not infer a nullable type argument
+  private static CompletableFuture<?> atMost(
+      Scheduler scheduler, CompletableFuture<@Nullable Void> wait, Duration timeout) {
+    return scheduler.completeOnTimeout(wait, null, timeout);
   }
 }

@@ -13,7 +13,6 @@ import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.RequestId;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
-import io.curvefs.runtime.time.WallClock;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -57,7 +56,7 @@ record RequestOutcomeService(PartitionPlacement placement, SessionLivenessQuery 
         LogEntry.newBuilder()
             .setExpireSession(
                 ReplyCache.expiry(
-                    session.value(), placement.haveSessionRecovery(), WallClock.SYSTEM.now()));
+                    session.value(), placement.haveSessionRecovery(), group.scheduler().now()));
     return group
         .proposeNow(leadership, entry)
         .whenComplete((done, failure) -> leadership.removeSession(session));

@@ -14,6 +14,7 @@ import java.util.Deque;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -652,7 +653,7 @@ public final class InodeLeaseTable {
     synchronized (this) {
       Set<FileKey> leased = new HashSet<>();
       BitSet holderIndexes = new BitSet();
-      Set<LeaseRecall> awaited = new HashSet<>();
+      Set<LeaseRecall> awaited = new LinkedHashSet<>();
       LeaseHolder own = changer == null ? null : holders.get(changer);
       int exceptHolder = own == null ? -1 : own.index;
       for (FileKey file : files) {

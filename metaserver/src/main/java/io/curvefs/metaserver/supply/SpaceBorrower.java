@@ -20,6 +20,7 @@ import io.curvefs.proto.Outcome;
 import io.curvefs.proto.RenewLoans;
 import io.curvefs.proto.ReturnBorrowed;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.BlockRange;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -30,7 +31,6 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -66,7 +66,7 @@ public final class SpaceBorrower {
 
   private final BlockLoanClient lenders;
   private final LongSupplier nanoTime;
-  private final Duration pause;
+  private final Executor later;
   private final Map<BorrowerKey, Borrower> borrowers = new ConcurrentHashMap<>();
 
   private record BorrowerKey(RaftGroupId group, int fileSystem) {}
@@ -106,14 +106,14 @@ public final class SpaceBorrower {
     }
   }
 
-  public SpaceBorrower(BlockLoanClient lenders, LongSupplier nanoTime) {
-    this(lenders, nanoTime, PAUSE);
+  public SpaceBorrower(BlockLoanClient lenders, Scheduler scheduler) {
+    this(lenders, scheduler::nanoTime, scheduler.after(PAUSE));
   }
 
-  SpaceBorrower(BlockLoanClient lenders, LongSupplier nanoTime, Duration pause) {
+  SpaceBorrower(BlockLoanClient lenders, LongSupplier nanoTime, Executor later) {
     this.lenders = lenders;
     this.nanoTime = nanoTime;
-    this.pause = pause;
+    this.later = later;
   }
 
   /**
@@ -245,7 +245,7 @@ public final class SpaceBorrower {
       boolean isReusable() {
         return !result.isDone()
             || (!result.isCompletedExceptionally()
-                && result.join() == BorrowResult.SOON
+                && result.getNow(BorrowResult.SOON) == BorrowResult.SOON
                 && nanoTime.getAsLong() - completedAt < RESULT_TTL.toNanos());
       }
     }
@@ -334,7 +334,6 @@ public final class SpaceBorrower {
     }
 
     private <T> CompletableFuture<T> afterPause(Supplier<CompletableFuture<T>> step) {
-      Executor later = CompletableFuture.delayedExecutor(pause.toMillis(), TimeUnit.MILLISECONDS);
       return CompletableFuture.supplyAsync(step, later).thenCompose(begun -> begun);
     }
 

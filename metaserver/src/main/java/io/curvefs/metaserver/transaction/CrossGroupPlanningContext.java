@@ -15,6 +15,7 @@ import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeSet;
 import java.util.HashMap;
@@ -24,6 +25,7 @@ import org.jspecify.annotations.Nullable;
 
 /** The planner's read view when it may block on reads from other Raft groups. */
 final class CrossGroupPlanningContext extends LocalPlanningContext {
+  private final Scheduler scheduler;
   private final GroupLeaderClient groups;
   private final Deadline deadline;
   private final boolean renameLock;
@@ -38,6 +40,7 @@ final class CrossGroupPlanningContext extends LocalPlanningContext {
       Deadline deadline,
       boolean renameLock) {
     super(home, leadership, placement, request);
+    this.scheduler = home.scheduler();
     this.groups = groups;
     this.deadline = deadline;
     this.renameLock = renameLock;
@@ -63,6 +66,7 @@ final class CrossGroupPlanningContext extends LocalPlanningContext {
     LookAt lookAt =
         LookAt.newBuilder().setFileSystem(fileSystem).setInode(inode.value()).setName(name).build();
     return GroupResponseWaiter.awaitRemote(
+        scheduler,
         groups.send(
             placement.groupOf(fileSystem, inode.partition()),
             ParticipateRequest.newBuilder().setLookAt(lookAt).build(),

@@ -4,6 +4,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.time.Scheduler;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 
@@ -15,9 +16,10 @@ final class GroupResponseWaiter {
    * Waits for another group's response. A timeout or leader change is thrown as a {@link
    * ErrorCodeException}.
    */
-  static <T> T awaitRemote(CompletableFuture<T> response) throws ErrorCodeException {
+  static <T> T awaitRemote(Scheduler scheduler, CompletableFuture<T> response)
+      throws ErrorCodeException {
     try {
-      return awaitLocal(response);
+      return awaitLocal(scheduler, response);
     } catch (NotLeaderException e) {
       throw new ErrorCodeException(
           ErrorCode.BUSY, "a leader change is in progress, or the metaserver is stopping");
@@ -30,10 +32,10 @@ final class GroupResponseWaiter {
    *
    * @throws NotLeaderException also if this server is stopping; the outcome is unknown
    */
-  static <T> T awaitLocal(CompletableFuture<T> response)
+  static <T> T awaitLocal(Scheduler scheduler, CompletableFuture<T> response)
       throws ErrorCodeException, NotLeaderException {
     try {
-      return response.get();
+      return scheduler.await(response);
     } catch (ExecutionException e) {
       Throwable cause = RpcErrors.unwrap(e);
       if (cause instanceof ErrorCodeException refused) {

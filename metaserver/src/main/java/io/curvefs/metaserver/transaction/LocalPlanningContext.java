@@ -29,7 +29,6 @@ import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Trashed;
 import io.curvefs.proto.VolumeStorage;
-import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeSet;
 import java.util.List;
@@ -194,7 +193,7 @@ public class LocalPlanningContext implements MutationPlanningContext {
         Trashed.newBuilder()
             .setParent(parent.value())
             .setName(name)
-            .setTime(ClockJumpFilter.SYSTEM.latestMillis())
+            .setTime(group.clockBounds().latestMillis())
             .setPoolSet(volumes == null ? "" : volumes.getPoolSet());
     return (deleter == null ? trashed : trashed.setDeleter(deleter)).build();
   }

@@ -68,7 +68,9 @@ public final class ParticipantRequestHandler {
       case EXPIRE_SESSION -> {
         SessionId session = new SessionId(request.getExpireSession().getSession());
         if (request.getTimedOut()) {
-          leadership.opens().retain(session, file -> isOrphan(group, file), System.nanoTime());
+          leadership
+              .opens()
+              .retain(session, file -> isOrphan(group, file), group.scheduler().nanoTime());
         }
         yield propose(group, leadership, entry.setExpireSession(request.getExpireSession()))
             .whenComplete((reply, failure) -> leadership.removeSession(session));

@@ -28,6 +28,8 @@ import io.curvefs.runtime.flow.ExponentialBackoff;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.time.Scheduler;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
@@ -37,9 +39,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
-import java.util.random.RandomGenerator;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -50,14 +50,12 @@ import org.slf4j.LoggerFactory;
  * the home group's rows and serves as the commit decision. Finally, the other groups finish. A
  * group that finds a prepared transaction queries the home group for the outcome; if the home group
  * has neither a decision nor a running driver, the transaction can never commit. Thread-safe.
- *
- * @param random adds jitter to the backoff of conflicting transactions
  */
 public record TransactionDriver(
     PartitionPlacement placement,
     GroupLeaderClient groups,
     TransactionFinisher finisher,
-    RandomGenerator random) {
+    Scheduler scheduler) {
   private static final Logger log = LoggerFactory.getLogger(TransactionDriver.class);
   private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(2, 256);
   private static final Effect LOCK =
@@ -118,14 +116,13 @@ public record TransactionDriver(
 
   private CompletableFuture<Boolean> backOff(
       int attempt, CompletableFuture<?> recalls, Deadline deadline) {
-    long millis = 1L + random.nextInt((int) BACKOFF_MILLIS.delay(attempt));
-    return recalls
-        .thenApply(recalled -> true)
-        .completeOnTimeout(true, deadline.left().toNanos(), TimeUnit.NANOSECONDS)
+    long millis = 1L + scheduler.random().nextInt((int) BACKOFF_MILLIS.delay(attempt));
+    return scheduler
+        .completeOnTimeout(recalls.thenApply(recalled -> true), true, deadline.left())
         .thenCompose(
             ready ->
-                new CompletableFuture<Boolean>()
-                    .completeOnTimeout(true, millis, TimeUnit.MILLISECONDS));
+                scheduler.completeOnTimeout(
+                    new CompletableFuture<>(), true, Duration.ofMillis(millis)));
   }
 
   /** One attempt, which runs as a separate transaction. */
@@ -192,7 +189,8 @@ public record TransactionDriver(
         }
         inDoubt = true;
         ChangeResult result =
-            GroupResponseWaiter.awaitLocal(decide(plan, ours == null ? List.of() : ours));
+            GroupResponseWaiter.awaitLocal(
+                scheduler, decide(plan, ours == null ? List.of() : ours));
         inDoubt = false;
         committed = result.outcome().getKind() == Outcome.Kind.APPLIED;
         return switch (result.outcome().getKind()) {
@@ -250,7 +248,8 @@ public record TransactionDriver(
               .setSession(requestId.getSession())
               .setPrepare(prepare)
               .build();
-      return GroupResponseWaiter.awaitRemote(groups.send(group, prepareRequest, deadline))
+      return GroupResponseWaiter.awaitRemote(
+              scheduler, groups.send(group, prepareRequest, deadline))
           .getOutcome();
     }
 

@@ -16,6 +16,7 @@ import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -25,7 +26,6 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -37,9 +37,10 @@ import org.slf4j.LoggerFactory;
 public final class TransactionFinisher {
   private static final Logger log = LoggerFactory.getLogger(TransactionFinisher.class);
   private static final Duration FINISH_MAX = Duration.ofSeconds(20);
-  private static final int RUNNING_PAUSE_MILLIS = 5;
+  private static final Duration RUNNING_PAUSE = Duration.ofMillis(5);
   private static final int ROWS_PER_ROUND = 1000;
 
+  private final Scheduler scheduler;
   private final GroupLeaderClient groups;
 
   /** Transactions that are currently being finished. */
@@ -57,7 +58,8 @@ public final class TransactionFinisher {
    */
   private final Map<RaftGroupId, Set<TransactionId>> seenPrepared = new ConcurrentHashMap<>();
 
-  public TransactionFinisher(GroupLeaderClient groups) {
+  public TransactionFinisher(Scheduler scheduler, GroupLeaderClient groups) {
+    this.scheduler = scheduler;
     this.groups = groups;
   }
 
@@ -69,7 +71,7 @@ public final class TransactionFinisher {
       return;
     }
     ParticipateRequest request = ParticipateRequest.newBuilder().setFinish(finish).build();
-    Deadline deadline = Deadline.in(FINISH_MAX);
+    Deadline deadline = Deadline.in(scheduler, FINISH_MAX);
     CompletableFuture.allOf(
             participants.stream()
                 .map(participant -> groups.send(participant, request, deadline))
@@ -94,7 +96,7 @@ public final class TransactionFinisher {
    */
   void finishInDoubt(TransactionId id, List<RaftGroupId> participants) {
     if (!participants.isEmpty()) {
-      finishInDoubt(id, participants, Deadline.in(FINISH_MAX));
+      finishInDoubt(id, participants, Deadline.in(scheduler, FINISH_MAX));
     }
   }
 
@@ -103,7 +105,8 @@ public final class TransactionFinisher {
         .thenAccept(
             status -> {
               if (status == TransactionStatus.RUNNING && !deadline.hasPassed()) {
-                CompletableFuture.delayedExecutor(RUNNING_PAUSE_MILLIS, TimeUnit.MILLISECONDS)
+                scheduler
+                    .after(RUNNING_PAUSE)
                     .execute(() -> finishInDoubt(id, participants, deadline));
               } else if (isDecided(status)) {
                 ParticipateRequest finish =
@@ -184,7 +187,7 @@ public final class TransactionFinisher {
 
   /** Commits or aborts a prepared transaction according to its home group's decision. */
   private void resolve(MetadataRaftGroup group, LeaderState leadership, TransactionId id) {
-    status(id, Deadline.in(FINISH_MAX))
+    status(id, Deadline.in(scheduler, FINISH_MAX))
         .thenAccept(
             status -> {
               if (isDecided(status)) {

@@ -21,6 +21,7 @@ import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.SourceUsers;
 import io.curvefs.proto.TransactionId;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
@@ -63,7 +64,8 @@ class BucketBackupsTest {
   }
 
   private void write(List<BackupRow> rows) throws IOException {
-    try (BucketBackupWriter writer = new BucketBackupWriter(bucket, NAME, 1, HEADER)) {
+    try (BucketBackupWriter writer =
+        new BucketBackupWriter(Scheduler.SYSTEM, bucket, NAME, 1, HEADER)) {
       writer.add(1, rows);
       writer.finish();
       writer.publish();

@@ -30,6 +30,7 @@ import io.curvefs.proto.SteerRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.testing.FreePorts;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -96,7 +97,9 @@ class BalanceStepExecutorTest {
             List.of(address),
             new CoordinatorStateMachine(),
             kind -> {});
-    coordinator = new Coordinator(LeasePeriods.DEFAULT.session(), WallClock.SYSTEM, nanoTime::get);
+    coordinator =
+        new Coordinator(
+            LeasePeriods.DEFAULT.session(), Scheduler.SYSTEM, WallClock.SYSTEM, nanoTime::get);
     coordinator.attachReplica(raft);
     ScheduledExecutorService idle = Executors.newSingleThreadScheduledExecutor();
     ReplicaMover moves =

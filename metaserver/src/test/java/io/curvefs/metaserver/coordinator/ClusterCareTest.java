@@ -30,6 +30,7 @@ import io.curvefs.proto.SteerRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.testing.FreePorts;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.file.Path;
 import java.util.HashMap;
@@ -99,7 +100,9 @@ class ClusterCareTest {
             List.of(address),
             new CoordinatorStateMachine(),
             kind -> {});
-    coordinator = new Coordinator(LeasePeriods.DEFAULT.session(), WallClock.SYSTEM, nanoTime::get);
+    coordinator =
+        new Coordinator(
+            LeasePeriods.DEFAULT.session(), Scheduler.SYSTEM, WallClock.SYSTEM, nanoTime::get);
     coordinator.attachReplica(raft);
     moves = new ReplicaMover(coordinator, this::steer, server -> null, nanoTime::get, movesThread);
     leaving = new ServerDrainer(coordinator, moves);

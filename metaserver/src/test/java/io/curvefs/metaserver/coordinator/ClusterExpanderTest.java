@@ -25,6 +25,7 @@ import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SetBalancing;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -71,7 +72,9 @@ class ClusterExpanderTest {
 
   @BeforeEach
   void start() throws Exception {
-    coordinator = new Coordinator(LeasePeriods.DEFAULT.session(), WallClock.SYSTEM, () -> 0);
+    coordinator =
+        new Coordinator(
+            LeasePeriods.DEFAULT.session(), Scheduler.SYSTEM, WallClock.SYSTEM, () -> 0);
     group = new LoneGroup(directory, coordinator);
     while (coordinator.leaderTerm() == null) {
       LockSupport.parkNanos(1_000_000);

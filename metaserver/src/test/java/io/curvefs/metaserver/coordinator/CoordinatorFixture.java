@@ -26,6 +26,7 @@ import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeStorage;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -164,7 +165,8 @@ abstract class CoordinatorFixture {
   @BeforeEach
   void start() throws Exception {
     coordinator =
-        new Coordinator(LeasePeriods.DEFAULT.session(), WallClock.SYSTEM, System::nanoTime);
+        new Coordinator(
+            LeasePeriods.DEFAULT.session(), Scheduler.SYSTEM, WallClock.SYSTEM, System::nanoTime);
     group = new LoneGroup(directory, coordinator);
     List<GroupInfo> groups =
         List.of(GroupInfo.newBuilder().setId(1).build(), GroupInfo.newBuilder().setId(2).build());

@@ -11,6 +11,7 @@ import io.curvefs.proto.HoldChange;
 import io.curvefs.proto.ObjectHold;
 import io.curvefs.proto.RegisterServer;
 import io.curvefs.proto.ServerInfo;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.HoldStates;
 import java.nio.file.Path;
@@ -32,6 +33,7 @@ class HoldServiceTest {
   private final Coordinator coordinator =
       new Coordinator(
           Duration.ofMinutes(1),
+          Scheduler.SYSTEM,
           () -> WallClock.of(Instant.EPOCH.plusNanos(nanos.get())),
           nanos::get);
   private final HoldService holds = new HoldService(coordinator);

@@ -21,6 +21,7 @@ import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SteerReply;
 import io.curvefs.proto.SteerRequest;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.file.Path;
 import java.util.List;
@@ -69,7 +70,8 @@ class ReplicaMoverTest {
   @BeforeEach
   void start() throws Exception {
     coordinator =
-        new Coordinator(LeasePeriods.DEFAULT.session(), WallClock.SYSTEM, System::nanoTime);
+        new Coordinator(
+            LeasePeriods.DEFAULT.session(), Scheduler.SYSTEM, WallClock.SYSTEM, System::nanoTime);
     group = new LoneGroup(directory, coordinator);
     until(() -> coordinator.leaderTerm() != null);
     FormCluster.Builder form = FormCluster.newBuilder().setUuid("some");

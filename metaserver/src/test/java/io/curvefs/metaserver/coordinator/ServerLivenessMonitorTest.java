@@ -8,6 +8,7 @@ import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.RegisterServer;
 import io.curvefs.proto.ServerBeatRequest;
 import io.curvefs.proto.ServerInfo;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -32,7 +33,8 @@ class ServerLivenessMonitorTest {
   @TempDir private Path directory;
   private final AtomicLong nanoTime = new AtomicLong();
   private final Coordinator coordinator =
-      new Coordinator(LeasePeriods.DEFAULT.session(), WallClock.SYSTEM, nanoTime::get);
+      new Coordinator(
+          LeasePeriods.DEFAULT.session(), Scheduler.SYSTEM, WallClock.SYSTEM, nanoTime::get);
   private final List<String> told = new ArrayList<>();
   private final ServerLivenessMonitor watch =
       new ServerLivenessMonitor(

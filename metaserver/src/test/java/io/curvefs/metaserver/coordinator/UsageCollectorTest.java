@@ -7,6 +7,7 @@ import io.curvefs.proto.Quota;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.runtime.metrics.GaugeTable;
 import io.curvefs.runtime.metrics.MeterValues;
+import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -43,7 +44,7 @@ class UsageCollectorTest {
 
   private Map<String, Double> collect(FileSystem... fileSystems) {
     gauges.update(
-        new UsageCollector((group, request, deadline) -> reply(group.value()))
+        new UsageCollector(Scheduler.SYSTEM, (group, request, deadline) -> reply(group.value()))
             .collect(List.of(fileSystems)));
     return MeterValues.of(registry);
   }

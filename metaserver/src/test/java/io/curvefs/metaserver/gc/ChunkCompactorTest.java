@@ -17,6 +17,7 @@ import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.SliceCopier;
 import io.curvefs.objectstore.testing.MemoryObjectStore;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.ChunkExtents;
@@ -32,6 +33,7 @@ import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Mutation;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.InlineBlocks;
 import io.curvefs.slice.ReferencedObjectSet;
@@ -214,7 +216,7 @@ class ChunkCompactorTest {
   }
 
   private void compact() throws IOException {
-    new ChunkCompactor(fileSystem -> interrupted)
+    new ChunkCompactor(fileSystem -> interrupted, new SliceCopier())
         .compact(
             local.group(),
             local.leadership(),
@@ -225,7 +227,7 @@ class ChunkCompactorTest {
   private void collect() throws IOException {
     new GarbageCollector(
             fileSystem -> interrupted,
-            new CloneReferenceCheck(null),
+            new CloneReferenceCheck(Scheduler.SYSTEM, null),
             any -> HoldsReply.getDefaultInstance())
         .collect(local.group(), local.leadership(), FILE_SYSTEM);
   }
@@ -355,7 +357,7 @@ class ChunkCompactorTest {
   @Test
   void a_loaded_file_system_gets_slice_ids_above_those_of_its_dump() throws Exception {
     int nextMonth = WallClock.SYSTEM.idSeconds() + 30 * 24 * 3600;
-    new ChunkCompactor(fileSystem -> interrupted)
+    new ChunkCompactor(fileSystem -> interrupted, new SliceCopier())
         .compact(
             local.group(),
             local.leadership(),
@@ -488,7 +490,7 @@ class ChunkCompactorTest {
 
     assertThatThrownBy(
             () ->
-                new ChunkCompactor(fileSystem -> interrupted)
+                new ChunkCompactor(fileSystem -> interrupted, new SliceCopier())
                     .compact(
                         local.group(),
                         old,

@@ -23,6 +23,7 @@ import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.ShareChunks;
 import io.curvefs.proto.Slice;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -99,7 +100,8 @@ class CloneReferenceCheckTest {
 
   private void collect() throws IOException {
     CloneReferenceCheck shared =
-        new CloneReferenceCheck((group, request, deadline) -> ask(group, request));
+        new CloneReferenceCheck(
+            Scheduler.SYSTEM, (group, request, deadline) -> ask(group, request));
     new GarbageCollector(fileSystem -> bucket, shared, any -> HoldsReply.getDefaultInstance())
         .collect(local.group(), local.leadership(), FILE_SYSTEM);
   }

@@ -14,6 +14,7 @@ import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Garbage;
 import io.curvefs.proto.HoldsReply;
+import io.curvefs.runtime.time.Scheduler;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -76,7 +77,7 @@ class DeletionSchedulerTest {
         () ->
             new GarbageCollector(
                 stores,
-                new CloneReferenceCheck(null),
+                new CloneReferenceCheck(Scheduler.SYSTEM, null),
                 any -> HoldsReply.getDefaultInstance(),
                 new QueueScanner(() -> now, () -> 0)),
         () -> now,

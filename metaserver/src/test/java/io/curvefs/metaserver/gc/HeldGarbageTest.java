@@ -41,6 +41,7 @@ import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.ShareChunks;
 import io.curvefs.proto.Slice;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
@@ -307,6 +308,7 @@ class HeldGarbageTest {
   private GarbageCollector newCollector() {
     CloneReferenceCheck check =
         new CloneReferenceCheck(
+            Scheduler.SYSTEM,
             (group, request, deadline) -> {
               try {
                 beforeReferenceCheck.call();

@@ -46,6 +46,7 @@ import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Target;
 import io.curvefs.proto.UploadQueueStart;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.InlineBlocks;
 import java.nio.file.Path;
@@ -103,13 +104,16 @@ class InlineBlockUploaderTest {
             placement,
             session -> CompletableFuture.completedFuture(true),
             new TransactionDriver(
-                placement, noOtherGroups, new TransactionFinisher(noOtherGroups), new Random(1)),
+                placement,
+                noOtherGroups,
+                new TransactionFinisher(Scheduler.SYSTEM, noOtherGroups),
+                Scheduler.SYSTEM),
             timer,
             timer,
             timer,
             new BlockGroupAcquirer(
                 new MemoryBlockGroups(0, 1),
-                new SpaceBorrower(new NoLenders(), System::nanoTime),
+                new SpaceBorrower(new NoLenders(), Scheduler.SYSTEM),
                 System::nanoTime),
             timer);
     uploader =
@@ -477,7 +481,7 @@ class InlineBlockUploaderTest {
   private void collect() throws Exception {
     new GarbageCollector(
             stores,
-            new CloneReferenceCheck(noOtherGroups),
+            new CloneReferenceCheck(Scheduler.SYSTEM, noOtherGroups),
             one -> HoldsReply.newBuilder().setHolds(one.getHolds()).build())
         .collect(local.group(), local.leadership(), current);
   }

@@ -15,6 +15,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.runtime.time.Scheduler;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -36,7 +37,7 @@ class OrphanReclaimerTest {
 
   @TempDir Path directory;
   private LocalGroup local;
-  private final OrphanReclaimer reclaim = new OrphanReclaimer();
+  private final OrphanReclaimer reclaim = new OrphanReclaimer(Scheduler.SYSTEM);
 
   @BeforeEach
   void start() throws Exception {

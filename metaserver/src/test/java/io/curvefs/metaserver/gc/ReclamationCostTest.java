@@ -17,6 +17,8 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.Trashed;
 import io.curvefs.runtime.time.ClockJumpFilter;
+import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.runtime.time.WallClock;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -86,7 +88,7 @@ class ReclamationCostTest {
     GarbageCollector collector =
         new GarbageCollector(
             fileSystem -> bucket,
-            new CloneReferenceCheck(null),
+            new CloneReferenceCheck(Scheduler.SYSTEM, null),
             any -> HoldsReply.getDefaultInstance());
     assertOnePass(
         RowKeys.garbage(), () -> collector.collect(local.group(), local.leadership(), FILE_SYSTEM));
@@ -95,7 +97,7 @@ class ReclamationCostTest {
   @Test
   void freeing_blocks_does_not_revisit_freed_files() throws Exception {
     addGarbage();
-    DeletedFileBlockReclaimer reclaimer = new DeletedFileBlockReclaimer();
+    DeletedFileBlockReclaimer reclaimer = new DeletedFileBlockReclaimer(Scheduler.SYSTEM);
     assertOnePass(
         RowKeys.garbage(),
         () -> reclaimer.free(local.group(), local.leadership(), LocalGroup.FILE_SYSTEM));
@@ -114,7 +116,11 @@ class ReclamationCostTest {
                   ChangeLinks.newBuilder().setInode(id).setDelta(-1).setTrash(longAgo)));
     }
     local.apply(effects.toArray(Effect.Builder[]::new));
-    TrashExpiry expiry = new TrashExpiry(ClockJumpFilter.SYSTEM, System::nanoTime);
+    TrashExpiry expiry =
+        new TrashExpiry(
+            Scheduler.SYSTEM,
+            new ClockJumpFilter(WallClock.SYSTEM, System::nanoTime),
+            System::nanoTime);
     assertOnePass(
         RowKeys.trashedTimes(LocalGroup.FILE_SYSTEM),
         () -> expiry.expire(local.group(), local.leadership(), FILE_SYSTEM));

@@ -45,12 +45,12 @@ import io.curvefs.proto.Target;
 import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeStorage;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
-import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
@@ -107,12 +107,15 @@ abstract class SpaceFixture {
             PLACEMENT,
             session -> CompletableFuture.completedFuture(true),
             new TransactionDriver(
-                PLACEMENT, nobody, new TransactionFinisher(nobody), new Random(1)),
+                PLACEMENT,
+                nobody,
+                new TransactionFinisher(Scheduler.SYSTEM, nobody),
+                Scheduler.SYSTEM),
             threads,
             threads,
             threads,
             new BlockGroupAcquirer(
-                coordinator, new SpaceBorrower(new NoLenders(), () -> nanos), () -> nanos),
+                coordinator, new SpaceBorrower(new NoLenders(), Scheduler.SYSTEM), () -> nanos),
             timer);
   }
 

@@ -33,6 +33,7 @@ import io.curvefs.proto.SpaceCheck;
 import io.curvefs.proto.SpaceUsage;
 import io.curvefs.proto.Unlink;
 import io.curvefs.runtime.rpc.NotLeaderException;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.VolumeSet;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -59,7 +60,7 @@ class SpaceLifeTest extends SpaceFixture {
   }
 
   private void freeDeleted() throws Exception {
-    DeletedFileBlockReclaimer deleted = new DeletedFileBlockReclaimer();
+    DeletedFileBlockReclaimer deleted = new DeletedFileBlockReclaimer(Scheduler.SYSTEM);
     while (deleted.free(local.group(), local.leadership(), LocalGroup.FILE_SYSTEM)) {
       // more steps
     }
@@ -274,7 +275,7 @@ class SpaceLifeTest extends SpaceFixture {
     assertRefused(ErrorCode.ENOSPC, () -> reserve(file, 1, 1)); // it is held open
     local.leadership().opens().close(opened, new SessionId(SESSION), 1);
     assertRefused(ErrorCode.ENOSPC, () -> reserve(file, 1, 1)); // its end is near
-    new OrphanReclaimer().reclaim(local.group(), local.leadership());
+    new OrphanReclaimer(Scheduler.SYSTEM).reclaim(local.group(), local.leadership());
     assertRefused(ErrorCode.ENOSPC, () -> reserve(file, 1, 1)); // it is garbage
     reserve.setInode(file);
     assertRefused(

@@ -24,6 +24,7 @@ import io.curvefs.proto.ReserveBlocks;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Trashed;
 import io.curvefs.runtime.time.ClockJumpFilter;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeSet;
 import java.nio.file.Path;
@@ -55,7 +56,7 @@ class TrashExpiryTest {
   private long nanos;
   private final ClockJumpFilter clock =
       new ClockJumpFilter(() -> Timestamp.newBuilder().setSeconds(seconds).build(), () -> nanos);
-  private final TrashExpiry expiry = new TrashExpiry(clock, () -> nanos);
+  private final TrashExpiry expiry = new TrashExpiry(Scheduler.SYSTEM, clock, () -> nanos);
 
   @BeforeEach
   void start() throws Exception {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectHold;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -17,6 +18,7 @@ class BackupHoldsTest {
     AtomicInteger renewals = new AtomicInteger();
     try (BackupHolds holds =
         BackupHolds.begin(
+            Scheduler.SYSTEM,
             request -> {
               renewals.addAndGet(request.hasRenewHold() ? 1 : 0);
               return CoordinateReply.getDefaultInstance();

@@ -18,6 +18,7 @@ import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.testing.FreePorts;
+import io.curvefs.runtime.time.Scheduler;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
@@ -55,7 +56,7 @@ class EmptyReplicaGuardTest {
     log.setLevel(Level.INFO);
     log.addAppender(lines);
     ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
-    try (DataDirectory directory = DataDirectory.open(config);
+    try (DataDirectory directory = DataDirectory.open(config, Scheduler.SYSTEM.random());
         RpcClient rpc = new RpcClient(1)) {
       directory.markHostedUpTo(1);
       EmptyReplicaGuard rejoining =

@@ -14,6 +14,7 @@ import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -48,7 +49,8 @@ class KnownServersTest {
                 8 << 20,
                 RaftSettings.DEFAULT,
                 ClusterKeyConfig.OPEN,
-                LeasePeriods.DEFAULT));
+                LeasePeriods.DEFAULT),
+            Scheduler.SYSTEM.random());
     opened.joined("cluster");
     opened.markUsed();
     return opened;

@@ -17,6 +17,7 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SteerRequest;
 import io.curvefs.runtime.rpc.testing.FreePorts;
+import io.curvefs.runtime.time.Scheduler;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -96,6 +97,7 @@ class LeadershipTransferTest {
 
       LeadershipTransfer handOver =
           new LeadershipTransfer(
+              Scheduler.SYSTEM,
               first,
               () -> List.of(first, second),
               () -> List.of(leader),

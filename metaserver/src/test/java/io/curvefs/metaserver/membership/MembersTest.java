@@ -24,6 +24,7 @@ import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.rpc.testing.FreePorts;
+import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -220,7 +221,7 @@ class MembersTest {
     awaitGroup(1);
     String cluster = routing(1).getClusterUuid();
     stop(1);
-    try (DataDirectory data = DataDirectory.open(alone())) {
+    try (DataDirectory data = DataDirectory.open(alone(), Scheduler.SYSTEM.random())) {
       data.markUsed(); // as a file system would do
     }
 

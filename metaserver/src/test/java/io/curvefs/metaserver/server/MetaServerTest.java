@@ -17,6 +17,7 @@ import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.testing.FreePorts;
+import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.net.Socket;
@@ -170,7 +171,7 @@ class MetaServerTest {
   }
 
   private static String raftTag(MetaServerConfig config) throws IOException {
-    try (DataDirectory directory = DataDirectory.open(config)) {
+    try (DataDirectory directory = DataDirectory.open(config, Scheduler.SYSTEM.random())) {
       return directory.raftTag();
     }
   }
@@ -178,19 +179,20 @@ class MetaServerTest {
   @Test
   void once_there_is_a_file_system_the_directory_is_of_one_server() throws IOException {
     MetaServerConfig config = alone(1);
-    try (DataDirectory data = DataDirectory.open(config)) {
+    try (DataDirectory data = DataDirectory.open(config, Scheduler.SYSTEM.random())) {
       data.joined("some");
       data.markUsed();
     }
-    assertThatThrownBy(() -> DataDirectory.open(alone(2))).hasMessageContaining("pass --id 1");
-    DataDirectory.open(config).close();
+    assertThatThrownBy(() -> DataDirectory.open(alone(2), Scheduler.SYSTEM.random()))
+        .hasMessageContaining("pass --id 1");
+    DataDirectory.open(config, Scheduler.SYSTEM.random()).close();
   }
 
   @Test
   void a_replica_that_has_left_is_deleted_even_if_the_process_ends_meanwhile() throws IOException {
     Path interrupted = directory.resolve("groups/3.gone/log");
     Files.createDirectories(interrupted);
-    try (DataDirectory data = DataDirectory.open(alone(1))) {
+    try (DataDirectory data = DataDirectory.open(alone(1), Scheduler.SYSTEM.random())) {
       assertThat(interrupted.getParent()).doesNotExist();
       Files.createDirectories(data.group(new RaftGroupId(4)).resolve("log"));
       data.deleteGroup(new RaftGroupId(4));
@@ -202,7 +204,7 @@ class MetaServerTest {
   void a_group_that_has_come_since_is_begun_whoever_else_has_died() throws IOException {
     List<HostPort> dead = List.of(address());
     ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
-    try (DataDirectory data = DataDirectory.open(alone(1));
+    try (DataDirectory data = DataDirectory.open(alone(1), Scheduler.SYSTEM.random());
         RpcClient rpc = new RpcClient(1)) {
       LeaderClient leaders = new LeaderClient(rpc, group -> dead, timer);
       EmptyReplicaGuard rejoining =
@@ -220,7 +222,7 @@ class MetaServerTest {
   void a_disk_that_takes_nothing_is_named() throws IOException {
     Path next = Files.createDirectory(directory.resolve("identity.properties.new"));
     Files.createFile(next.resolve("prevents-removal"));
-    assertThatThrownBy(() -> DataDirectory.open(alone(1)))
+    assertThatThrownBy(() -> DataDirectory.open(alone(1), Scheduler.SYSTEM.random()))
         .hasMessageContainingAll("cannot write " + next, "free up space");
   }
 
@@ -229,7 +231,7 @@ class MetaServerTest {
     MetaServerConfig two =
         config(1, Map.of(new ServerId(1), address(), new ServerId(2), address()));
     assertThatThrownBy(() -> start(two)).hasMessageContaining("Use one, or three");
-    try (DataDirectory data = DataDirectory.open(two)) {
+    try (DataDirectory data = DataDirectory.open(two, Scheduler.SYSTEM.random())) {
       data.joined("some");
       Files.createDirectories(data.group(new RaftGroupId(0)));
     }

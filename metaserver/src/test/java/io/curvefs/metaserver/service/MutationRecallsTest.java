@@ -26,10 +26,10 @@ import io.curvefs.proto.Rename;
 import io.curvefs.proto.Target;
 import io.curvefs.proto.Unlink;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Random;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
@@ -70,13 +70,14 @@ class MutationRecallsTest {
         new NamespaceService(
             PLACEMENT,
             session -> CompletableFuture.completedFuture(true),
-            new TransactionDriver(PLACEMENT, self, new TransactionFinisher(self), new Random(1)),
+            new TransactionDriver(
+                PLACEMENT, self, new TransactionFinisher(Scheduler.SYSTEM, self), Scheduler.SYSTEM),
             timer,
             timer,
             attempts::add,
             new BlockGroupAcquirer(
                 new MemoryBlockGroups(0, 1),
-                new SpaceBorrower(new NoLenders(), System::nanoTime),
+                new SpaceBorrower(new NoLenders(), Scheduler.SYSTEM),
                 System::nanoTime),
             timer);
   }

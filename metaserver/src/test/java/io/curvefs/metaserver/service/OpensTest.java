@@ -31,12 +31,12 @@ import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Target;
 import io.curvefs.proto.Unlink;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
@@ -75,13 +75,16 @@ class OpensTest {
             PLACEMENT,
             session -> CompletableFuture.completedFuture(true),
             new TransactionDriver(
-                PLACEMENT, nobody, new TransactionFinisher(nobody), new Random(1)),
+                PLACEMENT,
+                nobody,
+                new TransactionFinisher(Scheduler.SYSTEM, nobody),
+                Scheduler.SYSTEM),
             timer,
             timer,
             timer,
             new BlockGroupAcquirer(
                 new MemoryBlockGroups(0, 1),
-                new SpaceBorrower(new NoLenders(), System::nanoTime),
+                new SpaceBorrower(new NoLenders(), Scheduler.SYSTEM),
                 System::nanoTime),
             timer);
   }

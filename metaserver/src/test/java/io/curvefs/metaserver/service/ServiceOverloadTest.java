@@ -27,12 +27,12 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Target;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Random;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
@@ -80,13 +80,16 @@ class ServiceOverloadTest {
             PLACEMENT,
             session -> CompletableFuture.completedFuture(true),
             new TransactionDriver(
-                PLACEMENT, otherGroups, new TransactionFinisher(otherGroups), new Random(1)),
+                PLACEMENT,
+                otherGroups,
+                new TransactionFinisher(Scheduler.SYSTEM, otherGroups),
+                Scheduler.SYSTEM),
             readers::add,
             timer,
             timer,
             new BlockGroupAcquirer(
                 new MemoryBlockGroups(0, 1),
-                new SpaceBorrower(new NoLenders(), System::nanoTime),
+                new SpaceBorrower(new NoLenders(), Scheduler.SYSTEM),
                 System::nanoTime),
             timer);
   }

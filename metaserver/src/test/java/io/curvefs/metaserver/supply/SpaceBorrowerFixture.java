@@ -30,6 +30,7 @@ import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.RenewLoans;
 import io.curvefs.proto.ReserveBlocks;
 import io.curvefs.proto.ReturnBlocks;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.space.BlockRange;
 import io.curvefs.testing.TestSeed;
@@ -68,7 +69,8 @@ abstract class SpaceBorrowerFixture {
   final Random random = new Random(seed);
   final Way way = new Way();
   private long nanos;
-  final SpaceBorrower loans = new SpaceBorrower(way, () -> nanos, Duration.ofMillis(1));
+  final SpaceBorrower loans =
+      new SpaceBorrower(way, () -> nanos, Scheduler.SYSTEM.after(Duration.ofMillis(1)));
 
   /** Asks the groups here, now and then in vain, twice, or long after. */
   final class Way implements BlockLoanClient {

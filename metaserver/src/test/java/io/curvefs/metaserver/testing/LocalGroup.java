@@ -24,6 +24,8 @@ import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.testing.FreePorts;
+import io.curvefs.runtime.time.ClockJumpFilter;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.file.Path;
 import java.util.List;
@@ -70,7 +72,9 @@ public final class LocalGroup implements AutoCloseable {
             startGroup(id, host, address, directory, new DataGroupStateMachine()),
             LeasePeriods.DEFAULT,
             session -> false,
-            foreground);
+            foreground,
+            Scheduler.SYSTEM,
+            new ClockJumpFilter(WallClock.SYSTEM, System::nanoTime));
     while (group.leadership() == null) {
       if (Thread.interrupted()) {
         throw new AssertionError("the group has no leader in time");

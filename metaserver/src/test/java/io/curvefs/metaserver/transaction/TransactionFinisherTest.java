@@ -14,6 +14,7 @@ import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateReply.TransactionStatus;
 import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.TransactionId;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.file.Path;
 import java.util.ArrayDeque;
@@ -34,6 +35,7 @@ class TransactionFinisherTest {
   private final BlockingQueue<String> told = new LinkedBlockingQueue<>();
   private final TransactionFinisher finisher =
       new TransactionFinisher(
+          Scheduler.SYSTEM,
           (group, request, deadline) -> {
             if (request.hasFinish()) {
               told.add(group + (request.getFinish().getCommit() ? " commits" : " lets go"));

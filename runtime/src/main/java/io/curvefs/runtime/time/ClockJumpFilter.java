@@ -13,10 +13,6 @@ public final class ClockJumpFilter {
 
   private static final long DISTRUST_MILLIS = TimeUnit.DAYS.toMillis(1);
 
-  /** Trusts the setting that the system clock has when this class is first used. */
-  public static final ClockJumpFilter SYSTEM =
-      new ClockJumpFilter(WallClock.SYSTEM, System::nanoTime);
-
   private final WallClock clock;
   private final LongSupplier nanoTime;
 

@@ -10,4 +10,9 @@ public interface HostClock extends WallClock {
    * hosts do. Leases expire on this clock.
    */
   long bootNanos();
+
+  /** Returns the calling thread's CPU time, which is always 0 where computing takes no time. */
+  default long threadCpuNanos() {
+    return 0;
+  }
 }

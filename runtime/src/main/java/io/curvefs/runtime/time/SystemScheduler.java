@@ -3,6 +3,7 @@ package io.curvefs.runtime.time;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.libc.LibC;
 import io.netty.util.concurrent.DefaultThreadFactory;
+import java.lang.management.ManagementFactory;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.concurrent.ArrayBlockingQueue;
@@ -48,6 +49,11 @@ final class SystemScheduler implements Scheduler {
     long[] time = new long[2];
     LibC.INSTANCE.clock_gettime(CLOCK_BOOTTIME, time);
     return TimeUnit.SECONDS.toNanos(time[0]) + time[1];
+  }
+
+  @Override
+  public long threadCpuNanos() {
+    return ManagementFactory.getThreadMXBean().getCurrentThreadCpuTime();
   }
 
   @Override
