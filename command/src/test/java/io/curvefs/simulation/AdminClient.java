@@ -1,0 +1,41 @@
+package io.curvefs.simulation;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.meta.RpcFutures;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.runtime.rpc.ClientCredentials;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcTransport;
+import io.curvefs.runtime.simulation.SimulatedProcess;
+import java.time.Duration;
+
+/** Sends requests to a simulated cluster without a session, as the commands do. */
+public final class AdminClient {
+  private static final Duration TIMEOUT = Duration.ofSeconds(60);
+
+  private final RpcTransport transport;
+  private final LeaderClient leaders;
+
+  public AdminClient(SimulatedCluster cluster, SimulatedProcess process) {
+    transport = cluster.network().of(process).connect(1, ClientCredentials.none());
+    leaders =
+        new LeaderClient(
+            transport, group -> cluster.addresses(), process.newScheduledPool("admin", 1));
+  }
+
+  public RpcTransport transport() {
+    return transport;
+  }
+
+  public LeaderClient leaders() {
+    return leaders;
+  }
+
+  /** Sends a request to the coordinator and waits for its reply. */
+  @CanIgnoreReturnValue
+  public CoordinateReply coordinate(CoordinateRequest.Builder request) throws ErrorCodeException {
+    return RpcFutures.await(transport.scheduler(), leaders.coordinate(request, TIMEOUT));
+  }
+}

@@ -1,0 +1,264 @@
+package io.curvefs.simulation;
+
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.simulation.EntryHook;
+import io.curvefs.metaserver.simulation.SimulatedRaft;
+import io.curvefs.metaserver.simulation.SimulatedRaft.Uncommitted;
+import io.curvefs.proto.BalanceRequest;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.runtime.simulation.SimulatedNetwork;
+import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.runtime.simulation.Simulation;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.EnumMap;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+
+/**
+ * Injects faults for a while, and then repairs everything. Each seed enables a random subset of the
+ * faults (swarm testing), because some faults hide the effects of others.
+ */
+final class FaultInjector {
+  /** The kinds of faults. Each occurrence is counted as {@code fault.NAME}. */
+  enum Fault {
+    LEADER_CHANGE,
+    SERVER_CRASH,
+    SERVER_RESTART,
+    HOST_CRASH,
+    PAUSE,
+    PARTITION,
+    CLOCK_JUMP,
+    MESSAGES,
+    SLOW_LOG,
+    STORE,
+    STORE_OUTAGE,
+    GROWTH,
+    CRASH_AT_ENTRY,
+    LEADER_CHANGE_AT_ENTRY,
+    PAUSE_AT_ENTRY
+  }
+
+  private static final Duration OUTAGE_MIN = Duration.ofMillis(200);
+
+  /** Longer than a session's lease. */
+  private static final Duration OUTAGE_MAX = Duration.ofSeconds(45);
+
+  private static final Duration CLOCK_OFFSET_MAX = Duration.ofSeconds(100);
+  private static final int ADDED_SERVERS_MAX = 2;
+
+  private final SimulatedCluster cluster;
+  private final List<SimulatedHost> hosts;
+  private final AdminClient admin;
+  private final Simulation simulation;
+  private final SimulatedRaft raft;
+  private final List<Fault> armed = new ArrayList<>();
+  private final Map<LogEntry.BodyCase, Integer> entrySteps = new EnumMap<>(LogEntry.BodyCase.class);
+  private int addedServers;
+  private boolean isStopped;
+
+  FaultInjector(SimulatedCluster cluster, List<SimulatedHost> hosts, AdminClient admin) {
+    this.cluster = cluster;
+    this.hosts = hosts;
+    this.admin = admin;
+    simulation = cluster.simulation();
+    raft = cluster.raft();
+  }
+
+  /** Runs in the driver. */
+  void run(Duration duration) {
+    List<Fault> enabled =
+        Arrays.stream(Fault.values()).filter(fault -> simulation.chance(0.4)).toList();
+    Duration intervalMax = simulation.between(Duration.ofSeconds(3), Duration.ofSeconds(20));
+    simulation.trace(() -> "faults " + enabled + " for " + duration);
+    EntryHook hook = this::afterEntryStep;
+    raft.addHook(hook);
+    long end = simulation.nanos() + duration.toNanos();
+    while (simulation.nanos() < end) {
+      simulation.driver().pause(simulation.between(Duration.ofMillis(300), intervalMax));
+      if (!enabled.isEmpty()) {
+        inject(pick(enabled));
+      }
+    }
+    raft.removeHook(hook);
+    repair();
+  }
+
+  private void inject(Fault fault) {
+    Runnable injection =
+        switch (fault) {
+          case LEADER_CHANGE -> () -> raft.depose(pick(raft.groups()), Uncommitted.RANDOM);
+          case SERVER_CRASH -> () -> pick(cluster.servers()).crash(outage());
+          case SERVER_RESTART ->
+              () ->
+                  pick(cluster.servers())
+                      .restartGracefully(simulation.between(OUTAGE_MIN, Duration.ofSeconds(5)));
+          case HOST_CRASH -> () -> pick(hosts).crash(outage());
+          case PAUSE -> () -> suspend(pick(machines()).process());
+          case PARTITION -> this::partition;
+          case CLOCK_JUMP -> this::jumpClock;
+          case MESSAGES -> this::disturbMessages;
+          case SLOW_LOG -> () -> raft.setSlowChance(rate(0.2));
+          case STORE -> this::disturbStore;
+          case STORE_OUTAGE -> this::stopStore;
+          case GROWTH -> this::grow;
+          case CRASH_AT_ENTRY, LEADER_CHANGE_AT_ENTRY, PAUSE_AT_ENTRY -> null;
+        };
+    if (injection == null) {
+      armed.add(fault);
+    } else {
+      record(fault, "");
+      injection.run();
+    }
+  }
+
+  private void record(Fault fault, String detail) {
+    simulation.count("fault." + fault);
+    simulation.trace(() -> "FAULT " + fault + detail);
+  }
+
+  /** Fires an armed fault. Rare kinds of entries, such as a transaction's, are hit more often. */
+  private void afterEntryStep(
+      EntryHook.Step step, RaftGroupId group, LogEntry entry, SimulatedProcess leader) {
+    int seen = entrySteps.merge(entry.getBodyCase(), 1, Integer::sum);
+    if (armed.isEmpty() || !simulation.chance(0.3 / Math.sqrt(seen))) {
+      return;
+    }
+    Fault fault = armed.remove(0);
+    record(fault, ": " + entry.getBodyCase() + " is " + step + " in group " + group);
+    if (fault == Fault.LEADER_CHANGE_AT_ENTRY) {
+      raft.depose(group, Uncommitted.RANDOM);
+    } else if (fault == Fault.PAUSE_AT_ENTRY) {
+      suspend(leader);
+    } else {
+      cluster.servers().stream()
+          .filter(server -> server.process().equals(leader))
+          .findFirst()
+          .ifPresent(server -> server.crash(outage()));
+    }
+  }
+
+  private void suspend(SimulatedProcess process) {
+    Duration duration = outage();
+    simulation.trace(() -> process + " is suspended for " + duration);
+    process.suspend();
+    undoAfter(duration, process::resume);
+  }
+
+  /** Cuts one machine off from some or all others, in one or both directions. */
+  private void partition() {
+    String victim = pick(machines()).name();
+    boolean isTotal = simulation.chance(0.5);
+    int directions = simulation.random().nextInt(4);
+    Duration duration = outage();
+    for (Machine other : machines()) {
+      if (!other.name().equals(victim) && (isTotal || simulation.chance(0.5))) {
+        if (directions != 0) {
+          block(victim, other.name(), duration);
+        }
+        if (directions != 1) {
+          block(other.name(), victim, duration);
+        }
+      }
+    }
+  }
+
+  private void block(String from, String to, Duration duration) {
+    simulation.trace(() -> from + " cannot reach " + to + " for " + duration);
+    cluster.network().block(from, to);
+    undoAfter(duration, () -> cluster.network().unblock(from, to));
+  }
+
+  private void jumpClock() {
+    Machine machine = pick(machines());
+    Duration offset =
+        simulation
+            .between(Duration.ofMillis(10), CLOCK_OFFSET_MAX)
+            .multipliedBy(simulation.chance(0.5) ? 1 : -1);
+    simulation.trace(() -> "the clock of " + machine.name() + " is off by " + offset);
+    machine.setWallClockOffset(offset);
+  }
+
+  private void disturbMessages() {
+    Duration delayMax = simulation.between(Duration.ofMillis(100), Duration.ofSeconds(20));
+    cluster
+        .network()
+        .setFaults(new SimulatedNetwork.Faults(rate(0.05), rate(0.2), rate(0.2), delayMax));
+  }
+
+  private void disturbStore() {
+    cluster
+        .bucket()
+        .setFaults(new SimulatedBucket.Faults(rate(0.3), rate(0.5), rate(0.3), rate(1)));
+  }
+
+  private void stopStore() {
+    cluster.bucket().setFaults(new SimulatedBucket.Faults(1, 0.5, 0, 0));
+    undoAfter(outage(), () -> cluster.bucket().setFaults(SimulatedBucket.Faults.NONE));
+  }
+
+  /** Adds a server, and lets the balancer move replicas and create groups. */
+  private void grow() {
+    if (addedServers < ADDED_SERVERS_MAX) {
+      addedServers++;
+      cluster.addServer().start();
+    }
+    BalanceRequest.Builder balance = BalanceRequest.newBuilder().setKind(BalanceRequest.Kind.RUN);
+    simulation
+        .driver()
+        .spawn(
+            () -> {
+              simulation.driver().pause(Duration.ofSeconds(3));
+              try {
+                admin.coordinate(CoordinateRequest.newBuilder().setBalance(balance));
+              } catch (ErrorCodeException e) {
+                simulation.trace(() -> "cannot start the balancer: " + e.getMessage());
+              }
+            });
+  }
+
+  private void repair() {
+    isStopped = true;
+    cluster.network().heal();
+    cluster.bucket().setFaults(SimulatedBucket.Faults.NONE);
+    raft.setSlowChance(0);
+    for (Machine machine : machines()) {
+      machine.setWallClockOffset(Duration.ZERO);
+      machine.process().resume();
+      machine.start();
+    }
+  }
+
+  private void undoAfter(Duration duration, Runnable undo) {
+    simulation
+        .driver()
+        .after(duration)
+        .execute(
+            () -> {
+              if (!isStopped) {
+                undo.run();
+              }
+            });
+  }
+
+  private List<Machine> machines() {
+    return Stream.<Machine>concat(cluster.servers().stream(), hosts.stream()).toList();
+  }
+
+  private Duration outage() {
+    return simulation.between(OUTAGE_MIN, OUTAGE_MAX);
+  }
+
+  /** Returns a probability up to the given one, and often 0. */
+  private double rate(double max) {
+    return simulation.chance(0.3) ? 0 : simulation.random().nextDouble(max);
+  }
+
+  private <T> T pick(List<T> choices) {
+    return choices.get(simulation.random().nextInt(choices.size()));
+  }
+}

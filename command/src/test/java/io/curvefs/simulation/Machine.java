@@ -1,0 +1,60 @@
+package io.curvefs.simulation;
+
+import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.runtime.simulation.Simulation;
+import java.time.Duration;
+
+/** A simulated computer, which runs one process at a time. Its clock outlasts a restart. */
+public abstract class Machine {
+  /** The tolerance of an ordinary oscillator. */
+  private static final int DRIFT_PPM_MAX = 100;
+
+  final Simulation simulation;
+  private final String name;
+  private final int driftPpm;
+  private Duration wallClockOffset = Duration.ZERO;
+  private SimulatedProcess process;
+
+  Machine(Simulation simulation, String name) {
+    this.simulation = simulation;
+    this.name = name;
+    driftPpm = simulation.random().nextInt(-DRIFT_PPM_MAX, DRIFT_PPM_MAX + 1);
+    process = simulation.newProcess(name);
+    process.kill();
+  }
+
+  /** Runs in each new process. */
+  abstract void boot(SimulatedProcess started) throws Exception;
+
+  public String name() {
+    return name;
+  }
+
+  /** Returns the latest process, which may be dead. */
+  public SimulatedProcess process() {
+    return process;
+  }
+
+  /** Starts a new process, unless one is running. */
+  public void start() {
+    if (!process.isAlive()) {
+      simulation.trace(() -> name + " starts");
+      SimulatedProcess started = simulation.newProcess(name, driftPpm);
+      process = started;
+      started.setWallClockOffset(wallClockOffset);
+      started.spawn(() -> boot(started));
+    }
+  }
+
+  /** Kills the process and starts another one later. Does not return to a task of that process. */
+  public void crash(Duration downtime) {
+    simulation.trace(() -> name + " crashes for " + downtime);
+    simulation.driver().after(downtime).execute(this::start);
+    process.kill();
+  }
+
+  public void setWallClockOffset(Duration offset) {
+    wallClockOffset = offset;
+    process.setWallClockOffset(offset);
+  }
+}

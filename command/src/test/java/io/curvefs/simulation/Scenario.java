@@ -1,0 +1,236 @@
+package io.curvefs.simulation;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.Create;
+import io.curvefs.proto.CreateFsRequest;
+import io.curvefs.proto.DeleteFsRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileType;
+import io.curvefs.runtime.simulation.SimulatedNetwork;
+import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.runtime.simulation.Simulation;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.Callable;
+import java.util.function.Function;
+import java.util.random.RandomGenerator;
+
+/**
+ * One run: a cluster, a file system and hosts that the seed chooses, and the phases of the test.
+ */
+public final class Scenario {
+  public static final String FILE_SYSTEM = "simulated";
+
+  /** The time in which anything must finish once the faults have stopped. */
+  public static final Duration LIVENESS_BOUND = Duration.ofMinutes(10);
+
+  private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
+
+  /** Covers the late messages, the sessions and the leases that the faults have left behind. */
+  private static final Duration RECOVERY_TIME = Duration.ofSeconds(25);
+
+  private enum Phase {
+    SET_UP,
+    FAULTS,
+    RECOVERY,
+    HEALTHY,
+    CLEAN_UP
+  }
+
+  private final Simulation simulation;
+  private final SimulatedProcess driver;
+  private final SimulatedCluster cluster;
+  private final AdminClient admin;
+  private final List<SimulatedHost> hosts = new ArrayList<>();
+  private final List<Workload> workloads = new ArrayList<>();
+  private SimulatedMount observer;
+  private FileSystem fileSystem = FileSystem.getDefaultInstance();
+  private Phase phase = Phase.SET_UP;
+
+  Scenario(Simulation simulation) throws IOException {
+    this.simulation = simulation;
+    driver = simulation.driver();
+    Duration shortLease = Duration.ofSeconds(5);
+    SimulatedCluster.Config config =
+        new SimulatedCluster.Config(
+            1,
+            simulation.chance(0.3) ? 1 : 3,
+            simulation.random().nextInt(2, 4),
+            simulation.chance(0.5)
+                ? LeasePeriods.DEFAULT
+                : new LeasePeriods(shortLease, shortLease, Duration.ofMillis(100)));
+    simulation.trace(config::toString);
+    cluster =
+        new SimulatedCluster(
+            simulation, new SimulatedNetwork(simulation), new SimulatedBucket(simulation), config);
+    admin = new AdminClient(cluster, driver);
+  }
+
+  public Simulation simulation() {
+    return simulation;
+  }
+
+  public SimulatedCluster cluster() {
+    return cluster;
+  }
+
+  public SimulatedBucket bucket() {
+    return cluster.bucket();
+  }
+
+  /** Returns the driver's client for coordinator requests. */
+  public AdminClient admin() {
+    return admin;
+  }
+
+  /** Returns a mount without leases in the driver, which never crashes or pauses. */
+  public SimulatedMount observer() {
+    return observer;
+  }
+
+  public List<SimulatedHost> hosts() {
+    return Collections.unmodifiableList(hosts);
+  }
+
+  /** Returns the file system as it was created. */
+  public FileSystem fileSystem() {
+    return fileSystem;
+  }
+
+  /** Whether faults are being injected. */
+  public boolean hasFaults() {
+    return phase == Phase.FAULTS;
+  }
+
+  /** Whether the cluster has recovered from the faults, so that a new operation must succeed. */
+  public boolean isHealthy() {
+    return phase == Phase.HEALTHY || phase == Phase.CLEAN_UP;
+  }
+
+  /** Creates a workload's directory in the root. */
+  public InodeId createDirectory(ByteString name) throws ErrorCodeException {
+    Create.Builder create =
+        Create.newBuilder()
+            .setParent(InodeId.ROOT.value())
+            .setName(name)
+            .setType(FileType.DIRECTORY)
+            .setMode(0777);
+    return observer.namespace().mutator().create(create).id();
+  }
+
+  /** Polls a condition. It is a violation if it stays false for {@link #LIVENESS_BOUND}. */
+  public void await(String expectation, Callable<Boolean> condition) throws Exception {
+    long deadline = simulation.nanos() + LIVENESS_BOUND.toNanos();
+    while (!condition.call()) {
+      if (simulation.nanos() > deadline) {
+        throw new AssertionError(
+            "expected within %s: %s\n%s"
+                .formatted(LIVENESS_BOUND, expectation, simulation.describeBlockedTasks()));
+      }
+      driver.pause(POLL_INTERVAL);
+    }
+  }
+
+  /** Runs all phases, in the driver. */
+  void run(Function<Scenario, List<Workload>> chooseWorkloads) throws Exception {
+    createFileSystem();
+    workloads.addAll(chooseWorkloads.apply(this));
+    for (Workload workload : workloads) {
+      workload.setUp();
+    }
+    driver.spawn(this::checkInvariants);
+    runFaults();
+
+    enter(Phase.RECOVERY);
+    driver.pause(RECOVERY_TIME);
+    await("all servers are ready", cluster::isReady);
+    enter(Phase.HEALTHY);
+    await("all actors finish", () -> hosts.stream().allMatch(SimulatedHost::hasFinished));
+    for (Workload workload : workloads) {
+      workload.check();
+    }
+
+    enter(Phase.CLEAN_UP);
+    for (Workload workload : workloads) {
+      workload.cleanUp();
+    }
+    hosts.forEach(SimulatedHost::unmount);
+    await("all hosts unmount", () -> hosts.stream().noneMatch(host -> host.process().isAlive()));
+    for (Workload workload : workloads) {
+      workload.checkReclaimed();
+    }
+    deleteFileSystem();
+  }
+
+  private void enter(Phase next) {
+    phase = next;
+    simulation.trace(() -> "PHASE " + next);
+  }
+
+  private void createFileSystem() throws Exception {
+    cluster.servers().forEach(Machine::start);
+    await("the cluster forms", cluster::isReady);
+    RandomGenerator random = simulation.random();
+    admin.coordinate(
+        CoordinateRequest.newBuilder()
+            .setCreateFs(
+                CreateFsRequest.newBuilder()
+                    .setName(FILE_SYSTEM)
+                    .setUuid(new UUID(random.nextLong(), random.nextLong()).toString())
+                    .setObjectStore(SimulatedBucket.CONFIG)
+                    .setTrashSeconds(random.nextBoolean() ? 0 : random.nextInt(5, 40))
+                    .setSmallWrites(random.nextBoolean())
+                    .setBackupIntervalSeconds(random.nextBoolean() ? 0 : 60)));
+    observer =
+        SimulatedMount.connect(
+            cluster, FILE_SYSTEM, driver, SimulatedMount.options(false, Duration.ofSeconds(60)));
+    fileSystem = observer.meta().fileSystem();
+  }
+
+  private void runFaults() {
+    enter(Phase.FAULTS);
+    int hostCount = simulation.random().nextInt(2, 4);
+    for (int i = 1; i <= hostCount; i++) {
+      hosts.add(new SimulatedHost(this, "host" + i, workloads));
+    }
+    hosts.forEach(Machine::start);
+    new FaultInjector(cluster, hosts, admin)
+        .run(simulation.between(Duration.ofSeconds(20), Duration.ofSeconds(120)));
+  }
+
+  private void checkInvariants() throws Exception {
+    while (phase != Phase.CLEAN_UP) {
+      for (Workload workload : workloads) {
+        workload.checkInvariants();
+      }
+      driver.pause(Duration.ofSeconds(1));
+    }
+  }
+
+  private void deleteFileSystem() throws Exception {
+    observer.meta().close();
+    await("all PUTs arrive", () -> !bucket().hasPutsInFlight());
+    CoordinateRequest.Builder delete =
+        CoordinateRequest.newBuilder()
+            .setDeleteFs(DeleteFsRequest.newBuilder().setName(FILE_SYSTEM));
+    await(
+        "the file system can be deleted",
+        () -> {
+          try {
+            admin.coordinate(delete);
+            return true;
+          } catch (ErrorCodeException e) { // the session of a crashed host may still be live
+            return false;
+          }
+        });
+    await("the bucket becomes empty", () -> bucket().keys().isEmpty());
+  }
+}

@@ -1,0 +1,82 @@
+package io.curvefs.simulation;
+
+import io.curvefs.runtime.simulation.Simulation;
+import java.io.IOException;
+import java.io.PrintWriter;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The result of the scenario of one seed.
+ *
+ * @param violation null if all checks passed
+ */
+record SeedRun(
+    long seed,
+    long traceHash,
+    long events,
+    Duration simulated,
+    SortedMap<String, Long> counters,
+    @Nullable AssertionError violation) {
+  static final String SEED_PROPERTY = "curvefs.simulation.seed";
+
+  /** Ends a run in which the driver itself waits for ever. */
+  private static final Duration SIMULATED_MAX = Duration.ofHours(3);
+
+  static SeedRun of(long seed) {
+    return of(seed, null);
+  }
+
+  static SeedRun of(long seed, @Nullable Consumer<String> trace) {
+    try (Simulation simulation = new Simulation(seed, trace)) {
+      simulation
+          .driver()
+          .after(SIMULATED_MAX)
+          .execute(() -> simulation.fail("no end in sight\n" + simulation.describeBlockedTasks()));
+      AssertionError violation = null;
+      try {
+        simulation.run(() -> new Scenario(simulation).run(Workloads::choose));
+      } catch (AssertionError e) {
+        violation = e;
+      }
+      return new SeedRun(
+          seed,
+          simulation.traceHash(),
+          simulation.eventCount(),
+          Duration.ofNanos(simulation.nanos()),
+          new TreeMap<>(simulation.counters()),
+          violation);
+    }
+  }
+
+  /** Runs a seed and writes its trace to {@link #traceFile}. */
+  static SeedRun traced(long seed) throws IOException {
+    Files.createDirectories(traceFile(seed).getParent());
+    try (PrintWriter trace = new PrintWriter(Files.newBufferedWriter(traceFile(seed)))) {
+      return of(seed, trace::println);
+    }
+  }
+
+  static Path traceFile(long seed) {
+    return Path.of("target", "simulation", "seed-" + seed + ".log").toAbsolutePath();
+  }
+
+  /** Returns the violation with the command that replays it. The trace must have been written. */
+  AssertionError report() {
+    String workloads = System.getProperty(Workloads.PROPERTY, "");
+    return new AssertionError(
+        "%s\nreplay: bin/test -pl command -Dtest=SimulationTest#replay -D%s=%d%s\ntrace: %s"
+            .formatted(
+                violation.getMessage(),
+                SEED_PROPERTY,
+                seed,
+                workloads.isEmpty() ? "" : " -D" + Workloads.PROPERTY + "=" + workloads,
+                traceFile(seed)),
+        violation.getCause());
+  }
+}

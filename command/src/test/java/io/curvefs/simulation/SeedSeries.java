@@ -1,0 +1,75 @@
+package io.curvefs.simulation;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Locale;
+import java.util.SortedMap;
+import java.util.TreeMap;
+
+/** Runs seeds one after another, continues after violations, and sums up what they exercised. */
+final class SeedSeries {
+  private static final int TRACES_MAX = 3;
+  private static final int SUMMARY_CHARACTERS_MAX = 200;
+
+  private final long startNanos = System.nanoTime();
+  private final SortedMap<String, Long> counters = new TreeMap<>();
+  private final List<SeedRun> failed = new ArrayList<>();
+  private int schedules;
+  private long events;
+  private Duration simulated = Duration.ZERO;
+
+  void run(long seed) throws IOException {
+    SeedRun run = SeedRun.of(seed);
+    schedules++;
+    events += run.events();
+    simulated = simulated.plus(run.simulated());
+    run.counters().forEach((name, count) -> counters.merge(name, count, Long::sum));
+    if (run.violation() != null) {
+      failed.add(run);
+      System.out.printf(
+          Locale.ROOT, "after %d s: %s%n", elapsed().toSeconds(), run.report().getMessage());
+      if (failed.size() <= TRACES_MAX && SeedRun.traced(seed).traceHash() != run.traceHash()) {
+        throw new AssertionError("seed " + seed + " fails and does not replay", run.violation());
+      }
+    }
+  }
+
+  Duration elapsed() {
+    return Duration.ofNanos(System.nanoTime() - startNanos);
+  }
+
+  SortedMap<String, Long> counters() {
+    return counters;
+  }
+
+  String progress() {
+    double minutes = (double) elapsed().toMillis() / 60_000;
+    return String.format(
+        Locale.ROOT,
+        "%d schedules, %d violations in %.1f min; per minute: %.0f schedules, %.1f simulated hours,"
+            + " %.0f events",
+        schedules,
+        failed.size(),
+        minutes,
+        schedules / minutes,
+        (double) simulated.toSeconds() / 3600 / minutes,
+        (double) events / minutes);
+  }
+
+  /** Prints the totals, and fails with the first violation and a list of the others. */
+  void finish() {
+    System.out.println(progress() + "\n" + counters);
+    if (failed.isEmpty()) {
+      return;
+    }
+    AssertionError first = failed.get(0).report();
+    StringBuilder text = new StringBuilder(first.getMessage()).append('\n').append(progress());
+    for (SeedRun other : failed.subList(1, failed.size())) {
+      String summary = other.violation().getMessage().replace('\n', ' ');
+      text.append('\n').append(summary, 0, Math.min(summary.length(), SUMMARY_CHARACTERS_MAX));
+    }
+    throw new AssertionError(text.toString(), first.getCause());
+  }
+}

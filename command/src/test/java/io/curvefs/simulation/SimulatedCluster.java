@@ -1,0 +1,152 @@
+package io.curvefs.simulation;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.id.ServerId;
+import io.curvefs.metaserver.node.ClusterKeyConfig;
+import io.curvefs.metaserver.node.MetaServerConfig;
+import io.curvefs.metaserver.raft.RaftSettings;
+import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.metaserver.simulation.SimulatedRaft;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.simulation.SimulatedNetwork;
+import io.curvefs.runtime.simulation.Simulation;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.Stream;
+
+/** Real metaservers with a simulated log. Several clusters can share a network and a bucket. */
+public final class SimulatedCluster {
+  private static final Path TMPFS = Path.of("/dev/shm");
+  private static final long CACHE_BYTES = 1 << 20;
+
+  /**
+   * The shape of a new cluster.
+   *
+   * @param number distinguishes the addresses and names of the clusters of one simulation
+   */
+  public record Config(int number, int servers, int dataGroups, LeasePeriods periods) {}
+
+  private final Simulation simulation;
+  private final SimulatedNetwork network;
+  private final SimulatedBucket bucket;
+  private final SimulatedRaft raft;
+  private final Config config;
+  private final Path directory;
+  private final List<SimulatedServer> servers = new ArrayList<>();
+
+  /** Creates the machines of the initial servers, without starting them. */
+  public SimulatedCluster(
+      Simulation simulation, SimulatedNetwork network, SimulatedBucket bucket, Config config)
+      throws IOException {
+    this.simulation = simulation;
+    this.network = network;
+    this.bucket = bucket;
+    this.config = config;
+    raft = new SimulatedRaft(simulation, network);
+    directory = newTemporaryDirectory(simulation);
+    Map<ServerId, HostPort> peers = new LinkedHashMap<>();
+    for (int id = 1; id <= config.servers(); id++) {
+      peers.put(new ServerId(id), address(id));
+    }
+    for (int id = 1; id <= config.servers(); id++) {
+      add(id, peers, List.of());
+    }
+  }
+
+  /** Returns a real directory that lasts until the simulation is closed. */
+  public static Path newTemporaryDirectory(Simulation simulation) throws IOException {
+    Path created =
+        Files.isWritable(TMPFS)
+            ? Files.createTempDirectory(TMPFS, "curvefs-simulation")
+            : Files.createTempDirectory("curvefs-simulation");
+    simulation.closeAtEnd(
+        () -> {
+          try (Stream<Path> paths = Files.walk(created)) {
+            for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
+              Files.delete(path);
+            }
+          }
+        });
+    return created;
+  }
+
+  /** Creates a machine whose server joins the cluster when it is started. */
+  public SimulatedServer addServer() {
+    int id = servers.size() + 1;
+    return add(id, Map.of(new ServerId(id), address(id)), addresses());
+  }
+
+  @CanIgnoreReturnValue
+  private SimulatedServer add(int id, Map<ServerId, HostPort> peers, List<HostPort> join) {
+    String name = "server" + config.number() + "." + id;
+    MetaServerConfig settings =
+        new MetaServerConfig(
+            new ServerId(id),
+            address(id),
+            directory.resolve(name),
+            peers,
+            join,
+            "",
+            config.dataGroups(),
+            CACHE_BYTES,
+            CACHE_BYTES,
+            RaftSettings.DEFAULT,
+            ClusterKeyConfig.OPEN,
+            config.periods());
+    SimulatedServer server = new SimulatedServer(this, name, settings);
+    servers.add(server);
+    return server;
+  }
+
+  private HostPort address(int id) {
+    return new HostPort("127.0." + config.number() + "." + id, 6700);
+  }
+
+  public List<HostPort> addresses() {
+    return servers.stream().map(server -> server.config().listen()).toList();
+  }
+
+  public List<SimulatedServer> servers() {
+    return Collections.unmodifiableList(servers);
+  }
+
+  /** Whether every server is ready and every group has a leader. */
+  public boolean isReady() {
+    return servers.stream().allMatch(SimulatedServer::isReady)
+        && raft.groups().stream().allMatch(group -> raft.leader(group).isPresent());
+  }
+
+  public List<RaftGroupId> dataGroups() {
+    return raft.groups().stream().filter(group -> !group.equals(RaftGroupId.COORDINATOR)).toList();
+  }
+
+  /** Returns an immutable copy of a group's newest applied rows, without any request. */
+  public RowView rows(RaftGroupId group) {
+    return raft.rows(group);
+  }
+
+  public Simulation simulation() {
+    return simulation;
+  }
+
+  public SimulatedNetwork network() {
+    return network;
+  }
+
+  public SimulatedBucket bucket() {
+    return bucket;
+  }
+
+  public SimulatedRaft raft() {
+    return raft;
+  }
+}

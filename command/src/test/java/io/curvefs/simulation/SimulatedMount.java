@@ -1,0 +1,62 @@
+package io.curvefs.simulation;
+
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.proto.Session;
+import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.simulation.SimulatedProcess;
+import java.time.Duration;
+import java.util.List;
+
+/**
+ * The metadata layer of a mount, in one simulated process.
+ *
+ * @param admin sends raw requests from the same process
+ */
+public record SimulatedMount(
+    SimulatedProcess process,
+    MetaClient meta,
+    NamespaceClient namespace,
+    ObjectStore store,
+    AdminClient admin) {
+  private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(30);
+
+  /** Returns the default options of a mount, which guarantee close-to-open consistency. */
+  public static MetaOptions options(boolean hasLeases, Duration operationMax) {
+    MetaOptions defaults = MetaOptions.DEFAULTS;
+    return new MetaOptions(
+        defaults.attributeTimeout(),
+        defaults.entryTimeout(),
+        defaults.negativeTimeout(),
+        defaults.openCache(),
+        operationMax,
+        MetaOptions.KNOWN_FILES,
+        hasLeases,
+        new TokenSource.Keyring(List.of()));
+  }
+
+  /** Opens a session. Must be called by a task of the process. */
+  public static SimulatedMount connect(
+      SimulatedCluster cluster, String fileSystem, SimulatedProcess process, MetaOptions options)
+      throws ErrorCodeException {
+    MetaClient meta =
+        MetaClient.connect(
+            cluster.addresses(),
+            fileSystem,
+            Session.newBuilder().setHost(process.name()).setMountPoint("/mnt").build(),
+            options,
+            CONNECT_TIMEOUT,
+            process,
+            cluster.network().of(process),
+            SimulatedMeters.newRegistry(process));
+    return new SimulatedMount(
+        process,
+        meta,
+        new NamespaceClient(meta, options),
+        cluster.bucket().open(process),
+        new AdminClient(cluster, process));
+  }
+}

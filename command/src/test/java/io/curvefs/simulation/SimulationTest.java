@@ -1,0 +1,57 @@
+package io.curvefs.simulation;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.simulation.FaultInjector.Fault;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+
+/** Runs the scenario for fixed seeds, for new seeds, or for one seed with its trace. */
+class SimulationTest {
+  private static final int FIXED_SEEDS = 40;
+
+  @Test
+  void fixed_seeds_exercise_every_fault_without_a_violation() throws IOException {
+    SeedSeries series = new SeedSeries();
+    for (long seed = 1; seed <= FIXED_SEEDS; seed++) {
+      series.run(seed);
+    }
+    series.finish();
+
+    for (Fault fault : Fault.values()) {
+      assertThat(series.counters()).containsKey("fault." + fault);
+    }
+  }
+
+  @Test
+  @Tag("long")
+  void new_seeds_cause_no_violation() throws IOException {
+    Duration duration = Duration.ofSeconds(Long.getLong("curvefs.simulation.seconds", 20 * 60));
+    long seed = Long.getLong(SeedRun.SEED_PROPERTY, Instant.now().getEpochSecond() * 1000);
+    System.out.println("the first seed is " + seed);
+    SeedSeries series = new SeedSeries();
+    long reportedMinutes = 0;
+    while (series.elapsed().compareTo(duration) < 0) {
+      series.run(seed++);
+      if (series.elapsed().toMinutes() > reportedMinutes) {
+        reportedMinutes = series.elapsed().toMinutes();
+        System.out.println(series.progress());
+      }
+    }
+    series.finish();
+  }
+
+  @Test
+  @EnabledIfSystemProperty(named = SeedRun.SEED_PROPERTY, matches = ".+")
+  void replay() throws IOException {
+    SeedRun run = SeedRun.traced(Long.getLong(SeedRun.SEED_PROPERTY));
+    System.out.println(run + "\ntrace: " + SeedRun.traceFile(run.seed()));
+    if (run.violation() != null) {
+      throw run.report();
+    }
+  }
+}

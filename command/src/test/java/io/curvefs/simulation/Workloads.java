@@ -1,0 +1,34 @@
+package io.curvefs.simulation;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.function.Function;
+
+/** The workloads among which a seed chooses. */
+final class Workloads {
+  /** A comma-separated list of names, which replaces the seed's choice. */
+  static final String PROPERTY = "curvefs.simulation.workloads";
+
+  private static final SortedMap<String, Function<Scenario, Workload>> ALL = new TreeMap<>();
+
+  static {
+    ALL.put("markers", MarkerWorkload::new);
+  }
+
+  private Workloads() {}
+
+  static List<Workload> choose(Scenario scenario) {
+    String listed = System.getProperty(PROPERTY, "");
+    List<String> names = new ArrayList<>(listed.isEmpty() ? List.of() : List.of(listed.split(",")));
+    while (names.isEmpty()) {
+      ALL.keySet().stream().filter(name -> scenario.simulation().chance(0.6)).forEach(names::add);
+    }
+    if (!ALL.keySet().containsAll(names)) {
+      throw new IllegalArgumentException(PROPERTY + " must list some of " + ALL.keySet());
+    }
+    scenario.simulation().trace(() -> "workloads " + names);
+    return names.stream().map(name -> ALL.get(name).apply(scenario)).toList();
+  }
+}
