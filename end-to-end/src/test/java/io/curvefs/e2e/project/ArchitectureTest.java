@@ -465,7 +465,7 @@ class ArchitectureTest {
           "io.curvefs.cli.clone..",
           "io.curvefs.cli.copy..",
           "io.curvefs.client.fuse.jnr..",
-          "io.curvefs.client.meta.lease..",
+          "io.curvefs.runtime.time..",
           "io.curvefs.client.mount..",
           "io.curvefs.client.state..",
           "io.curvefs.cli.bench..");
