@@ -18,6 +18,7 @@ import org.jspecify.annotations.Nullable;
 /** Acquires and releases the file locks that the metaservers manage for all mounts. Thread-safe. */
 public final class LockClient {
   private final MetaClient meta;
+  private final long jobOwner;
   private final MutationSender changes;
   private final MetadataCache cache;
 
@@ -25,6 +26,15 @@ public final class LockClient {
     this.meta = meta;
     this.changes = meta.mutations();
     this.cache = cache;
+    this.jobOwner = meta.scheduler().random().nextLong();
+  }
+
+  /**
+   * Returns the owner of the locks that tree jobs take. It tells this process from a crashed
+   * worker, whose session and locks it has inherited.
+   */
+  public long jobOwner() {
+    return jobOwner;
   }
 
   /**

@@ -26,6 +26,7 @@ import io.curvefs.proto.ShareChunks;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -34,7 +35,6 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
 /**
@@ -181,7 +181,7 @@ record SnapshotCloneMode(
   private void await(CompletableFuture<Void> puts) throws ErrorCodeException {
     while (true) {
       try {
-        puts.get(100, TimeUnit.MILLISECONDS);
+        destination.meta().scheduler().await(puts, Duration.ofMillis(100));
         return;
       } catch (TimeoutException e) {
         job.checkCancelled();

@@ -10,7 +10,6 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileLock;
 import io.curvefs.proto.ReadReply;
-import java.security.SecureRandom;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
@@ -28,10 +27,6 @@ import org.slf4j.LoggerFactory;
  */
 public final class StagingName implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(StagingName.class);
-  private static final SecureRandom RANDOM = new SecureRandom();
-
-  /** Tells this process from a crashed worker, whose session and locks it has inherited. */
-  private static final long OWNER = RANDOM.nextLong();
 
   private final LockClient locks;
   private final HeldFileLocks claim;
@@ -48,10 +43,10 @@ public final class StagingName implements AutoCloseable {
   /** Reserves a new name until it is closed. Creates no entry. */
   public static StagingName reserve(NamespaceClient namespace, InodeId directory, String prefix)
       throws ErrorCodeException {
-    long number = RANDOM.nextLong(Long.MAX_VALUE);
+    long number = namespace.meta().scheduler().random().nextLong(Long.MAX_VALUE);
     FileLock lock =
         FileLock.newBuilder()
-            .setOwner(OWNER)
+            .setOwner(namespace.locks().jobOwner())
             .setType(FileLock.Type.SHARED)
             .setFirst(number)
             .setLast(number)
@@ -83,7 +78,7 @@ public final class StagingName implements AutoCloseable {
       int session = namespace.meta().session().value();
       // Read after the names, because a name is reserved before it is used.
       for (FileLock held : namespace.locks().of(directory)) {
-        if (held.getSession() != session || held.getOwner() == OWNER) {
+        if (held.getSession() != session || held.getOwner() == namespace.locks().jobOwner()) {
           names.remove(held.getFirst());
         }
       }
