@@ -98,13 +98,14 @@ record LocalReplicaReconciler(
             .build();
     try {
       return !leaders
-          .call(
-              group,
-              RpcMethod.STEER,
-              query,
-              SteerReply.class,
-              Deadline.in(leaders.scheduler(), RESPONSE_TIMEOUT))
-          .join()
+          .scheduler()
+          .join(
+              leaders.call(
+                  group,
+                  RpcMethod.STEER,
+                  query,
+                  SteerReply.class,
+                  Deadline.in(leaders.scheduler(), RESPONSE_TIMEOUT)))
           .getHasRemoved();
     } catch (CompletionException e) {
       log.debug("cannot query the members of group {}", group, e);
