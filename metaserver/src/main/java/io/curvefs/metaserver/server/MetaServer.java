@@ -8,23 +8,8 @@ import io.curvefs.metaserver.auth.RequestAuthorizer;
 import io.curvefs.metaserver.backup.BackupService;
 import io.curvefs.metaserver.backup.DataDirectoryRestorer;
 import io.curvefs.metaserver.backup.MetadataSnapshot;
-import io.curvefs.metaserver.coordinator.BalanceStepExecutor;
-import io.curvefs.metaserver.coordinator.BucketBackupJob;
-import io.curvefs.metaserver.coordinator.BucketBackupRunner;
-import io.curvefs.metaserver.coordinator.BucketHeartbeatJob;
 import io.curvefs.metaserver.coordinator.Coordinator;
-import io.curvefs.metaserver.coordinator.CoordinatorJobRunner;
-import io.curvefs.metaserver.coordinator.CoordinatorService;
-import io.curvefs.metaserver.coordinator.GroupAdminClient;
-import io.curvefs.metaserver.coordinator.ReplicaMover;
-import io.curvefs.metaserver.coordinator.ServerDrainer;
 import io.curvefs.metaserver.coordinator.ServerFeatures;
-import io.curvefs.metaserver.coordinator.ServerLivenessMonitor;
-import io.curvefs.metaserver.coordinator.SessionExpiryJob;
-import io.curvefs.metaserver.coordinator.SmallWritesJob;
-import io.curvefs.metaserver.coordinator.UsageCollector;
-import io.curvefs.metaserver.coordinator.UsageMetricsJob;
-import io.curvefs.metaserver.coordinator.ViewService;
 import io.curvefs.metaserver.gc.HoldReader;
 import io.curvefs.metaserver.gc.InlineBlockUploader;
 import io.curvefs.metaserver.gc.MaintenanceScheduler;
@@ -52,13 +37,11 @@ import io.curvefs.metaserver.supply.SpaceBorrower;
 import io.curvefs.metaserver.transaction.TransactionDriver;
 import io.curvefs.metaserver.transaction.TransactionFinisher;
 import io.curvefs.objectstore.SliceCopier;
-import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.KeyMaterial;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.proto.SteerReply;
 import io.curvefs.runtime.fault.CrashPoint;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
@@ -73,8 +56,6 @@ import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.security.SecureRandom;
 import java.time.Duration;
-import java.util.ArrayDeque;
-import java.util.Deque;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -104,10 +85,7 @@ public final class MetaServer implements AutoCloseable {
   /** Maximum number of concurrent cross-group transactions. Each mostly waits for the network. */
   private static final int TRANSACTION_THREADS = 64;
 
-  /** Maximum number of requests queued for each thread pool. Clients retry further ones. */
-  private static final int POOL_QUEUE_MAX = 1024;
-
-  private final Deque<AutoCloseable> open = new ArrayDeque<>();
+  private final ServerResources resources;
   private final MetaServerConfig config;
   private final ServerEnvironment environment;
   private final Scheduler scheduler;
@@ -119,6 +97,7 @@ public final class MetaServer implements AutoCloseable {
       MetaServerConfig config, MeterRegistry registry, ServerEnvironment environment) {
     this.environment = environment;
     this.scheduler = environment.scheduler();
+    this.resources = new ServerResources(scheduler);
     this.config = config;
     this.metrics = new ServerMetrics(registry, config, scheduler);
   }
@@ -181,15 +160,15 @@ public final class MetaServer implements AutoCloseable {
 
   private void start(Runnable waiting, Consumer<String> fatal, LongSupplier maintenanceClock)
       throws IOException {
-    DataDirectory directory = closeOnShutdown(DataDirectory.open(config, scheduler.random()));
+    DataDirectory directory = resources.add(DataDirectory.open(config, scheduler.random()));
     ClusterKeyStore keys = new ClusterKeyStore(directory, config, scheduler, new SecureRandom());
     beginFromBackup(directory, keys);
     if (directory.clusterUuid().isEmpty()) {
       new ClusterKeyBootstrap(config, keys, waiting, scheduler, environment.network()).obtainKey();
     }
     keys.activate();
-    RpcTransport rpc = closeOnShutdown(environment.network().connect(1, keys.credentials()));
-    ScheduledExecutorService timer = closeOnShutdown(scheduler.newScheduledPool("timer", 1));
+    RpcTransport rpc = resources.add(environment.network().connect(1, keys.credentials()));
+    ScheduledExecutorService timer = resources.add(scheduler.newScheduledPool("timer", 1));
     RaftAddresses raftAddresses = new RaftAddresses();
     KnownServers servers = new KnownServers(directory, raftAddresses, configured());
     ClusterMap map = new ClusterMap(servers::addresses, scheduler);
@@ -206,7 +185,7 @@ public final class MetaServer implements AutoCloseable {
     }
 
     RaftHost host =
-        closeOnShutdown(
+        resources.add(
             environment
                 .raftHosts()
                 .open(
@@ -226,7 +205,7 @@ public final class MetaServer implements AutoCloseable {
     metrics.gauge("curvefs.sessions", coordinator::sessions);
     ClockJumpFilter clockBounds = new ClockJumpFilter(scheduler, scheduler::nanoTime);
     HostedGroups hosted =
-        closeOnShutdown(
+        resources.add(
             new HostedGroups(
                 scheduler,
                 clockBounds,
@@ -248,7 +227,7 @@ public final class MetaServer implements AutoCloseable {
     }
 
     ReplyBacklog replies = new ReplyBacklog(RPC_THREADS);
-    ExecutorService readerPool = closeOnShutdown(pool("reader", READER_THREADS));
+    ExecutorService readerPool = resources.newPool("reader", READER_THREADS);
     Executor readers =
         task ->
             readerPool.execute(
@@ -277,7 +256,7 @@ public final class MetaServer implements AutoCloseable {
     SpaceBorrower loans =
         new SpaceBorrower(new RpcBlockLoanClient(scheduler, map, groupPort), scheduler);
     BlockGroupAcquirer supply = new BlockGroupAcquirer(blockGroups, loans, scheduler::nanoTime);
-    ExecutorService checkers = closeOnShutdown(pool("space-check", 1));
+    ExecutorService checkers = resources.newPool("space-check", 1);
     NamespaceService namespace =
         new NamespaceService(
             map,
@@ -285,100 +264,32 @@ public final class MetaServer implements AutoCloseable {
             transactions,
             readers,
             checkers,
-            closeOnShutdown(pool("transaction", TRANSACTION_THREADS)),
+            resources.newPool("transaction", TRANSACTION_THREADS),
             supply,
             timer);
 
     BucketClientCache buckets =
-        closeOnShutdown(new BucketClientCache(environment, directory::clusterUuid));
-    BucketHeartbeatJob bucketHeartbeats =
-        closeOnShutdown(
-            new BucketHeartbeatJob(
-                coordinator,
-                groupPort,
-                buckets,
-                scheduler.newScheduledPool("bucket-heartbeat", 1),
-                closeOnShutdown(scheduler.newScheduledPool("bucket-heartbeat-call", 16))));
-    CoordinatorJobRunner jobs =
-        closeOnShutdown(
-            new CoordinatorJobRunner(
-                coordinator,
-                groupPort,
-                buckets,
-                firstGroups(),
-                scheduler,
-                scheduler.newScheduledPool("file-systems", 1)));
-    SessionExpiryJob sessions =
-        closeOnShutdown(
-            new SessionExpiryJob(
-                coordinator, groupPort, scheduler, scheduler.newScheduledPool("sessions", 1)));
-    SmallWritesJob smallWrites =
-        closeOnShutdown(
-            new SmallWritesJob(
-                coordinator,
-                groupPort,
-                groupPort::uploadBacklog,
-                scheduler,
-                scheduler::nanoTime,
-                scheduler.newScheduledPool("small-writes", 1)));
-    GroupAdminClient groupAdmin =
-        (group, request, deadline) ->
-            leaders.call(group, RpcMethod.STEER, request, SteerReply.class, deadline);
-    ReplicaMover moves =
-        closeOnShutdown(
-            new ReplicaMover(
-                coordinator,
-                groupAdmin,
-                environment.raftPorts(),
-                scheduler::nanoTime,
-                scheduler.newScheduledPool("moves", 1)));
-    MetadataSnapshot.Source viewSource = new MetadataSnapshot.Source(rpc, leaders);
-    ViewService views =
-        new ViewService(
+        resources.add(new BucketClientCache(environment, directory::clusterUuid));
+    CoordinatorJobs coordinatorJobs =
+        new CoordinatorJobs(
+            environment,
+            resources,
             coordinator,
-            () -> MetadataSnapshot.take(viewSource, BackupHold.Purpose.SNAPSHOT),
-            scheduler::nanoTime,
-            closeOnShutdown(pool("views", 1)));
-    ServerDrainer leaving = new ServerDrainer(coordinator, moves);
-    BalanceStepExecutor balance =
-        closeOnShutdown(
-            new BalanceStepExecutor(
-                coordinator,
-                groupAdmin,
-                moves,
-                leaving,
-                scheduler,
-                scheduler.newScheduledPool("balance", 1)));
-    BucketBackupJob bucketBackups =
-        closeOnShutdown(
-            new BucketBackupJob(
-                coordinator,
-                new BucketBackupRunner(coordinator, buckets, leaders, viewSource),
-                metrics.newBackupMetrics()::update,
-                scheduler::nanoTime,
-                closeOnShutdown(scheduler.newCachedPool("bucket-backup")),
-                scheduler.newScheduledPool("backup-schedule", 1)));
-    CoordinatorService coordinatorService =
-        new CoordinatorService(
-            coordinator,
-            jobs,
-            sessions,
-            smallWrites,
-            balance,
-            bucketBackups,
-            moves,
-            leaving,
-            views,
-            keys::key);
+            groupPort,
+            buckets,
+            new MetadataSnapshot.Source(rpc, leaders),
+            firstGroups(),
+            keys,
+            metrics);
     MaintenanceScheduler maintenance =
-        closeOnShutdown(
+        resources.add(
             new MaintenanceScheduler(
                 hosted::all,
                 map::activeFileSystems,
                 map::isInUse,
                 finisher,
                 buckets::ofOwned,
-                new SliceCopier(scheduler, closeOnShutdown(scheduler.newCachedPool("slice-copy"))),
+                new SliceCopier(scheduler, resources.add(scheduler.newCachedPool("slice-copy"))),
                 groupPort,
                 HoldReader.of(leaders),
                 heartbeats::isLive,
@@ -389,17 +300,18 @@ public final class MetaServer implements AutoCloseable {
                 clockBounds,
                 maintenanceClock,
                 scheduler.newScheduledPool("caretaker", 6),
-                closeOnShutdown(scheduler.newScheduledPool("deleter", 8))));
+                resources.add(scheduler.newScheduledPool("deleter", 8))));
 
     DiskReserve reserve =
         new DiskReserve(() -> environment.disk().of(config.dataDirectory()).freeBytes());
     reserve.refresh();
     metrics.gauge("curvefs.server.disk.free.bytes", reserve::free);
-    closeOnShutdown(scheduler.newScheduledPool("disk-reserve", 1))
+    resources
+        .add(scheduler.newScheduledPool("disk-reserve", 1))
         .scheduleWithFixedDelay(reserve::refresh, 1, 1, TimeUnit.SECONDS);
 
     ScheduledExecutorService uploadThread =
-        closeOnShutdown(scheduler.newScheduledPool("inline-upload", 1));
+        resources.add(scheduler.newScheduledPool("inline-upload", 1));
     InlineBlockUploader uploader =
         new InlineBlockUploader(
             hosted::all,
@@ -411,15 +323,15 @@ public final class MetaServer implements AutoCloseable {
     uploadThread.scheduleWithFixedDelay(
         uploader::runRound, 0, InlineBlockUploader.ROUND_MILLIS, TimeUnit.MILLISECONDS);
     BackupService backups =
-        closeOnShutdown(
+        resources.add(
             new BackupService(
                 self,
                 hosted::raft,
                 readers,
                 scheduler::nanoTime,
                 scheduler.newScheduledPool("backup", 1)));
-    ExecutorService probes = closeOnShutdown(pool("raft-probe", PROBE_THREADS));
-    ExecutorService control = closeOnShutdown(pool("control", CONTROL_THREADS));
+    ExecutorService probes = resources.newPool("raft-probe", PROBE_THREADS);
+    ExecutorService control = resources.newPool("control", CONTROL_THREADS);
     HelloRequest whoIs = HelloRequest.getDefaultInstance();
     LeadershipTransfer leadershipTransfer =
         new LeadershipTransfer(
@@ -433,7 +345,7 @@ public final class MetaServer implements AutoCloseable {
             hosted::find,
             namespace,
             uploader,
-            coordinatorService,
+            coordinatorJobs.service(),
             backups,
             leadershipTransfer,
             group -> leader(hosted.raft(group), servers, leaders.cachedLeader(group)),
@@ -467,7 +379,7 @@ public final class MetaServer implements AutoCloseable {
             readers,
             control);
     RpcListener listener =
-        closeOnShutdown(
+        resources.add(
             environment
                 .network()
                 .listen(
@@ -478,26 +390,9 @@ public final class MetaServer implements AutoCloseable {
                     replies,
                     metrics::recordOverload));
     listener.reportProgressTo(coordinator::recordProgress);
-    jobs.start();
-    sessions.start();
-    smallWrites.start();
-    bucketBackups.start();
-    bucketHeartbeats.start();
-    closeOnShutdown(
-            new UsageMetricsJob(
-                coordinator,
-                new UsageCollector(scheduler, groupPort::read),
-                metrics.newGaugeTable(),
-                scheduler::nanoTime,
-                scheduler.newScheduledPool("usage-metrics", 1)))
-        .start();
-    balance.start();
-    moves.start();
-    closeOnShutdown(
-            new ServerLivenessMonitor(coordinator, scheduler.newScheduledPool("server-watch", 1)))
-        .start();
+    coordinatorJobs.start();
     maintenance.start();
-    ScheduledExecutorService beat = closeOnShutdown(scheduler.newScheduledPool("beat", 1));
+    ScheduledExecutorService beat = resources.add(scheduler.newScheduledPool("beat", 1));
     if (mustWait) { // heartbeats also start the data groups
       coordinatorStarter.retry(beat, () -> heartbeats.start(beat), fatal);
     } else {
@@ -613,20 +508,6 @@ public final class MetaServer implements AutoCloseable {
     }
   }
 
-  private ExecutorService pool(String name, int threads) {
-    return scheduler.newPool(name, threads, POOL_QUEUE_MAX);
-  }
-
-  private <T extends AutoCloseable> T closeOnShutdown(T resource) {
-    open.push(resource);
-    return resource;
-  }
-
-  private <T extends ExecutorService> T closeOnShutdown(T threads) {
-    open.push(threads::shutdownNow);
-    return threads;
-  }
-
   /** See {@link ReadinessCheck#problem}. */
   public Optional<String> readinessProblem() {
     return Objects.requireNonNull(readiness, "set by start").problem();
@@ -647,13 +528,6 @@ public final class MetaServer implements AutoCloseable {
   public void close() {
     // first, because metric readers outlive the server and would read the resources closed below
     metrics.close();
-    while (!open.isEmpty()) {
-      AutoCloseable next = open.pop();
-      try {
-        next.close();
-      } catch (Exception e) { // continue closing the remaining resources
-        log.warn("closing {} failed", next, e);
-      }
-    }
+    resources.close();
   }
 }

@@ -1,0 +1,158 @@
+package io.curvefs.metaserver.server;
+
+import io.curvefs.metaserver.auth.ClusterKeyStore;
+import io.curvefs.metaserver.backup.MetadataSnapshot;
+import io.curvefs.metaserver.coordinator.BalanceStepExecutor;
+import io.curvefs.metaserver.coordinator.BucketBackupJob;
+import io.curvefs.metaserver.coordinator.BucketBackupRunner;
+import io.curvefs.metaserver.coordinator.BucketHeartbeatJob;
+import io.curvefs.metaserver.coordinator.Coordinator;
+import io.curvefs.metaserver.coordinator.CoordinatorJobRunner;
+import io.curvefs.metaserver.coordinator.CoordinatorService;
+import io.curvefs.metaserver.coordinator.GroupAdminClient;
+import io.curvefs.metaserver.coordinator.ReplicaMover;
+import io.curvefs.metaserver.coordinator.ServerDrainer;
+import io.curvefs.metaserver.coordinator.ServerLivenessMonitor;
+import io.curvefs.metaserver.coordinator.SessionExpiryJob;
+import io.curvefs.metaserver.coordinator.SmallWritesJob;
+import io.curvefs.metaserver.coordinator.UsageCollector;
+import io.curvefs.metaserver.coordinator.UsageMetricsJob;
+import io.curvefs.metaserver.coordinator.ViewService;
+import io.curvefs.metaserver.node.ServerMetrics;
+import io.curvefs.proto.BackupHold;
+import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.SteerReply;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.time.Scheduler;
+import java.util.List;
+
+/**
+ * Wires together the coordinator's service and its periodic jobs, which work only on its leader.
+ */
+final class CoordinatorJobs {
+  private final CoordinatorService service;
+  private final List<Runnable> starts;
+
+  CoordinatorJobs(
+      ServerEnvironment environment,
+      ServerResources resources,
+      Coordinator coordinator,
+      GroupLeaderRouter groupPort,
+      BucketClientCache buckets,
+      MetadataSnapshot.Source viewSource,
+      List<GroupInfo> firstGroups,
+      ClusterKeyStore keys,
+      ServerMetrics metrics) {
+    Scheduler scheduler = environment.scheduler();
+    LeaderClient leaders = groupPort.leaders();
+    BucketHeartbeatJob bucketHeartbeats =
+        resources.add(
+            new BucketHeartbeatJob(
+                coordinator,
+                groupPort,
+                buckets,
+                scheduler.newScheduledPool("bucket-heartbeat", 1),
+                resources.add(scheduler.newScheduledPool("bucket-heartbeat-call", 16))));
+    CoordinatorJobRunner jobs =
+        resources.add(
+            new CoordinatorJobRunner(
+                coordinator,
+                groupPort,
+                buckets,
+                firstGroups,
+                scheduler,
+                scheduler.newScheduledPool("file-systems", 1)));
+    SessionExpiryJob sessions =
+        resources.add(
+            new SessionExpiryJob(
+                coordinator, groupPort, scheduler, scheduler.newScheduledPool("sessions", 1)));
+    SmallWritesJob smallWrites =
+        resources.add(
+            new SmallWritesJob(
+                coordinator,
+                groupPort,
+                groupPort::uploadBacklog,
+                scheduler,
+                scheduler::nanoTime,
+                scheduler.newScheduledPool("small-writes", 1)));
+    GroupAdminClient groupAdmin =
+        (group, request, deadline) ->
+            leaders.call(group, RpcMethod.STEER, request, SteerReply.class, deadline);
+    ReplicaMover moves =
+        resources.add(
+            new ReplicaMover(
+                coordinator,
+                groupAdmin,
+                environment.raftPorts(),
+                scheduler::nanoTime,
+                scheduler.newScheduledPool("moves", 1)));
+    ViewService views =
+        new ViewService(
+            coordinator,
+            () -> MetadataSnapshot.take(viewSource, BackupHold.Purpose.SNAPSHOT),
+            scheduler::nanoTime,
+            resources.newPool("views", 1));
+    ServerDrainer leaving = new ServerDrainer(coordinator, moves);
+    BalanceStepExecutor balance =
+        resources.add(
+            new BalanceStepExecutor(
+                coordinator,
+                groupAdmin,
+                moves,
+                leaving,
+                scheduler,
+                scheduler.newScheduledPool("balance", 1)));
+    BucketBackupJob bucketBackups =
+        resources.add(
+            new BucketBackupJob(
+                coordinator,
+                new BucketBackupRunner(coordinator, buckets, leaders, viewSource),
+                metrics.newBackupMetrics()::update,
+                scheduler::nanoTime,
+                resources.add(scheduler.newCachedPool("bucket-backup")),
+                scheduler.newScheduledPool("backup-schedule", 1)));
+    service =
+        new CoordinatorService(
+            coordinator,
+            jobs,
+            sessions,
+            smallWrites,
+            balance,
+            bucketBackups,
+            moves,
+            leaving,
+            views,
+            keys::key);
+    UsageMetricsJob usage =
+        resources.add(
+            new UsageMetricsJob(
+                coordinator,
+                new UsageCollector(scheduler, groupPort::read),
+                metrics.newGaugeTable(),
+                scheduler::nanoTime,
+                scheduler.newScheduledPool("usage-metrics", 1)));
+    ServerLivenessMonitor liveness =
+        resources.add(
+            new ServerLivenessMonitor(coordinator, scheduler.newScheduledPool("server-watch", 1)));
+    starts =
+        List.of(
+            () -> jobs.start(),
+            () -> sessions.start(),
+            () -> smallWrites.start(),
+            () -> bucketBackups.start(),
+            () -> bucketHeartbeats.start(),
+            () -> usage.start(),
+            () -> balance.start(),
+            () -> moves.start(),
+            () -> liveness.start());
+  }
+
+  CoordinatorService service() {
+    return service;
+  }
+
+  void start() {
+    starts.forEach(Runnable::run);
+  }
+}
