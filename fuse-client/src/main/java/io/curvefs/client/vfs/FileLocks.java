@@ -15,6 +15,7 @@ import io.curvefs.runtime.rpc.Deadline;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -22,6 +23,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -201,23 +203,30 @@ public final class FileLocks implements AutoCloseable {
   }
 
   /**
-   * Implements F_GETLK. Returns a conflicting lock, without a pid if another host holds it, or null
-   * if there is none.
+   * Implements F_GETLK. Returns the conflicting lock with the lowest offset, preferring those of
+   * this host, or null if there is none. The lock of another host has no pid.
    */
   public @Nullable FileLock test(long handle, FileLock wanted) throws IOException {
     InodeId inode = files.use(handle).data.inode();
     releaseClosed(inode);
-    List<FileLock> here = localConflicts(inode, wanted);
-    if (!here.isEmpty()) {
-      return here.get(0);
+    FileLock here = lowest(localConflicts(inode, wanted).stream());
+    if (here != null) {
+      return here;
     }
     int session = namespace.meta().session().value();
+    FileLock ours = wanted.toBuilder().setSession(session).build();
     FileLock other =
-        LockList.conflict(
-            namespace.locks().of(inode), wanted.toBuilder().setSession(session).build());
+        lowest(
+            namespace.locks().of(inode).stream()
+                .filter(lock -> LockList.conflictsWith(lock, ours)));
     return other == null || other.getSession() == session
         ? other
         : other.toBuilder().clearPid().build();
+  }
+
+  /** Linux reports an owner's locks in this order, so a program can list them with F_GETLK. */
+  private static @Nullable FileLock lowest(Stream<FileLock> locks) {
+    return locks.min(Comparator.comparingLong(FileLock::getFirst)).orElse(null);
   }
 
   List<FileLock> localConflicts(InodeId inode, FileLock wanted) {

@@ -95,6 +95,25 @@ class ContendedLocksTest extends OnLocalMount {
     return cluster.counted("curvefs.raft.entries", "kind", "MUTATION");
   }
 
+  private static FileLock range(int owner, long first, long last) {
+    return flock(owner, EXCLUSIVE).toBuilder()
+        .setFlock(false)
+        .setFirst(first)
+        .setLast(last)
+        .build();
+  }
+
+  @Test
+  void getlk_reports_the_conflicting_lock_with_the_lowest_offset() throws IOException {
+    for (long offset : List.of(120L, 110L, 130L)) {
+      assertThat(holder.namespace.locks().set(claim, range(0, offset, offset))).isNotNull();
+      vfs.locks().set(handle, range(1, offset - 100, offset - 100), new Waiter());
+    }
+
+    assertThat(vfs.locks().test(handle, range(2, 0, 99)).getFirst()).as("here").isEqualTo(10);
+    assertThat(vfs.locks().test(handle, range(2, 100, 199)).getFirst()).as("there").isEqualTo(110);
+  }
+
   @Test
   void a_denied_flock_is_one_request() {
     assertThat(refusal(() -> vfs.locks().set(handle, flock(1, EXCLUSIVE), new Waiter())))
