@@ -157,6 +157,7 @@ public final class Scenario {
     for (Workload workload : workloads) {
       workload.check();
     }
+    new RowChecker(this).checkConsistent();
 
     enter(Phase.CLEAN_UP);
     for (Workload workload : workloads) {
@@ -167,6 +168,7 @@ public final class Scenario {
     for (Workload workload : workloads) {
       workload.checkReclaimed();
     }
+    new RowChecker(this).checkReclaimed();
     deleteFileSystem();
   }
 

@@ -1,5 +1,11 @@
 package io.curvefs.simulation;
 
+import io.curvefs.simulation.namespace.AttributeWorkload;
+import io.curvefs.simulation.namespace.ChurnWorkload;
+import io.curvefs.simulation.namespace.LifecycleWorkload;
+import io.curvefs.simulation.namespace.LockWorkload;
+import io.curvefs.simulation.namespace.MoveWorkload;
+import io.curvefs.simulation.namespace.NameWorkload;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.SortedMap;
@@ -14,6 +20,12 @@ final class Workloads {
   private static final SortedMap<String, Function<Scenario, Workload>> ALL = new TreeMap<>();
 
   static {
+    ALL.put("attributes", AttributeWorkload::new);
+    ALL.put("churn", ChurnWorkload::new);
+    ALL.put("lifecycle", LifecycleWorkload::new);
+    ALL.put("locks", LockWorkload::new);
+    ALL.put("moves", MoveWorkload::new);
+    ALL.put("names", NameWorkload::new);
     ALL.put("markers", MarkerWorkload::new);
   }
 

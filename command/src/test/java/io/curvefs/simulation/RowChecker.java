@@ -1,0 +1,52 @@
+package io.curvefs.simulation;
+
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.simulation.SimulatedRaft.Uncommitted;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.testing.Invariants;
+import java.util.List;
+
+/** Checks the rows of all data groups once the workloads have finished. */
+final class RowChecker {
+  private final Scenario scenario;
+  private final SimulatedCluster cluster;
+
+  RowChecker(Scenario scenario) {
+    this.scenario = scenario;
+    this.cluster = scenario.cluster();
+  }
+
+  /** All transactions end, directories form a tree, and link counts and usage add up. */
+  void checkConsistent() throws Exception {
+    scenario.await(
+        "all transactions end", () -> isEmpty(RowKeys.prepared()) && isEmpty(RowKeys.decisions()));
+    Invariants.check(scenario.fileSystem().getId(), rows());
+  }
+
+  /** Every removed inode is deleted after the hosts have unmounted. */
+  void checkReclaimed() throws Exception {
+    int fileSystem = scenario.fileSystem().getId();
+    scenario.await("the trash expires", () -> isEmpty(RowKeys.trashedTimes(fileSystem)));
+    for (RaftGroupId group : cluster.dataGroups()) {
+      if (!isEmpty(cluster.rows(group), RowKeys.orphans())) {
+        // Only a leader change ends the half hour for which a crashed host's files are kept.
+        cluster.raft().depose(group, Uncommitted.COMMITTED);
+      }
+    }
+    scenario.await("all orphans are deleted", () -> isEmpty(RowKeys.orphans()));
+    checkConsistent();
+  }
+
+  private List<RowView> rows() {
+    return cluster.dataGroups().stream().map(cluster::rows).toList();
+  }
+
+  private boolean isEmpty(byte[] table) {
+    return rows().stream().allMatch(rows -> isEmpty(rows, table));
+  }
+
+  private static boolean isEmpty(RowView rows, byte[] table) {
+    return rows.scan(table, null, 1).isEmpty();
+  }
+}

@@ -1,0 +1,205 @@
+package io.curvefs.simulation.namespace;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.DirectoryPage;
+import io.curvefs.client.meta.ListingState;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.lease.KernelNameTracker;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Create;
+import io.curvefs.proto.Dentry;
+import io.curvefs.proto.FileType;
+import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.simulation.SimulatedMount;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.concurrent.Semaphore;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What Linux does between a host's programs and its mount: it caches the names that the mount pins,
+ * and serializes the changes to each directory.
+ */
+final class Kernel {
+  private final SimulatedProcess process;
+  private final NamespaceClient namespace;
+  private final Map<Entry, CachedName> names = new HashMap<>();
+  private final Map<InodeId, Semaphore> directoryLocks = new HashMap<>();
+
+  private record CachedName(InodeId child, long expiresAt) {}
+
+  enum RenameMode {
+    REPLACE,
+    NO_REPLACE,
+    EXCHANGE
+  }
+
+  @FunctionalInterface
+  private interface Change<T> {
+    T run() throws ErrorCodeException;
+  }
+
+  Kernel(SimulatedMount mount) {
+    this.process = mount.process();
+    this.namespace = mount.namespace();
+  }
+
+  SimulatedProcess process() {
+    return process;
+  }
+
+  NamespaceClient namespace() {
+    return namespace;
+  }
+
+  /** Without leases, only the names of regular files are current. */
+  boolean hasCurrentNames(FileType type) {
+    return namespace.options().unleasedNameTimeout(type == FileType.REGULAR).isZero();
+  }
+
+  /** Drops a cached name, as the mount requests after a tree job has changed it. */
+  void invalidate(Entry entry) {
+    names.remove(entry);
+  }
+
+  /** Returns the inode of a name, or null if the name does not exist. */
+  @Nullable InodeId lookup(Entry entry) throws ErrorCodeException {
+    CachedName cached = names.get(entry);
+    if (cached != null && cached.expiresAt - process.nanoTime() > 0) {
+      process.simulation().count("lookups.pinned");
+      return cached.child;
+    }
+    if (namespace.isLeased(entry.parent(), entry.bytes())) {
+      process.simulation().count("lookups.leased");
+    }
+    InodeId child;
+    try {
+      child = namespace.child(entry.parent(), entry.bytes());
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) {
+        throw e;
+      }
+      return null;
+    }
+    try {
+      namespace.attributes(child);
+    } catch (ErrorCodeException e) {
+      return child; // the name was valid, even if the inode has been removed since
+    }
+    // A mount pins only names in quiet directories, but consistency must not depend on that.
+    if (process.simulation().chance(0.5)
+        && namespace.pinName(entry.parent(), entry.bytes(), child, () -> {})) {
+      long timeout = KernelNameTracker.TIMEOUT_MAX.toNanos();
+      long startDelay = process.random().nextLong(timeout / 2);
+      names.put(entry, new CachedName(child, process.nanoTime() + startDelay + timeout));
+    }
+    return child;
+  }
+
+  SortedMap<String, Dentry> list(InodeId directory) throws ErrorCodeException {
+    SortedMap<String, Dentry> entries = new TreeMap<>();
+    ListingState listing = namespace.beginListing();
+    for (ByteString after = ByteString.EMPTY; after != null; ) {
+      DirectoryPage page = namespace.list(directory, after, listing);
+      page.entries().forEach(each -> entries.put(each.getName().toStringUtf8(), each.getDentry()));
+      after = page.resumeAfter();
+    }
+    return entries;
+  }
+
+  @CanIgnoreReturnValue
+  InodeId create(Entry entry, FileType type) throws ErrorCodeException {
+    Create.Builder create = request(entry, type);
+    if (type != FileType.REGULAR) {
+      return change(List.of(entry), () -> namespace.mutator().create(create)).id();
+    }
+    InodeId file = change(List.of(entry), () -> namespace.mutator().createOpen(create)).id();
+    namespace.close(file);
+    return file;
+  }
+
+  private static Create.Builder request(Entry entry, FileType type) {
+    return Create.newBuilder()
+        .setParent(entry.parent().value())
+        .setName(entry.bytes())
+        .setType(type)
+        .setMode(0755)
+        .setSymlinkTarget(type == FileType.SYMLINK ? entry.bytes() : ByteString.EMPTY);
+  }
+
+  @CanIgnoreReturnValue
+  Attributes link(InodeId file, Entry entry) throws ErrorCodeException {
+    return change(
+        List.of(entry), () -> namespace.mutator().link(file, entry.parent(), entry.bytes()));
+  }
+
+  void remove(Entry entry, FileType type) throws ErrorCodeException {
+    change(
+        List.of(entry),
+        () -> {
+          if (type == FileType.DIRECTORY) {
+            namespace.mutator().removeDirectory(entry.parent(), entry.bytes());
+          } else {
+            namespace.mutator().unlink(entry.parent(), entry.bytes());
+          }
+          return entry;
+        });
+  }
+
+  /** Renames an entry. A cached name moves with its timeout. */
+  void rename(Entry from, Entry to, RenameMode mode) throws ErrorCodeException {
+    CachedName moved =
+        change(
+            List.of(from, to),
+            () -> {
+              CachedName cached = names.get(from);
+              send(from, to, mode);
+              return cached;
+            });
+    if (moved != null) {
+      names.put(to, moved);
+    }
+  }
+
+  private void send(Entry from, Entry to, RenameMode mode) throws ErrorCodeException {
+    switch (mode) {
+      case REPLACE ->
+          namespace.mutator().rename(from.parent(), from.bytes(), to.parent(), to.bytes());
+      case NO_REPLACE ->
+          namespace.mutator().renameNoReplace(from.parent(), from.bytes(), to.parent(), to.bytes());
+      case EXCHANGE ->
+          namespace.mutator().exchange(from.parent(), from.bytes(), to.parent(), to.bytes());
+    }
+  }
+
+  @CanIgnoreReturnValue
+  private <T> T change(List<Entry> entries, Change<T> change) throws ErrorCodeException {
+    List<Semaphore> locks =
+        entries.stream()
+            .map(Entry::parent)
+            .distinct()
+            .sorted(Comparator.comparingLong(InodeId::value))
+            .map(id -> directoryLocks.computeIfAbsent(id, key -> process.newSemaphore(1, true)))
+            .toList();
+    locks.forEach(Semaphore::acquireUninterruptibly);
+    try {
+      return change.run();
+    } finally {
+      entries.forEach(names::remove);
+      locks.forEach(Semaphore::release);
+    }
+  }
+
+  @Override
+  public String toString() {
+    return process.name();
+  }
+}
