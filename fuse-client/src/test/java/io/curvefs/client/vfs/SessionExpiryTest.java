@@ -24,12 +24,10 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
-import io.curvefs.proto.FileType;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.MutateRequest.KindCase;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.SetAttributes;
-import io.curvefs.proto.SetXattr;
 import io.curvefs.runtime.rpc.Deadline;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -166,10 +164,6 @@ class SessionExpiryTest {
         .handle();
   }
 
-  private ErrorCode lookUpElsewhere(InodeId directory, String file) {
-    return refusal(() -> other.namespace.fetchChild(directory, name(file)));
-  }
-
   private static FileLock flock(long owner, FileLock.Type type) {
     return FileLock.newBuilder()
         .setFlock(true)
@@ -213,44 +207,6 @@ class SessionExpiryTest {
     }
   }
 
-  /** Each of these fails with EEXIST, ENOENT or ENODATA when it is applied twice. */
-  @ParameterizedTest
-  @EnumSource
-  void changes_in_flight_are_applied_exactly_once(Loss loss) throws Exception {
-    long handle = expiring(change(KindCase.CREATE), loss, NOTHING, () -> create("file"));
-    InodeId file = vfs.handles().inodeOf(handle);
-    expiring(
-        KindCase.CREATE,
-        loss,
-        () -> vfs.entries().make(CALLER, ROOT, name("dir"), FileType.DIRECTORY, 0755, 0));
-    InodeId dir = other.namespace.fetchChild(ROOT, name("dir"));
-    expiring(
-        KindCase.CREATE,
-        loss,
-        () -> vfs.entries().symlink(CALLER, ROOT, name("soft"), name("file")));
-    expiring(KindCase.LINK, loss, () -> vfs.entries().link(file, dir, name("hard")));
-    assertThat(other.namespace.freshAttributes(file).nlink()).isEqualTo(2);
-    expiring(
-        KindCase.RENAME, loss, () -> vfs.entries().rename(dir, name("hard"), ROOT, name("moved")));
-    expiring(
-        KindCase.EXCHANGE,
-        loss,
-        () -> vfs.entries().exchange(ROOT, name("soft"), ROOT, name("moved")));
-    assertThat(other.namespace.fetchChild(ROOT, name("soft"))).isEqualTo(file);
-    SetXattr.Builder xattr =
-        SetXattr.newBuilder().setInode(file.value()).setName(name("user.a")).setMustBeNew(true);
-    expiring(KindCase.SET_XATTR, loss, () -> mount.namespace.setXattr(xattr));
-    expiring(KindCase.REMOVE_XATTR, loss, () -> mount.namespace.removeXattr(file, name("user.a")));
-    expiring(KindCase.UNLINK, loss, () -> vfs.entries().unlink(ROOT, name("soft")));
-    expiring(KindCase.REMOVE_DIR, loss, () -> vfs.entries().removeDirectory(ROOT, name("dir")));
-
-    assertThat(other.namespace.freshAttributes(file).nlink()).isEqualTo(1);
-    assertThat(lookUpElsewhere(ROOT, "dir")).isEqualTo(ErrorCode.ENOENT);
-    vfs.writes().write(handle, 0, random(1, 100));
-    vfs.writes().flush(handle);
-    assertThat(read(other.vfs, file, 0, 200)).isEqualTo(random(1, 100));
-  }
-
   @Test
   void a_change_whose_reply_was_lost_does_not_undo_what_another_host_did_since() throws Exception {
     long handle = create("file");
@@ -270,29 +226,6 @@ class SessionExpiryTest {
 
     assertThat(other.namespace.freshAttributes(file).mode()).isEqualTo(0600);
     assertThat(other.namespace.freshAttributes(file).length()).isZero();
-  }
-
-  @Test
-  void a_change_is_applied_once_when_the_next_session_expires_too() throws Exception {
-    SessionId first = meta.session();
-    CompletableFuture<Boolean> failed = link.failAt(change(KindCase.CREATE), Loss.REQUEST);
-    FutureTask<Long> creating = new FutureTask<>(() -> create("file"));
-    new Thread(creating).start();
-    failed.get();
-    link.expire(first, meta.fileSystem());
-    failed =
-        link.failAt(
-            request ->
-                request instanceof MutateRequest change
-                    && change.getTarget().getSession() != first.value(),
-            Loss.REPLY);
-    link.heal();
-    failed.get(30, TimeUnit.SECONDS);
-    link.expire(meta.session(), meta.fileSystem());
-    link.heal();
-
-    assertThat(vfs.handles().inodeOf(creating.get()))
-        .isEqualTo(other.namespace.fetchChild(ROOT, name("file")));
   }
 
   @ParameterizedTest

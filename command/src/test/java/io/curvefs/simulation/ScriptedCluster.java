@@ -1,0 +1,173 @@
+package io.curvefs.simulation;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.metaserver.simulation.EntryHook.Step;
+import io.curvefs.metaserver.simulation.SimulatedRaft;
+import io.curvefs.metaserver.testing.Invariants;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.Create;
+import io.curvefs.proto.CreateFsRequest;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.runtime.simulation.SimulatedNetwork;
+import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.runtime.simulation.Simulation;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.UUID;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.function.Predicate;
+
+/** A simulated cluster with one file system, in which only the test causes faults. */
+final class ScriptedCluster {
+  private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
+  private static final Duration SIMULATED_MAX = Duration.ofHours(2);
+
+  /** A test, which runs in the simulation's driver. */
+  @FunctionalInterface
+  interface Script {
+    void run(ScriptedCluster cluster) throws Exception;
+  }
+
+  final Simulation simulation;
+  final SimulatedCluster cluster;
+  final SimulatedRaft raft;
+  final AdminClient admin;
+
+  /** A mount without leases, which the test may call directly. */
+  final SimulatedMount observer;
+
+  private ScriptedCluster(Simulation simulation, int servers) throws Exception {
+    this.simulation = simulation;
+    cluster =
+        new SimulatedCluster(
+            simulation,
+            new SimulatedNetwork(simulation),
+            new SimulatedBucket(simulation),
+            new SimulatedCluster.Config(1, servers, 2, LeasePeriods.DEFAULT));
+    raft = cluster.raft();
+    admin = new AdminClient(cluster, simulation.driver());
+    cluster.servers().forEach(Machine::start);
+    until("the cluster forms", cluster::isReady);
+    admin.coordinate(
+        CoordinateRequest.newBuilder()
+            .setCreateFs(
+                CreateFsRequest.newBuilder()
+                    .setName(Scenario.FILE_SYSTEM)
+                    .setUuid(new UUID(1, 1).toString())
+                    .setObjectStore(SimulatedBucket.CONFIG)));
+    observer = mount(simulation.driver(), false);
+  }
+
+  static void run(int servers, Script script) {
+    try (Simulation simulation = new Simulation(1)) {
+      simulation
+          .driver()
+          .after(SIMULATED_MAX)
+          .execute(() -> simulation.fail("the test hangs\n" + simulation.describeBlockedTasks()));
+      simulation.run(() -> script.run(new ScriptedCluster(simulation, servers)));
+    }
+  }
+
+  static ByteString name(String text) {
+    return ByteString.copyFromUtf8(text);
+  }
+
+  static Create.Builder entry(InodeId parent, String name, FileType type) {
+    return Create.newBuilder()
+        .setParent(parent.value())
+        .setName(name(name))
+        .setType(type)
+        .setMode(0755);
+  }
+
+  static void chmod(SimulatedMount mount, InodeId inode, int mode) throws ErrorCodeException {
+    mount
+        .namespace()
+        .setAttributes(SetAttributes.newBuilder().setInode(inode.value()).setMode(mode));
+  }
+
+  /** Mounts the file system. Unless the process is the driver, use it through {@link #start}. */
+  SimulatedMount mount(SimulatedProcess process, boolean hasLeases) throws Exception {
+    MetaOptions options = SimulatedMount.options(hasLeases, Scenario.LIVENESS_BOUND);
+    return await(
+        start(
+            process,
+            () -> SimulatedMount.connect(cluster, Scenario.FILE_SYSTEM, process, options)));
+  }
+
+  @CanIgnoreReturnValue
+  InodeId create(InodeId parent, String name, FileType type) throws ErrorCodeException {
+    return observer.namespace().mutator().create(entry(parent, name, type)).id();
+  }
+
+  /** Runs blocking code in a new thread of a process. */
+  <T> CompletableFuture<T> start(SimulatedProcess process, Callable<T> call) {
+    CompletableFuture<T> result = new CompletableFuture<>();
+    process.spawn(
+        () -> {
+          try {
+            result.complete(call.call());
+          } catch (IOException e) {
+            result.completeExceptionally(e);
+          }
+        });
+    return result;
+  }
+
+  @CanIgnoreReturnValue
+  <T> T await(CompletableFuture<T> result) throws InterruptedException, ExecutionException {
+    return simulation.driver().await(result);
+  }
+
+  void pause(Duration duration) {
+    simulation.driver().pause(duration);
+  }
+
+  /** Polls a condition, which must become true within {@link Scenario#LIVENESS_BOUND}. */
+  void until(String expectation, Callable<Boolean> condition) throws Exception {
+    long deadline = simulation.nanos() + Scenario.LIVENESS_BOUND.toNanos();
+    while (!condition.call()) {
+      assertThat(simulation.nanos()).as(expectation).isLessThan(deadline);
+      pause(POLL_INTERVAL);
+    }
+  }
+
+  /** Runs a fault once, in the leader, after a step of the next matching entry. */
+  CompletableFuture<Boolean> after(Step step, Predicate<LogEntry> matches, Runnable fault) {
+    CompletableFuture<Boolean> reached = new CompletableFuture<>();
+    raft.addHook(
+        (current, group, entry, leader) -> {
+          if (current == step && !reached.isDone() && matches.test(entry)) {
+            reached.complete(true);
+            fault.run();
+          }
+        });
+    return reached;
+  }
+
+  /** Cuts a process off from all servers, until the network is healed. */
+  void isolate(SimulatedProcess process) {
+    for (SimulatedServer server : cluster.servers()) {
+      cluster.network().block(process.name(), server.name());
+      cluster.network().block(server.name(), process.name());
+    }
+  }
+
+  /** Checks the tree, the link counts and the counters of all groups. */
+  void checkRows() {
+    Invariants.check(
+        observer.meta().fileSystem().getId(),
+        cluster.dataGroups().stream().map(cluster::rows).toList());
+  }
+}
