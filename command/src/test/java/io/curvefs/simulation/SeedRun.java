@@ -56,8 +56,12 @@ record SeedRun(
 
   /** Runs a seed and writes its trace to {@link #traceFile}. */
   static SeedRun traced(long seed) throws IOException {
-    Files.createDirectories(traceFile(seed).getParent());
-    try (PrintWriter trace = new PrintWriter(Files.newBufferedWriter(traceFile(seed)))) {
+    return traced(seed, traceFile(seed));
+  }
+
+  static SeedRun traced(long seed, Path file) throws IOException {
+    Files.createDirectories(file.getParent());
+    try (PrintWriter trace = new PrintWriter(Files.newBufferedWriter(file))) {
       return of(seed, trace::println);
     }
   }
@@ -69,14 +73,15 @@ record SeedRun(
   /** Returns the violation with the command that replays it. The trace must have been written. */
   AssertionError report() {
     String workloads = System.getProperty(Workloads.PROPERTY, "");
-    return new AssertionError(
-        "%s\nreplay: bin/test -pl command -Dtest=SimulationTest#replay -D%s=%d%s\ntrace: %s"
+    String command =
+        "bin/test -pl command -Dtest=SimulationTest#replay -D%s=%d%s"
             .formatted(
-                violation.getMessage(),
                 SEED_PROPERTY,
                 seed,
-                workloads.isEmpty() ? "" : " -D" + Workloads.PROPERTY + "=" + workloads,
-                traceFile(seed)),
+                workloads.isEmpty() ? "" : " -D" + Workloads.PROPERTY + "=" + workloads);
+    return new AssertionError(
+        "replay with '%s'\nthe trace is in %s\n%s"
+            .formatted(command, traceFile(seed), violation.getMessage()),
         violation.getCause());
   }
 }

@@ -1,6 +1,8 @@
 package io.curvefs.simulation;
 
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -12,6 +14,9 @@ import java.util.TreeMap;
 final class SeedSeries {
   private static final int TRACES_MAX = 3;
   private static final int SUMMARY_CHARACTERS_MAX = 200;
+
+  /** Printed by bin/test. */
+  private static final Path SUMMARY = Path.of("target", "simulation", "summary.txt");
 
   private final long startNanos = System.nanoTime();
   private final SortedMap<String, Long> counters = new TreeMap<>();
@@ -59,7 +64,9 @@ final class SeedSeries {
   }
 
   /** Prints the totals, and fails with the first violation and a list of the others. */
-  void finish() {
+  void finish() throws IOException {
+    Files.createDirectories(SUMMARY.getParent());
+    Files.writeString(SUMMARY, progress());
     System.out.println(progress() + "\n" + counters);
     if (failed.isEmpty()) {
       return;

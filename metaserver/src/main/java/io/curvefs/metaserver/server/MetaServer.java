@@ -77,7 +77,7 @@ public final class MetaServer implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(MetaServer.class);
   private static final int CORES = Runtime.getRuntime().availableProcessors();
   private static final int RPC_THREADS = Math.max(2, CORES / 2);
-  private static final int READER_THREADS = Math.max(4, CORES / 2);
+  private static final int READER_THREADS_MIN = 4;
   private static final int PROBE_THREADS = 16;
   private static final int CONTROL_THREADS = 4;
   private static final Duration HELLO_TIMEOUT = Duration.ofSeconds(1);
@@ -227,7 +227,8 @@ public final class MetaServer implements AutoCloseable {
     }
 
     ReplyBacklog replies = new ReplyBacklog(RPC_THREADS);
-    ExecutorService readerPool = resources.newPool("reader", READER_THREADS);
+    int readerThreads = Math.max(READER_THREADS_MIN, scheduler.cores() / 2);
+    ExecutorService readerPool = resources.newPool("reader", readerThreads);
     Executor readers =
         task ->
             readerPool.execute(

@@ -27,6 +27,9 @@ public interface Scheduler extends HostClock {
   /** Returns a thread-safe generator for jitter, placement and nonces. */
   RandomGenerator random();
 
+  /** Returns the number of cores, for sizing pools. */
+  int cores();
+
   /** Creates daemon threads for delayed and periodic tasks. The caller shuts them down. */
   ScheduledExecutorService newScheduledPool(String name, int threads);
 

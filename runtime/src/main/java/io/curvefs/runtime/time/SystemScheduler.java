@@ -57,6 +57,11 @@ final class SystemScheduler implements Scheduler {
   }
 
   @Override
+  public int cores() {
+    return Runtime.getRuntime().availableProcessors();
+  }
+
+  @Override
   public RandomGenerator random() {
     return Entropy.GENERATOR;
   }

@@ -24,6 +24,8 @@ public final class SimulatedProcess implements Scheduler {
   /** Longer delays are shortened to this, so that sums of times cannot overflow. */
   private static final long DELAY_NANOS_MAX = 1L << 58;
 
+  private static final int CORES = 4;
+
   private final Simulation simulation;
   private final EventLoop loop;
   private final int id;
@@ -162,6 +164,11 @@ public final class SimulatedProcess implements Scheduler {
   public RandomGenerator random() {
     loop.checkTurn();
     return random;
+  }
+
+  @Override
+  public int cores() {
+    return CORES;
   }
 
   @Override
