@@ -6,6 +6,7 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Random;
 import java.util.UUID;
+import java.util.random.RandomGenerator;
 
 /** Verifies that a bucket allows writes, reads and deletes before it is put to use. */
 public final class BucketProbe {
@@ -47,8 +48,9 @@ public final class BucketProbe {
   }
 
   /** Reads the store's clock by writing, listing and deleting an object under the prefix. */
-  public static Instant storeTime(ObjectStore store, String prefix) throws ObjectStoreException {
-    String key = prefix + "probe-" + UUID.randomUUID();
+  public static Instant storeTime(ObjectStore store, String prefix, RandomGenerator random)
+      throws ObjectStoreException {
+    String key = prefix + "probe-" + new UUID(random.nextLong(), random.nextLong());
     store.putAndWait(key, List.of(ByteBuffer.allocate(1)));
     ObjectListPage page = store.list(key, null, 1);
     store.delete(List.of(key));

@@ -19,6 +19,7 @@ import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.Slice;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.ObjectDeletionPolicy;
 import io.curvefs.slice.ObjectDeletionPolicy.Verdict;
 import io.curvefs.slice.ObjectFacts;
@@ -161,12 +162,16 @@ public final class LeakedObjectSweep {
       new BucketOwnership(store, fileSystem.getUuid(), cluster).requireNotRevoked();
       ofBucket = ofBucket.with(Fact.BUCKET_REVOKED, false);
     }
+    Scheduler scheduler = reads.reader().scheduler();
     String prefix = ObjectKeys.prefix(fileSystem.getUuid());
     // The store's clock determines the age of objects, and this host's may be ahead of it.
     Instant old =
-        (options.delete ? Collections.min(List.of(now, BucketProbe.storeTime(store, prefix))) : now)
+        (options.delete
+                ? Collections.min(
+                    List.of(now, BucketProbe.storeTime(store, prefix, scheduler.random())))
+                : now)
             .minus(options.age);
-    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(THREADS)) {
+    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(scheduler, THREADS)) {
       BucketBatchLister runs =
           new BucketBatchLister(store, fileSystem.getUuid(), threads, objectsMax, progress);
       while (runs.hasNext()) {

@@ -5,6 +5,7 @@ import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.BucketOwnership.ClusterHeartbeat;
 import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
@@ -36,7 +37,9 @@ record BucketInUseCheck(BucketOwnership ownership, List<ClusterHeartbeat> initia
           "the store lists no modification times, so the old cluster may still be running: stop"
               + " it, then pass --force");
     }
-    Instant now = BucketProbe.storeTime(ownership.store(), ObjectKeys.prefix(ownership.fsUuid()));
+    Instant now =
+        BucketProbe.storeTime(
+            ownership.store(), ObjectKeys.prefix(ownership.fsUuid()), Scheduler.SYSTEM.random());
     long age = Math.max(0, Duration.between(last.time(), now).toSeconds());
     long left = TIMEOUT.toSeconds() - age;
     if (left > 0) {

@@ -11,7 +11,7 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.Future;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -41,7 +41,7 @@ public final class BucketBatchLister {
   private String lastKey = "";
   private long foreign;
 
-  private record PendingPage(String prefix, Future<ObjectListPage> page) {}
+  private record PendingPage(String prefix, CompletableFuture<ObjectListPage> page) {}
 
   /**
    * Prepares the listing.
@@ -125,7 +125,7 @@ public final class BucketBatchLister {
       inFlight.add(requestPage(prefixes.remove(), null));
     }
     PendingPage first = inFlight.remove();
-    ObjectListPage page = ObjectStoreCallPool.await(first.page);
+    ObjectListPage page = threads.await(first.page);
     if (page.more()) {
       inFlight.push(requestPage(first.prefix, page.next()));
     }

@@ -2,39 +2,47 @@ package io.curvefs.cli.inspect;
 
 import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
 
 /** A thread pool for blocking object store calls. */
 public final class ObjectStoreCallPool implements AutoCloseable {
   private final ExecutorService threads;
+  private final Scheduler scheduler;
   private final int count;
 
   public ObjectStoreCallPool(int count) {
+    this(Scheduler.SYSTEM, count);
+  }
+
+  public ObjectStoreCallPool(Scheduler scheduler, int count) {
+    this.scheduler = scheduler;
     this.count = count;
-    this.threads =
-        Executors.newFixedThreadPool(
-            count,
-            task -> {
-              Thread thread = new Thread(task, "bucket");
-              thread.setDaemon(true);
-              return thread;
-            });
+    this.threads = scheduler.newElasticPool("bucket", count);
   }
 
-  <T> Future<T> submit(Callable<T> call) {
-    return threads.submit(call);
+  <T> CompletableFuture<T> submit(Callable<T> call) {
+    CompletableFuture<T> result = new CompletableFuture<>();
+    threads.execute(
+        () -> {
+          try {
+            result.complete(call.call());
+          } catch (Exception | Error e) {
+            result.completeExceptionally(e);
+          }
+        });
+    return result;
   }
 
-  static <T> T await(Future<T> result) throws IOException {
+  <T> T await(CompletableFuture<T> result) throws IOException {
     try {
-      return result.get();
+      return scheduler.await(result);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw ObjectStoreException.interrupted("waiting for the bucket", e);
@@ -50,7 +58,7 @@ public final class ObjectStoreCallPool implements AutoCloseable {
    * Runs calls in parallel, and passes their results to the submitting thread in submission order.
    */
   public final class OrderedPipeline<T> {
-    private final Deque<Future<T>> inFlight = new ArrayDeque<>();
+    private final Deque<CompletableFuture<T>> inFlight = new ArrayDeque<>();
     private final UncachedInodeReader.ResultVisitor<T> consumer;
 
     public OrderedPipeline(UncachedInodeReader.ResultVisitor<T> consumer) {

@@ -12,6 +12,7 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -31,6 +32,11 @@ public final class SessionlessFileSystemReader implements FileSystemMetadataClie
     this.client = client;
     this.name = name;
     this.routing = client.route(name, AdminClient.DEFAULT_TIMEOUT);
+  }
+
+  @Override
+  public Scheduler scheduler() {
+    return Scheduler.SYSTEM;
   }
 
   @Override

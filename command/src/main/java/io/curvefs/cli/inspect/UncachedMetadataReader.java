@@ -17,7 +17,6 @@ import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Slice;
-import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.InlineBlocks;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
@@ -76,7 +75,7 @@ public final class UncachedMetadataReader extends UncachedInodeReader {
     try {
       ReadReply reply =
           RpcFutures.await(
-              Scheduler.SYSTEM,
+              reader.scheduler(),
               reader.read(groupOf(file), ReadRequest.newBuilder().setGetInlineBlock(get)));
       return reply.hasInlineBlock() ? Optional.of(reply.getInlineBlock()) : Optional.empty();
     } catch (ErrorCodeException e) {
@@ -103,7 +102,7 @@ public final class UncachedMetadataReader extends UncachedInodeReader {
 
   private void awaitUploads(int group, List<Long> inodes) throws IOException {
     new InlineBlockDrain(
-            request -> RpcFutures.await(Scheduler.SYSTEM, reader.read(group, request)), inodes)
+            request -> RpcFutures.await(reader.scheduler(), reader.read(group, request)), inodes)
         .await();
   }
 }

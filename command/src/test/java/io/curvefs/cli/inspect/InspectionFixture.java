@@ -24,6 +24,7 @@ import io.curvefs.proto.Routing;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.ChunkLayout;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -193,6 +194,11 @@ public abstract class InspectionFixture {
     FileSystemMetadataClient real = reads.reader();
     return new UncachedMetadataReader(
         new FileSystemMetadataClient() {
+          @Override
+          public Scheduler scheduler() {
+            return real.scheduler();
+          }
+
           @Override
           public Routing routing() {
             return real.routing();

@@ -89,7 +89,8 @@ public final class DirtyMemoryLimiter {
     this(pool, bytesMax, stallTimeout, System::nanoTime);
   }
 
-  DirtyMemoryLimiter(PagePool pool, long bytesMax, Duration stallTimeout, LongSupplier nanoTime) {
+  public DirtyMemoryLimiter(
+      PagePool pool, long bytesMax, Duration stallTimeout, LongSupplier nanoTime) {
     this.pool = pool;
     this.pagesMax = Math.toIntExact(bytesMax / PagePool.PAGE_BYTES);
     this.stallTimeout = stallTimeout;
@@ -113,8 +114,8 @@ public final class DirtyMemoryLimiter {
   }
 
   /**
-   * Returns the {@link System#nanoTime} deadline for queued uploads: the stall timeout after the
-   * last completed upload of any file.
+   * Returns the deadline for queued uploads: the stall timeout after the last completed upload of
+   * any file.
    */
   public synchronized long stallDeadline() {
     return lastCompletionAt + stallTimeout.toNanos();

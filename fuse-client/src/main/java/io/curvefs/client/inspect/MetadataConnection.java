@@ -5,6 +5,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Routing;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.concurrent.CompletableFuture;
 
@@ -26,9 +27,17 @@ public interface MetadataConnection {
    */
   CompletableFuture<ReadReply> read(int group, ReadRequest.Builder request);
 
+  /** Returns the scheduler in which callers wait for the futures of {@link #read}. */
+  Scheduler scheduler();
+
   /** Reads through a mount's client, without leases and past its caches. */
   static MetadataConnection of(MetaClient meta) {
     return new MetadataConnection() {
+      @Override
+      public Scheduler scheduler() {
+        return meta.scheduler();
+      }
+
       @Override
       public Routing routing() {
         return meta.routing();

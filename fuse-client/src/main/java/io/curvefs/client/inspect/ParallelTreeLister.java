@@ -105,7 +105,7 @@ public final class ParallelTreeLister<T> {
       throws IOException {
     ReadReply reply;
     try {
-      reply = UncachedInodeReader.await(asked.answer);
+      reply = reads.await(asked.answer);
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;

@@ -93,9 +93,9 @@ public class UncachedInodeReader {
    *
    * @throws ErrorCodeException if the request was rejected
    */
-  static ReadReply await(CompletableFuture<ReadReply> answer) throws IOException {
+  ReadReply await(CompletableFuture<ReadReply> answer) throws IOException {
     try {
-      return answer.join();
+      return reader.scheduler().join(answer);
     } catch (CompletionException e) {
       if (!(e.getCause() instanceof ErrorCodeException refused)) {
         throw e;

@@ -42,6 +42,9 @@ public interface Scheduler extends HostClock {
   /** Creates a pool that starts each task at once. The caller limits the number of tasks. */
   ExecutorService newCachedPool(String name);
 
+  /** Creates a pool that starts a thread when none is idle, and queues tasks at its maximum. */
+  ExecutorService newElasticPool(String name, int threadsMax);
+
   /** Creates a fair or unfair semaphore whose waits this scheduler controls. */
   Semaphore newSemaphore(int permits, boolean isFair);
 
@@ -71,6 +74,12 @@ public interface Scheduler extends HostClock {
   /** Like {@link CompletableFuture#join}, which ignores interrupts. */
   @CanIgnoreReturnValue
   <T extends @Nullable Object> T join(CompletableFuture<T> future);
+
+  /**
+   * Like {@link Object#wait(long)}: releases the monitor, which the caller holds, while it waits.
+   * May return early for no reason, so the caller checks its condition in a loop.
+   */
+  void waitOn(Object monitor, long nanos) throws InterruptedException;
 
   /** Pauses the calling thread. An interrupt ends the pause early and stays set. */
   void pause(Duration duration);

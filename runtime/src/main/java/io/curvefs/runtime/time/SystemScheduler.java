@@ -93,6 +93,11 @@ final class SystemScheduler implements Scheduler {
   }
 
   @Override
+  public ExecutorService newElasticPool(String name, int threadsMax) {
+    return EagerThreadPool.of(name, threadsMax);
+  }
+
+  @Override
   public Semaphore newSemaphore(int permits, boolean isFair) {
     return new Semaphore(permits, isFair);
   }
@@ -131,6 +136,11 @@ final class SystemScheduler implements Scheduler {
   @Override
   public <T extends @Nullable Object> T join(CompletableFuture<T> future) {
     return future.join();
+  }
+
+  @Override
+  public void waitOn(Object monitor, long nanos) throws InterruptedException {
+    TimeUnit.NANOSECONDS.timedWait(monitor, nanos);
   }
 
   @Override

@@ -15,6 +15,9 @@ final class Carrier extends Thread {
   private volatile boolean hasTurn;
   private volatile boolean isAwaitingTurn = true;
 
+  /** A monitor that this thread holds and must release while it awaits its turn. */
+  private volatile @Nullable Object monitor;
+
   @Nullable EventLoop loop;
   @Nullable Event firstEvent;
   @Nullable Task task;
@@ -50,15 +53,36 @@ final class Carrier extends Thread {
     }
   }
 
+  void releaseWhileWaiting(@Nullable Object held) {
+    monitor = held;
+  }
+
   void giveTurn() {
-    hasTurn = true;
-    LockSupport.unpark(this);
+    Object released = monitor;
+    if (released == null) {
+      hasTurn = true;
+      LockSupport.unpark(this);
+    } else {
+      synchronized (released) {
+        hasTurn = true;
+        released.notifyAll();
+      }
+    }
   }
 
   void awaitTurn() {
     isAwaitingTurn = true;
+    Object released = monitor;
     while (!hasTurn) {
-      LockSupport.park();
+      if (released == null) {
+        LockSupport.park();
+      } else {
+        try {
+          released.wait();
+        } catch (InterruptedException e) {
+          throw new IllegalStateException("the flag is clear while a task waits", e);
+        }
+      }
     }
     hasTurn = false;
     isAwaitingTurn = false;

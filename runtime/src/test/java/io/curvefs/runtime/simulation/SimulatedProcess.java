@@ -187,6 +187,11 @@ public final class SimulatedProcess implements Scheduler {
   }
 
   @Override
+  public ExecutorService newElasticPool(String poolName, int threadsMax) {
+    return newPool(poolName, threadsMax, Integer.MAX_VALUE);
+  }
+
+  @Override
   public Semaphore newSemaphore(int permits, boolean isFair) {
     return new SimulatedSemaphore(this, loop, permits, isFair);
   }
@@ -239,6 +244,22 @@ public final class SimulatedProcess implements Scheduler {
   public <T extends @Nullable Object> T join(CompletableFuture<T> future) {
     awaitCompletion(future, EventLoop.FOREVER, false);
     return future.join();
+  }
+
+  /** Notifications are invisible to the simulation, so each wait ends after a short random time. */
+  @Override
+  public void waitOn(Object monitor, long nanos) throws InterruptedException {
+    Carrier carrier = loop.currentTask().carrier;
+    long poll = simulation.between(Duration.ofMillis(1), Duration.ofMillis(200)).toNanos();
+    carrier.releaseWhileWaiting(monitor);
+    try {
+      waitUntil(() -> false, Math.min(nanos, poll), true);
+    } finally {
+      carrier.releaseWhileWaiting(null);
+    }
+    if (Thread.interrupted()) {
+      throw new InterruptedException();
+    }
   }
 
   @Override

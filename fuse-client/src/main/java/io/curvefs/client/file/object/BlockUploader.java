@@ -285,7 +285,7 @@ public final class BlockUploader implements BlockSink {
     long failuresBefore = state.failures();
     long attemptsBefore;
     long deadline = state.stallDeadline();
-    long batchDeadline = System.nanoTime() + FLUSH_BATCH_DELAY.toNanos();
+    long batchDeadline = store.scheduler().nanoTime() + FLUSH_BATCH_DELAY.toNanos();
     long last;
     synchronized (state) {
       attemptsBefore = state.attemptsFailed();

@@ -16,10 +16,10 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.LongAdder;
 import org.jspecify.annotations.Nullable;
@@ -49,7 +49,7 @@ public final class BucketBlockLoader implements CacheMissBlockLoader, AutoClosea
   private final WallClock clock;
   private final String fileSystemUuid;
   private final TailCache written = new TailCache();
-  private final ExecutorService gets = EagerThreadPool.of("small-get", GET_THREADS_MAX);
+  private final ExecutorService gets;
   private final LongAdder inlineReads = new LongAdder();
 
   /**
@@ -59,6 +59,7 @@ public final class BucketBlockLoader implements CacheMissBlockLoader, AutoClosea
     this.namespace = namespace;
     this.objects = objects;
     this.clock = clock;
+    this.gets = namespace.meta().scheduler().newElasticPool("small-get", GET_THREADS_MAX);
     this.fileSystemUuid = namespace.meta().fileSystem().getUuid();
   }
 
@@ -159,18 +160,22 @@ public final class BucketBlockLoader implements CacheMissBlockLoader, AutoClosea
      * buffer.
      */
     private boolean hedgedGet(InodeId inode) throws IOException {
-      Future<@Nullable ByteBuffer> get =
+      CompletableFuture<@Nullable ByteBuffer> result = new CompletableFuture<>();
+      Future<?> get =
           gets.submit(
               () -> {
-                ByteBuffer range = ByteBuffer.allocate(length);
-                return objects.tryGet(key, id.length(), offset, length, List.of(range))
-                    ? range
-                    : null;
+                try {
+                  ByteBuffer range = ByteBuffer.allocate(length);
+                  boolean found = objects.tryGet(key, id.length(), offset, length, List.of(range));
+                  result.complete(found ? range : null);
+                } catch (ObjectStoreException | RuntimeException | Error e) {
+                  result.completeExceptionally(e);
+                }
               });
       try {
         while (true) { // the store's timeout ends the GET
           try {
-            return fill(get.get(HEDGE_DELAY.toNanos(), TimeUnit.NANOSECONDS), 0);
+            return fill(namespace.meta().scheduler().await(result, HEDGE_DELAY), 0);
           } catch (TimeoutException e) {
             if (askGroupBriefly(inode)) {
               return true;

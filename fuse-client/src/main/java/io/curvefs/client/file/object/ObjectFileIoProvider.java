@@ -14,15 +14,14 @@ import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.IndexedChunk;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.SmallWritesStates;
-import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -31,14 +30,15 @@ import org.jspecify.annotations.Nullable;
 /** The data path of a mount whose files are stored as objects. Thread-safe. */
 public final class ObjectFileIoProvider implements FileIoProvider {
   private static final int COMMIT_THREADS_MAX = 128;
+  private static final int MERGE_READ_THREADS_MAX = 128;
 
   private final ObjectIoContext store;
   private final ExecutorService background;
 
   /** Stores whole files in the disk cache, which may be slow or hang. */
-  private final ExecutorService wholeFileExecutor =
-      Executors.newSingleThreadExecutor(new DefaultThreadFactory("data-keep", true));
+  private final ExecutorService wholeFileExecutor;
 
+  private final ExecutorService mergeReads;
   private final ScheduledExecutorService timer;
   private final FileDataListener listener;
   private final SiblingReadAhead siblings;
@@ -63,9 +63,11 @@ public final class ObjectFileIoProvider implements FileIoProvider {
     this.listener = listener;
     ObjectStore objects = bucket.objects();
     buffer.followUploadWindow(objects::uploadWindowBytes);
-    this.background = EagerThreadPool.of("data-commit", COMMIT_THREADS_MAX);
-    this.timer =
-        Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("data-timer", true));
+    Scheduler scheduler = namespace.meta().scheduler();
+    this.background = scheduler.newElasticPool("data-commit", COMMIT_THREADS_MAX);
+    this.mergeReads = scheduler.newElasticPool("slice-copy", MERGE_READ_THREADS_MAX);
+    this.wholeFileExecutor = scheduler.newElasticPool("data-keep", 1);
+    this.timer = scheduler.newScheduledPool("data-timer", 1);
     this.store =
         new ObjectIoContext(
             namespace,
@@ -75,11 +77,13 @@ public final class ObjectFileIoProvider implements FileIoProvider {
             new SliceIdGenerator(namespace.meta()::sliceSession, clock.micros(), namespace.state()),
             namespace.meta().fileSystem().getUuid(),
             clock,
+            scheduler,
             background,
             new WholeFileCacher(cache::cacheWholeFile, wholeFileExecutor),
-            new TailMerger(bucket),
+            new TailMerger(bucket, scheduler, mergeReads),
             new SmallWritePolicy(
-                () -> SmallWritesStates.isActive(namespace.meta().fileSystem()), System::nanoTime));
+                () -> SmallWritesStates.isActive(namespace.meta().fileSystem()),
+                scheduler::nanoTime));
     this.files =
         new FileIoRegistry<>(
             this::file, ObjectBackedFileIo::abandon, ObjectBackedFileIo::hasPending);
@@ -172,6 +176,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
     store.tails().awaitIdle();
     timer.shutdownNow();
     background.shutdownNow();
+    mergeReads.shutdown(); // a merge waits for its queued reads
     wholeFileExecutor.shutdownNow();
   }
 }

@@ -80,7 +80,8 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
       state.requireNoFailureSince(failuresSeen);
       state.onWrite();
       if (!state.hasUndurable()) {
-        state.firstWriteNanos = System.nanoTime(); // durable data does not count toward the age
+        state.firstWriteNanos =
+            store.scheduler().nanoTime(); // durable data does not count toward the age
       }
       List<Long> due = new ArrayList<>();
       long end = offset + length;
@@ -228,7 +229,8 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
   void flushOlderThan(Duration age) {
     synchronized (state) {
       boolean young =
-          state.writtenEnd == 0 || System.nanoTime() - state.firstWriteNanos < age.toNanos();
+          state.writtenEnd == 0
+              || store.scheduler().nanoTime() - state.firstWriteNanos < age.toNanos();
       boolean due = state.retry.isDue() || (!young && !state.retry.isPaused());
       if (!state.hasUndurable() || !due || state.flushingOld) {
         return;

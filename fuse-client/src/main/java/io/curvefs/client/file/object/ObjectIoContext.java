@@ -6,6 +6,7 @@ import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -25,6 +26,7 @@ public record ObjectIoContext(
     SliceIdGenerator sliceIds,
     String fileSystemUuid,
     WallClock clock,
+    Scheduler scheduler,
     Executor background,
     WholeFileCacher wholeFiles,
     TailMerger tails,

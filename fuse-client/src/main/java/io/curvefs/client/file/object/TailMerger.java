@@ -16,6 +16,7 @@ import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.ReplaceExtents;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.ExtentMergePlan;
 import io.curvefs.slice.InlineBlocks;
@@ -30,6 +31,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -64,21 +66,34 @@ public final class TailMerger {
   /** Leaves most background threads to commits while the store hangs. */
   private static final int BACKGROUND_MERGES_MAX = 32;
 
-  private final SliceCopier copier = new SliceCopier();
+  private final Scheduler scheduler;
+  private final SliceCopier copier;
   private final BucketBlockLoader bucket;
 
   /** The files with a merge that no writer waits for. */
   private final Map<InodeId, CompletableFuture<@Nullable Void>> background =
       new ConcurrentHashMap<>();
 
-  private final Semaphore memory = new Semaphore(MEMORY_BYTES);
+  private final Semaphore memory;
 
   /** The first extents of failed copies, so that an unreadable object does not slow a writer. */
-  private final Cache<Extent, Boolean> failed =
-      Caffeine.newBuilder().maximumSize(10_000).expireAfterWrite(Duration.ofMinutes(1)).build();
+  private final Cache<Extent, Boolean> failed;
 
-  public TailMerger(BucketBlockLoader bucket) {
+  /**
+   * @param reads runs the GETs of merges
+   */
+  public TailMerger(BucketBlockLoader bucket, Scheduler scheduler, Executor reads) {
     this.bucket = bucket;
+    this.scheduler = scheduler;
+    this.copier = new SliceCopier(scheduler, reads);
+    this.memory = scheduler.newSemaphore(MEMORY_BYTES, false);
+    this.failed =
+        Caffeine.newBuilder()
+            .maximumSize(10_000)
+            .expireAfterWrite(Duration.ofMinutes(1))
+            .ticker(scheduler::nanoTime)
+            .executor(Runnable::run)
+            .build();
   }
 
   /**
@@ -170,9 +185,10 @@ public final class TailMerger {
    * Waits briefly for the background merges, because an aborted one leaves an unreferenced object.
    */
   void awaitIdle() {
-    CompletableFuture.allOf(background.values().toArray(CompletableFuture<?>[]::new))
-        .completeOnTimeout(null, CLOSE_WAIT_SECONDS, TimeUnit.SECONDS)
-        .join();
+    CompletableFuture<Boolean> idle =
+        CompletableFuture.allOf(background.values().toArray(CompletableFuture<?>[]::new))
+            .thenApply(done -> true);
+    scheduler.join(scheduler.completeOnTimeout(idle, false, Duration.ofSeconds(CLOSE_WAIT_SECONDS)));
   }
 
   private @Nullable ExtentMergePlan plan(List<Extent> extents) {

@@ -14,7 +14,6 @@ import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.InlineBlocks;
 import java.util.List;
 import java.util.Objects;
-import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -73,7 +72,7 @@ public final class UncommittedFileWrites {
   public boolean commitQueued;
 
   @GuardedBy("this")
-  final DirtyDataRetryPolicy retry = new DirtyDataRetryPolicy(System::nanoTime);
+  final DirtyDataRetryPolicy retry;
 
   /** The number of upload and commit attempts that failed and will be retried. */
   @GuardedBy("this")
@@ -122,6 +121,7 @@ public final class UncommittedFileWrites {
     this.store = store;
     this.inode = inode;
     this.chunks = chunks;
+    this.retry = new DirtyDataRetryPolicy(store.scheduler()::nanoTime);
   }
 
   synchronized void setDurabilityListener(DurabilityListener listener) {
@@ -249,7 +249,7 @@ public final class UncommittedFileWrites {
         durability.onDurable();
       }
     } else {
-      firstWriteNanos = System.nanoTime();
+      firstWriteNanos = store.scheduler().nanoTime();
     }
     if (pending.awaitingRetry().isEmpty()) {
       retry.reset();
@@ -278,12 +278,12 @@ public final class UncommittedFileWrites {
   /** Waits for a change. Returns false if the deadline has already passed. */
   @GuardedBy("this")
   public boolean tryAwaitChange(long until) throws ErrorCodeException {
-    long left = until - System.nanoTime();
+    long left = until - store.scheduler().nanoTime();
     if (left <= 0) {
       return false;
     }
     try {
-      TimeUnit.NANOSECONDS.timedWait(this, left);
+      store.scheduler().waitOn(this, left);
       return true;
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
@@ -293,7 +293,7 @@ public final class UncommittedFileWrites {
 
   /** Returns the deadline for a wait that starts now. */
   public long stallDeadline() {
-    return System.nanoTime() + store.buffer().stallTimeout().toNanos();
+    return store.scheduler().nanoTime() + store.buffer().stallTimeout().toNanos();
   }
 
   /** Returns whether there is dirty data or a sealed but uncommitted block. */

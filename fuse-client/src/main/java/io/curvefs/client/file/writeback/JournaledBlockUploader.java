@@ -555,7 +555,7 @@ final class JournaledBlockUploader
         state.mtime = block.mtime();
       }
       state.writtenEnd = state.pending.end();
-      state.firstWriteNanos = System.nanoTime();
+      state.firstWriteNanos = store.scheduler().nanoTime();
       commitInDoubt = true;
       recovering = true;
       staged.close();

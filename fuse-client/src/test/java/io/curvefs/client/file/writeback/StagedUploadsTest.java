@@ -158,9 +158,10 @@ class StagedUploadsTest {
             null,
             "uuid",
             CLOCK,
+            Scheduler.SYSTEM,
             background::add,
             null,
-            new TailMerger(null),
+            new TailMerger(null, Scheduler.SYSTEM, Runnable::run),
             null);
     state =
         new UncommittedFileWrites(

@@ -1,4 +1,4 @@
-package io.curvefs.client.file.object;
+package io.curvefs.runtime.time;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;

@@ -1,4 +1,4 @@
-package io.curvefs.client.file.object;
+package io.curvefs.runtime.time;
 
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.util.concurrent.ExecutorService;
