@@ -1,6 +1,7 @@
 package io.curvefs.simulation;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.session.LeasePeriods;
@@ -17,7 +18,9 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.function.Function;
@@ -51,6 +54,7 @@ public final class Scenario {
   private final AdminClient admin;
   private final List<SimulatedHost> hosts = new ArrayList<>();
   private final List<Workload> workloads = new ArrayList<>();
+  private final Map<MetaClient, DataMount> dataMounts = new HashMap<>();
   private SimulatedMount observer;
   private FileSystem fileSystem = FileSystem.getDefaultInstance();
   private Phase phase = Phase.SET_UP;
@@ -94,6 +98,11 @@ public final class Scenario {
   /** Returns a mount without leases in the driver, which never crashes or pauses. */
   public SimulatedMount observer() {
     return observer;
+  }
+
+  /** Returns the data path of a mount, which all workloads share. */
+  public DataMount dataMount(SimulatedMount mount) {
+    return dataMounts.computeIfAbsent(mount.meta(), meta -> new DataMount(mount));
   }
 
   public List<SimulatedHost> hosts() {

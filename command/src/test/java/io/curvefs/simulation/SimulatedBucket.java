@@ -15,6 +15,9 @@ import java.util.List;
 import java.util.NavigableMap;
 import java.util.NavigableSet;
 import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -60,6 +63,7 @@ public final class SimulatedBucket {
   private final List<Observer> putObservers = new ArrayList<>();
   private final List<Observer> deleteObservers = new ArrayList<>();
   private Faults faults = Faults.NONE;
+  private CompletableFuture<Void> deleteStall = CompletableFuture.completedFuture(null);
   private int putsInFlight;
 
   public SimulatedBucket(Simulation simulation) {
@@ -68,7 +72,21 @@ public final class SimulatedBucket {
 
   /** Returns a client for one process. */
   public ObjectStore open(SimulatedProcess process) {
-    return new SimulatedObjectStore(this, process);
+    return openBackdated(process, key -> false, Duration.ZERO);
+  }
+
+  /** Returns a client whose listings show some objects as older than they are. */
+  public ObjectStore openBackdated(SimulatedProcess process, Predicate<String> keys, Duration by) {
+    return new SimulatedObjectStore(this, process, key -> keys.test(key) ? by : Duration.ZERO);
+  }
+
+  /** Makes each new DELETE wait for the future before it is sent. */
+  public void stallDeletesUntil(CompletableFuture<Void> end) {
+    deleteStall = end;
+  }
+
+  CompletableFuture<Void> deleteStall() {
+    return deleteStall;
   }
 
   public void onPut(Observer observer) {
@@ -133,7 +151,11 @@ public final class SimulatedBucket {
     objects.remove(key);
   }
 
-  ObjectListPage list(String prefix, @Nullable String startAfter, int limit) {
+  ObjectListPage list(
+      String prefix,
+      @Nullable String startAfter,
+      int limit,
+      Function<String, Duration> backdating) {
     boolean isFirstPage = startAfter == null || startAfter.compareTo(prefix) < 0;
     List<ListedObject> page = new ArrayList<>();
     for (var entry : objects.tailMap(isFirstPage ? prefix : startAfter, isFirstPage).entrySet()) {
@@ -144,7 +166,8 @@ public final class SimulatedBucket {
         return new ObjectListPage(page, true);
       }
       Stored stored = entry.getValue();
-      page.add(new ListedObject(entry.getKey(), stored.bytes().length, stored.modified(), false));
+      Instant modified = stored.modified().minus(backdating.apply(entry.getKey()));
+      page.add(new ListedObject(entry.getKey(), stored.bytes().length, modified, false));
     }
     return new ObjectListPage(page, false);
   }

@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -28,11 +29,14 @@ final class SimulatedObjectStore implements ObjectStore {
 
   private final SimulatedBucket bucket;
   private final SimulatedProcess process;
+  private final Function<String, Duration> backdating;
   private final Simulation simulation;
   private final ObjectStoreMetrics metrics = new ObjectStoreMetrics();
   private boolean isClosed;
 
-  SimulatedObjectStore(SimulatedBucket bucket, SimulatedProcess process) {
+  SimulatedObjectStore(
+      SimulatedBucket bucket, SimulatedProcess process, Function<String, Duration> backdating) {
+    this.backdating = backdating;
     this.bucket = bucket;
     this.process = process;
     this.simulation = process.simulation();
@@ -95,6 +99,7 @@ final class SimulatedObjectStore implements ObjectStore {
 
   @Override
   public void delete(Collection<String> keys) throws ObjectStoreException {
+    await(bucket.deleteStall());
     boolean fails = fails();
     List<String> deleted =
         keys.stream().sorted().filter(key -> !fails || simulation.chance(0.5)).toList();
@@ -116,7 +121,8 @@ final class SimulatedObjectStore implements ObjectStore {
     boolean isShort = simulation.chance(bucket.faults().shortPage());
     int size = isShort ? 1 + simulation.random().nextInt(Math.min(limit, 4)) : limit;
     ObjectListPage page =
-        request("listing " + prefix, fails(), () -> bucket.list(prefix, startAfter, size));
+        request(
+            "listing " + prefix, fails(), () -> bucket.list(prefix, startAfter, size, backdating));
     if (page.more() && size < limit) {
       simulation.count("store.short-page");
     }

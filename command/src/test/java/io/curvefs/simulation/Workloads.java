@@ -1,5 +1,6 @@
 package io.curvefs.simulation;
 
+import io.curvefs.simulation.data.DataWorkload;
 import io.curvefs.simulation.namespace.AttributeWorkload;
 import io.curvefs.simulation.namespace.ChurnWorkload;
 import io.curvefs.simulation.namespace.LifecycleWorkload;
@@ -26,6 +27,7 @@ final class Workloads {
     ALL.put("locks", LockWorkload::new);
     ALL.put("moves", MoveWorkload::new);
     ALL.put("names", NameWorkload::new);
+    ALL.put("data", DataWorkload::new);
     ALL.put("markers", MarkerWorkload::new);
   }
 

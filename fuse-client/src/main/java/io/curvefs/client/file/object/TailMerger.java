@@ -188,7 +188,8 @@ public final class TailMerger {
     CompletableFuture<Boolean> idle =
         CompletableFuture.allOf(background.values().toArray(CompletableFuture<?>[]::new))
             .thenApply(done -> true);
-    scheduler.join(scheduler.completeOnTimeout(idle, false, Duration.ofSeconds(CLOSE_WAIT_SECONDS)));
+    scheduler.join(
+        scheduler.completeOnTimeout(idle, false, Duration.ofSeconds(CLOSE_WAIT_SECONDS)));
   }
 
   private @Nullable ExtentMergePlan plan(List<Extent> extents) {

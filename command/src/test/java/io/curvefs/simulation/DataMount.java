@@ -1,0 +1,123 @@
+package io.curvefs.simulation;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.cache.page.PagePool;
+import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.file.object.BlockSinkProvider;
+import io.curvefs.client.file.object.BucketBlockLoader;
+import io.curvefs.client.file.object.ObjectFileIoProvider;
+import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.client.vfs.ControlXattrs;
+import io.curvefs.client.vfs.KernelCacheTracker;
+import io.curvefs.client.vfs.OpenMode;
+import io.curvefs.client.vfs.Vfs;
+import io.curvefs.client.vfs.VfsOptions;
+import io.curvefs.id.InodeId;
+import io.curvefs.runtime.simulation.SimulatedProcess;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.SplittableRandom;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A mount's real code for file data, without a kernel, block caches, read-ahead or write-back. File
+ * locks and directory quotas have threads of their own, so they must not be used through it.
+ */
+public final class DataMount {
+  public static final CallerIdentity CALLER = new CallerIdentity(1000, 1000);
+
+  /** Allocated on demand. Never full, because the wait for memory is outside the scheduler. */
+  private static final long BUFFER_BYTES = 64 << 20;
+
+  private static final Duration STALL_TIMEOUT = Duration.ofSeconds(130);
+  private static final Duration COMMIT_AGE = Duration.ofSeconds(30);
+
+  private final Vfs vfs;
+
+  DataMount(SimulatedMount mount) {
+    SimulatedProcess process = mount.process();
+    BucketBlockLoader loader = new BucketBlockLoader(mount.namespace(), mount.store(), process);
+    KernelCacheTracker kernelCache = new KernelCacheTracker(10_000);
+    ObjectFileIoProvider data =
+        new ObjectFileIoProvider(
+            mount.namespace(),
+            loader,
+            new UncachedBlockReader(loader),
+            new DirtyMemoryLimiter(
+                new PagePool(BUFFER_BYTES), BUFFER_BYTES, STALL_TIMEOUT, process::nanoTime),
+            process,
+            COMMIT_AGE,
+            kernelCache,
+            BlockSinkProvider.BUCKET);
+    vfs =
+        new Vfs(
+            mount.namespace(),
+            data,
+            kernelCache,
+            new NoControlXattrs(),
+            new VfsOptions(InodeId.ROOT, false, 0));
+  }
+
+  public Vfs vfs() {
+    return vfs;
+  }
+
+  /** Returns bytes that depend only on the seed. */
+  public static byte[] content(long seed, int length) {
+    byte[] bytes = new byte[length];
+    new SplittableRandom(seed).nextBytes(bytes);
+    return bytes;
+  }
+
+  /** Creates, writes and closes a file. After a failure it may exist, with or without the data. */
+  public InodeId create(InodeId directory, ByteString name, byte[] content) throws IOException {
+    long handle = vfs.handles().createOpen(CALLER, directory, name, 0644).handle();
+    InodeId inode = vfs.handles().inodeOf(handle);
+    writeAndClose(handle, 0, content);
+    return inode;
+  }
+
+  /** Opens, writes and closes a file. After a failure the write may still take effect. */
+  public void overwrite(InodeId inode, long offset, byte[] content) throws IOException {
+    writeAndClose(vfs.handles().open(inode, OpenMode.WRITE).handle(), offset, content);
+  }
+
+  private void writeAndClose(long handle, long offset, byte[] content) throws IOException {
+    try {
+      vfs.writes().writeFully(handle, offset, ByteBuffer.wrap(content));
+      vfs.writes().flushOnClose(handle);
+    } finally {
+      vfs.handles().release(handle);
+    }
+  }
+
+  /** Opens a small file and reads all of it. */
+  public byte[] read(InodeId inode) throws IOException {
+    long handle = vfs.handles().open(inode, OpenMode.READ).handle();
+    try {
+      return read(handle, 0, Math.toIntExact(vfs.attributes().get(inode).length()));
+    } finally {
+      vfs.handles().release(handle);
+    }
+  }
+
+  /** Reads a range of an open file; less if the file ends before. */
+  public byte[] read(long handle, long offset, int length) throws IOException {
+    ByteBuffer buffer = ByteBuffer.allocate(length);
+    return Arrays.copyOf(buffer.array(), vfs.reads().read(handle, offset, buffer));
+  }
+
+  private static final class NoControlXattrs implements ControlXattrs {
+    @Override
+    public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name) {
+      return null;
+    }
+
+    @Override
+    public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value) {
+      return false;
+    }
+  }
+}
