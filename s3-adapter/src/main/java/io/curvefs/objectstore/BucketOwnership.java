@@ -30,7 +30,6 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
 
   private static final String HEARTBEAT = ".heartbeat";
   private static final String REVOKED = ".revoked";
-  private static final int OBJECTS_MAX = 1000;
 
   /** A cluster's standing in the bucket. */
   public enum Status {
@@ -114,7 +113,7 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
 
   private Map<String, Instant> list() throws ObjectStoreException {
     String prefix = prefix();
-    return store.list(prefix, null, OBJECTS_MAX).objects().stream()
+    return store.listAll(prefix).stream()
         .collect(
             Collectors.toMap(
                 object -> object.key().substring(prefix.length()), ListedObject::modified));

@@ -1,6 +1,7 @@
 package io.curvefs.objectstore;
 
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -112,6 +113,21 @@ public interface ObjectStore extends AutoCloseable {
    */
   ObjectListPage list(String prefix, @Nullable String startAfter, int limit)
       throws ObjectStoreException;
+
+  /**
+   * Lists all objects under a prefix that has few. Even then one page may not suffice, because a
+   * store can return fewer objects than requested.
+   */
+  default List<ObjectListPage.ListedObject> listAll(String prefix) throws ObjectStoreException {
+    List<ObjectListPage.ListedObject> objects = new ArrayList<>();
+    String after = null;
+    do {
+      ObjectListPage page = list(prefix, after, 1000);
+      objects.addAll(page.objects());
+      after = page.next();
+    } while (after != null);
+    return objects;
+  }
 
   /** Returns this store's request counters. */
   ObjectStoreMetrics metrics();

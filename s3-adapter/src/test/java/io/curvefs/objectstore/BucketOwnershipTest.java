@@ -27,6 +27,15 @@ class BucketOwnershipTest {
   }
 
   @Test
+  void a_revocation_is_found_if_the_store_returns_short_pages() throws IOException {
+    old.renew();
+    next.takeOver();
+    store.limitPages(1);
+
+    assertThat(old.status()).isEqualTo(BucketOwnership.Status.REVOKED);
+  }
+
+  @Test
   void only_another_takeover_undoes_a_revocation() throws IOException {
     assertThat(old.status()).isEqualTo(BucketOwnership.Status.UNTRACKED);
     old.renew();

@@ -15,7 +15,6 @@ import org.jspecify.annotations.Nullable;
  * claims concurrently, at least one sees the other's.
  */
 public final class ObjectOwnershipClaims {
-  private static final int CLAIMS_MAX = 1000;
 
   private final ObjectStore store;
   private final String prefix;
@@ -48,7 +47,7 @@ public final class ObjectOwnershipClaims {
   }
 
   private @Nullable IOException findConflict(@Nullable String token) throws IOException {
-    for (ObjectListPage.ListedObject note : store.list(prefix, null, CLAIMS_MAX).objects()) {
+    for (ObjectListPage.ListedObject note : store.listAll(prefix)) {
       if (token == null || !note.key().equals(key(token))) {
         String other = note.key().substring(prefix.length()).split("_", -1)[0];
         return new IOException(

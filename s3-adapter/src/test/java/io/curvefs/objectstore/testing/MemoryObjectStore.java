@@ -31,6 +31,7 @@ public final class MemoryObjectStore implements ObjectStore {
   private final AtomicLong rewrites = new AtomicLong();
   private final Clock clock;
   private volatile boolean closed;
+  private volatile int pageSizeMax = Integer.MAX_VALUE;
 
   public MemoryObjectStore() {
     this(Clock.systemUTC());
@@ -43,6 +44,11 @@ public final class MemoryObjectStore implements ObjectStore {
   /** Puts that gave an existing key other bytes; always 0 if CurveFS is right. */
   public long rewrites() {
     return rewrites.get();
+  }
+
+  /** Returns at most this many objects in each page of a listing, as a real store may. */
+  public void limitPages(int size) {
+    pageSizeMax = size;
   }
 
   /** The keys there are now. */
@@ -125,8 +131,9 @@ public final class MemoryObjectStore implements ObjectStore {
                     new ObjectListPage.ListedObject(
                         e.getKey(), e.getValue().bytes().length, e.getValue().modified(), false))
             .toList();
-    boolean more = found.size() > limit;
-    return new ObjectListPage(more ? found.subList(0, limit) : found, more);
+    int size = Math.min(limit, pageSizeMax);
+    boolean more = found.size() > size;
+    return new ObjectListPage(more ? found.subList(0, size) : found, more);
   }
 
   @Override
