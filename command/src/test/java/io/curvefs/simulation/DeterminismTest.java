@@ -8,6 +8,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -23,8 +24,17 @@ class DeterminismTest {
 
   @Test
   void a_seed_gives_the_same_trace_again_and_in_another_jvm() throws Exception {
+    compareTraces("1");
+  }
+
+  @Test
+  @Tag("long")
+  void many_seeds_give_the_same_traces() throws Exception {
+    compareTraces(System.getProperty(SEEDS_PROPERTY, "2,3,4,5,6,7,8,9,10,11").split(","));
+  }
+
+  private static void compareTraces(String... seeds) throws Exception {
     Path output = Files.createTempFile("simulation", ".out");
-    String[] seeds = System.getProperty(SEEDS_PROPERTY, "1,2").split(",");
     Process other = startOtherJvm(seeds, output);
     try {
       List<String> expected = new ArrayList<>();

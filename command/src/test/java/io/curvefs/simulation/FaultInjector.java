@@ -71,18 +71,20 @@ final class FaultInjector {
 
   /** Runs in the driver. */
   void run(Duration duration) {
+    // Consecutive seeds start with different faults, so that a short series has them all.
+    Fault first = Fault.values()[Math.floorMod(simulation.seed(), Fault.values().length)];
     List<Fault> enabled =
-        Arrays.stream(Fault.values()).filter(fault -> simulation.chance(0.4)).toList();
+        Arrays.stream(Fault.values())
+            .filter(fault -> fault == first || simulation.chance(0.4))
+            .toList();
     Duration intervalMax = simulation.between(Duration.ofSeconds(3), Duration.ofSeconds(20));
     simulation.trace(() -> "faults " + enabled + " for " + duration);
     EntryHook hook = this::afterEntryStep;
     raft.addHook(hook);
     long end = simulation.nanos() + duration.toNanos();
-    while (simulation.nanos() < end) {
+    for (Fault next = first; simulation.nanos() < end; next = pick(enabled)) {
       simulation.driver().pause(simulation.between(Duration.ofMillis(300), intervalMax));
-      if (!enabled.isEmpty()) {
-        inject(pick(enabled));
-      }
+      inject(next);
     }
     raft.removeHook(hook);
     repair();

@@ -19,6 +19,7 @@ final class SeedSeries {
   private static final Path SUMMARY = Path.of("target", "simulation", "summary.txt");
 
   private final long startNanos = System.nanoTime();
+  private final Duration startCpuTime = cpuTime();
   private final SortedMap<String, Long> counters = new TreeMap<>();
   private final List<SeedRun> failed = new ArrayList<>();
   private int schedules;
@@ -45,6 +46,10 @@ final class SeedSeries {
     return Duration.ofNanos(System.nanoTime() - startNanos);
   }
 
+  private static Duration cpuTime() {
+    return ProcessHandle.current().info().totalCpuDuration().orElse(Duration.ZERO);
+  }
+
   SortedMap<String, Long> counters() {
     return counters;
   }
@@ -53,11 +58,12 @@ final class SeedSeries {
     double minutes = (double) elapsed().toMillis() / 60_000;
     return String.format(
         Locale.ROOT,
-        "%d schedules, %d violations in %.1f min; per minute: %.0f schedules, %.1f simulated hours,"
+        "%d schedules, %d violations in %.1f min (%d s of CPU time); per minute: %.0f schedules, %.1f simulated hours,"
             + " %.0f events",
         schedules,
         failed.size(),
         minutes,
+        cpuTime().minus(startCpuTime).toSeconds(),
         schedules / minutes,
         (double) simulated.toSeconds() / 3600 / minutes,
         (double) events / minutes);

@@ -12,7 +12,7 @@ import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /** Runs the scenario for fixed seeds, for new seeds, or for one seed with its trace. */
 class SimulationTest {
-  private static final int FIXED_SEEDS = 40;
+  private static final int FIXED_SEEDS = Fault.values().length;
 
   @Test
   void fixed_seeds_exercise_every_fault_without_a_violation() throws IOException {
@@ -25,6 +25,10 @@ class SimulationTest {
     for (Fault fault : Fault.values()) {
       assertThat(series.counters()).containsKey("fault." + fault);
     }
+    assertThat(series.counters())
+        .containsKeys("network.lost", "network.late", "network.repeated", "network.partitioned")
+        .containsKeys("store.PUT", "store.DELETE", "store.error", "raft.elections")
+        .containsKeys("markers.created", "names.move", "lifecycle.restore", "lookups.leased");
   }
 
   @Test
