@@ -77,13 +77,14 @@ public final class MemoryTier implements AutoCloseable {
   /**
    * Returns the content with a reference for the caller, or null on a miss.
    *
-   * @param bytesWanted how many bytes the reader will use, for the statistics
+   * @param offset the start of the range that the reader will use
+   * @param bytesWanted the length of that range
    */
-  public @Nullable PagedBytes read(SliceBlockId id, int bytesWanted) {
+  public @Nullable PagedBytes read(SliceBlockId id, int offset, int bytesWanted) {
     PagedBytes content = find(id);
     counters.recordRead(content != null, bytesWanted);
     if (content != null) {
-      readAhead.recordConsumed(id, bytesWanted);
+      readAhead.recordConsumed(id, offset, bytesWanted);
       content.traceRead(bytesWanted, false);
     }
     return content;
@@ -142,8 +143,8 @@ public final class MemoryTier implements AutoCloseable {
   }
 
   /** Counts bytes of a block as read by a caller that did not get it from {@link #read}. */
-  public void recordConsumed(SliceBlockId id, int bytes) {
-    readAhead.recordConsumed(id, bytes);
+  public void recordConsumed(SliceBlockId id, int offset, int bytes) {
+    readAhead.recordConsumed(id, offset, bytes);
   }
 
   /** Caches a block. The tier takes its own reference. */

@@ -30,7 +30,9 @@ final class ReadAheadBuffer {
   private static final class BufferReservation {
     final int heldBytes;
     @Nullable PagedBytes content;
-    int bytesRead;
+    long bytesRead;
+    boolean wasStartRead;
+    boolean wasEndRead;
     long usedNanos;
 
     BufferReservation(int heldBytes) {
@@ -155,14 +157,20 @@ final class ReadAheadBuffer {
     }
   }
 
-  /** Counts bytes as read, and releases the block once all have been read. */
-  void recordConsumed(SliceBlockId id, int bytes) {
+  /**
+   * Counts bytes as read, and releases the block once all have been read. The count alone would
+   * release it early when the kernel has reclaimed pages and reads them again, and the stream would
+   * then download the whole block a second time.
+   */
+  void recordConsumed(SliceBlockId id, int offset, int bytes) {
     Map<SliceBlockId, BufferReservation> blocks = stripes.of(id);
     synchronized (blocks) {
       BufferReservation entry = use(blocks, id);
       if (entry != null) {
         entry.bytesRead += bytes;
-        if (entry.bytesRead >= id.length()) {
+        entry.wasStartRead |= offset == 0;
+        entry.wasEndRead |= offset + bytes == id.length();
+        if (entry.bytesRead >= id.length() && entry.wasStartRead && entry.wasEndRead) {
           release(id);
         }
       }

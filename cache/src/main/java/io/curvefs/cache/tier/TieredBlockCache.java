@@ -98,19 +98,19 @@ public final class TieredBlockCache implements BlockCache {
 
   @Override
   public PagedBytes read(SliceBlockId id) throws IOException {
-    PagedBytes content = memory.read(id, id.length());
-    return content != null ? content : loadOrJoin(id, id.length());
+    PagedBytes content = memory.read(id, 0, id.length());
+    return content != null ? content : loadOrJoin(id, 0, id.length());
   }
 
   @Override
   public void read(ReadMode mode, SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
     int length = dst.remaining();
     Objects.checkFromIndexSize(offset, length, id.length());
-    if (copy(memory.read(id, length), offset, dst)) {
+    if (copy(memory.read(id, offset, length), offset, dst)) {
       return;
     }
     // The load for a WHOLE read finds a block in flight itself, and also puts it into memory.
-    if (mode != ReadMode.WHOLE && copy(findInFlight(id, length), offset, dst)) {
+    if (mode != ReadMode.WHOLE && copy(findInFlight(id, offset, length), offset, dst)) {
       return;
     }
     boolean diskFirst = ReadPolicy.triesDiskFirst(mode, length);
@@ -118,7 +118,7 @@ public final class TieredBlockCache implements BlockCache {
       return;
     }
     switch (policy.onMiss(mode, id, length)) {
-      case BLOCK -> copy(loadOrJoin(id, length), offset, dst);
+      case BLOCK -> copy(loadOrJoin(id, offset, length), offset, dst);
       case BLOCK_TO_DISK -> {
         if (!readRangeFromDisk(id, offset, dst)) {
           PagedBytes content = loadThroughDisk(id);
@@ -136,7 +136,7 @@ public final class TieredBlockCache implements BlockCache {
 
   @Override
   public @Nullable PagedBytesRange borrow(SliceBlockId id, int offset, int length) {
-    PagedBytes content = memory.contains(id) ? memory.read(id, length) : null;
+    PagedBytes content = memory.contains(id) ? memory.read(id, offset, length) : null;
     return content == null ? null : new PagedBytesRange(content, offset, length);
   }
 
@@ -160,13 +160,14 @@ public final class TieredBlockCache implements BlockCache {
   }
 
   /** Waits for a block that another thread is loading; null if none is. */
-  private @Nullable PagedBytes findInFlight(SliceBlockId id, int bytesWanted) throws IOException {
+  private @Nullable PagedBytes findInFlight(SliceBlockId id, int offset, int bytesWanted)
+      throws IOException {
     PagedBytes content = warmups.findBeingStored(id);
     if (content != null) {
       content.traceRead(bytesWanted, false);
       return content;
     }
-    return flights.isLoading(id) ? loadOrJoin(id, bytesWanted) : null;
+    return flights.isLoading(id) ? loadOrJoin(id, offset, bytesWanted) : null;
   }
 
   /** Loads a block into the disk cache, if possible, for a stream that got no read-ahead memory. */
@@ -188,9 +189,9 @@ public final class TieredBlockCache implements BlockCache {
     return disk != null && disk.readRange(id, offset, dst);
   }
 
-  private PagedBytes loadOrJoin(SliceBlockId id, int bytesWanted) throws IOException {
+  private PagedBytes loadOrJoin(SliceBlockId id, int offset, int bytesWanted) throws IOException {
     PagedBytes content = flights.load(id, () -> load(id));
-    memory.recordConsumed(id, bytesWanted);
+    memory.recordConsumed(id, offset, bytesWanted);
     content.traceRead(bytesWanted, true);
     return content;
   }

@@ -52,8 +52,8 @@ class MemoryTierTest {
   @Test
   void what_was_put_is_read_and_counted() throws IOException {
     put(block(1));
-    assertAndRelease(tier.read(block(1), 101), block(1));
-    assertThat(tier.read(block(2), 102)).isNull();
+    assertAndRelease(tier.read(block(1), 0, 101), block(1));
+    assertThat(tier.read(block(2), 0, 102)).isNull();
     assertThat(tier.contains(block(1))).isTrue();
     assertThat(tier.contains(block(2))).isFalse();
     assertThat(tier.statistics().hits()).isEqualTo(1);
@@ -88,7 +88,7 @@ class MemoryTierTest {
   @Test
   void a_reader_keeps_what_the_tier_gives_up() throws IOException {
     put(block(1));
-    PagedBytes reading = tier.read(block(1), 101);
+    PagedBytes reading = tier.read(block(1), 0, 101);
     tier.clear();
     assertThat(tier.contains(block(1))).isFalse();
     assertThat(pool.inUse()).isEqualTo(1);
@@ -117,7 +117,7 @@ class MemoryTierTest {
     for (int i = 0; i < 40; i++) {
       put(block(i));
       if (i % 2 == 0) {
-        reading.add(tier.read(block(i), 1));
+        reading.add(tier.read(block(i), 0, 1));
       }
     }
     tier.reclaim(20L * PAGE);
@@ -152,7 +152,7 @@ class MemoryTierTest {
     for (int i = 0; i < 300; i++) { // fill it with blocks that were read often
       put(block(i));
       for (int read = 0; read < 32; read++) {
-        assertAndRelease(tier.read(block(i), 1), block(i));
+        assertAndRelease(tier.read(block(i), 0, 1), block(i));
       }
     }
     int ahead = 8;
@@ -164,7 +164,7 @@ class MemoryTierTest {
       }
       fetchAhead(block(i + ahead));
       for (int read = 0; read < 4; read++) {
-        assertAndRelease(tier.read(block(i), 1), block(i));
+        assertAndRelease(tier.read(block(i), 0, 1), block(i));
       }
       tier.releaseAhead(block(i));
     }
@@ -178,13 +178,31 @@ class MemoryTierTest {
       fetched++;
     }
     assertThat(fetched).isEqualTo(37); // three eighths of 100 pages
-    tier.recordConsumed(block(0), block(0).length());
-    assertAndRelease(tier.read(block(1), block(1).length() - 1), block(1));
-    assertAndRelease(tier.read(block(1), 1), block(1));
-    assertAndRelease(tier.read(block(2), 1), block(2)); // read in part, so it stays
+    tier.recordConsumed(block(0), 0, block(0).length());
+    assertAndRelease(tier.read(block(1), 0, block(1).length() - 1), block(1));
+    assertAndRelease(tier.read(block(1), block(1).length() - 1, 1), block(1));
+    assertAndRelease(tier.read(block(2), 0, 1), block(2)); // read in part, so it stays
     fetchAhead(block(fetched));
     fetchAhead(block(fetched + 1));
     assertThat(tier.reserveAhead(block(fetched + 2))).isFalse();
+  }
+
+  /** The kernel reads a range again if it has reclaimed the pages that it read ahead. */
+  @Test
+  void a_block_stays_reserved_until_its_other_end_is_read_however_often_one_half_is()
+      throws IOException {
+    for (boolean backward : List.of(false, true)) {
+      SliceBlockId id = block(backward ? 2 : 4);
+      int half = id.length() / 2;
+      fetchAhead(id);
+      for (int i = 0; i < 3; i++) {
+        assertAndRelease(tier.read(id, backward ? half : 0, half), id);
+      }
+      assertThat(tier.isReserved(id)).isTrue();
+
+      assertAndRelease(tier.read(id, backward ? 0 : half, half), id);
+      assertThat(tier.isReserved(id)).isFalse();
+    }
   }
 
   @Test
@@ -203,7 +221,7 @@ class MemoryTierTest {
     for (int i = 0; i < 100; i++) {
       assertThat(tier.reserveAhead(block(i))).as("block %d", i).isTrue();
       putAhead(block(i));
-      assertAndRelease(tier.read(block(i), block(i).length()), block(i));
+      assertAndRelease(tier.read(block(i), 0, block(i).length()), block(i));
     }
   }
 
@@ -233,7 +251,7 @@ class MemoryTierTest {
   void what_every_epoch_reads_survives_one_pass_over_a_large_set() throws IOException {
     for (int epoch = 0; epoch < 20; epoch++) {
       for (int i = 0; i < 80; i++) {
-        PagedBytes content = tier.read(block(i), 1);
+        PagedBytes content = tier.read(block(i), 0, 1);
         if (content == null) {
           put(block(i));
         } else {
@@ -302,7 +320,7 @@ class MemoryTierTest {
               for (int round = 0; round < 3_000; round++) {
                 SliceBlockId id =
                     new SliceBlockId(random.nextInt(40), 0, 1 + random.nextInt(3) * PAGE);
-                PagedBytes content = shared.read(id, 1);
+                PagedBytes content = shared.read(id, 0, 1);
                 if (content == null) {
                   content =
                       PagedBytes.fill(
