@@ -153,10 +153,11 @@ class SsdCacheTest {
     long hitsBefore = victim.counted("get_hits");
     assertThat(read(order.subList(0, FILES / 2))).isZero();
     long served = (victim.counted("get_hits") - hitsBefore) / PARTS_PER_FILE;
-    double bytesBefore = reader.counted("curvefs.s3.bytes.received");
+    double bytesBefore = reader.counted("curvefs.s3.bytes.received") - reader.reissuedBytesMax();
     victim.kill();
     assertThat(read(order.subList(FILES / 2, FILES))).isPositive();
-    assertThat(reader.counted("curvefs.s3.bytes.received") - bytesBefore)
+    assertThat(
+            reader.counted("curvefs.s3.bytes.received") - reader.reissuedBytesMax() - bytesBefore)
         .as("the dead server held %d files and had served %d", share, served)
         .isLessThanOrEqualTo((double) (share - served) * noise.length);
   }

@@ -8,6 +8,7 @@ import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.OnBuckets;
+import io.curvefs.e2e.fixture.PageReclaim;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import java.io.IOException;
@@ -127,6 +128,7 @@ class ReadRequestCountTest {
   void the_second_epoch_is_read_from_the_kernels_pages_until_somebody_changes_a_file()
       throws IOException {
     List<Path> files = files(20, 100_000);
+    long reclaimed = PageReclaim.count();
     double flushes = reader.counted(FLUSHES);
     assertThat(cost(READS, () -> readAll(files, 7))).isGreaterThanOrEqualTo(20);
     if (kernelIsAtLeast(5, 16)) {
@@ -137,12 +139,14 @@ class ReadRequestCountTest {
 
     List<Path> shuffled = new ArrayList<>(files);
     Collections.shuffle(shuffled, new Random(1));
-    assertThat(cost(READS, () -> readAll(shuffled, 7))).as("second epoch").isZero();
+    assertThat(cost(READS, () -> readAll(shuffled, 7)))
+        .as("second epoch, but for reclaimed pages")
+        .isLessThanOrEqualTo((double) (PageReclaim.count() - reclaimed));
 
     Files.write(files.get(7), filled(100_000, 99));
     assertThat(cost(READS, () -> readAll(shuffled, 99)))
         .as("of the changed file alone")
-        .isBetween(1.0, 4.0);
+        .isBetween(1.0, 4.0 + (double) (PageReclaim.count() - reclaimed));
   }
 
   /**
@@ -164,13 +168,16 @@ class ReadRequestCountTest {
     List<Path> files = files(20, 100_000);
     Mount trainer = SharedCluster.get().mount(writer.fileSystem(), "ro,no_open");
     Path set = trainer.path(written.getFileName().toString());
+    long reclaimed = PageReclaim.count();
     for (int epoch = 0; epoch < 3; epoch++) {
       for (int i = 0; i < files.size(); i++) {
         assertThat(Files.readAllBytes(set.resolve(files.get(i).getFileName())))
             .isEqualTo(filled(100_000, i));
       }
     }
-    assertThat(trainer.counted(READS)).as("of the first epoch").isBetween(20.0, 60.0);
+    assertThat(trainer.counted(READS))
+        .as("of the first epoch")
+        .isBetween(20.0, 60.0 + (double) (PageReclaim.count() - reclaimed));
     assertThat(trainer.counted(OPENS)).as("the first is refused for ever").isBetween(1.0, 2.0);
     assertThat(trainer.counted(RELEASES)).isZero();
 
@@ -250,7 +257,7 @@ class ReadRequestCountTest {
   void a_little_of_each_of_many_large_files_fetches_a_little() throws IOException {
     List<Path> files = files(6, 9 << 20);
     Collections.shuffle(files, new Random(2));
-    double received = reader.counted(RECEIVED);
+    double received = reader.counted(RECEIVED) - reader.reissuedBytesMax();
     double gets = reader.distinctGets();
     for (int i = 0; i < files.size(); i++) {
       Path file = seen.resolve(files.get(i).getFileName());
@@ -261,6 +268,7 @@ class ReadRequestCountTest {
     }
     // The kernel asks for 16 KiB at the beginning of a file, for two pages at most elsewhere.
     assertThat(reader.distinctGets() - gets).isEqualTo(files.size());
-    assertThat(reader.counted(RECEIVED) - received).isLessThanOrEqualTo(files.size() * (16 << 10));
+    assertThat(reader.counted(RECEIVED) - reader.reissuedBytesMax() - received)
+        .isLessThanOrEqualTo(files.size() * (16 << 10));
   }
 }
