@@ -247,6 +247,7 @@ class CacheClusterTest {
   }
 
   @Test
+  @Tag("long")
   void what_two_hosts_overwrite_both_read_as_it_is_now() throws IOException {
     register(memcached());
     List<Mount> hosts = List.of(writer, reader);
@@ -329,6 +330,7 @@ class CacheClusterTest {
   }
 
   @Test
+  @Tag("long")
   void adding_and_removing_a_server_moves_only_its_share_which_follows_its_size()
       throws IOException {
     Memcached first = memcached();
@@ -378,6 +380,7 @@ class CacheClusterTest {
   }
 
   @Test
+  @Tag("long")
   void the_disk_cache_keeps_no_copy_of_what_a_server_on_this_host_holds_unless_asked()
       throws IOException {
     register(memcached());

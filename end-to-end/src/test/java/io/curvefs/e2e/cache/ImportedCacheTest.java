@@ -188,6 +188,7 @@ class ImportedCacheTest {
   }
 
   @Test
+  @Tag("long")
   void concurrent_readers_get_one_whole_version_or_an_error() throws Exception {
     Random random = new Random(TestSeed.get());
     List<String> keys = List.of("model/a", "model/b", "model/c", "model/d");

@@ -138,6 +138,7 @@ class WarmupTest {
   }
 
   @Test
+  @Tag("long")
   void evict_empties_the_memory_of_a_mount_without_a_disk_cache() throws IOException {
     filled("in-memory", random(3, 100));
     Mount diskless = cluster.mount(mount.fileSystem(), "cache_size=0");
@@ -253,6 +254,7 @@ class WarmupTest {
   }
 
   @Test
+  @Tag("long")
   void jobs_go_on_after_unmount_and_after_kills_while_others_read_and_write() throws IOException {
     Path tree = filled("going-on", random(16, 512));
     String checksums = Shell.bash(tree, CHECKSUMS);
@@ -371,6 +373,7 @@ class WarmupTest {
   }
 
   @Test
+  @Tag("long")
   void two_mounts_warm_the_same_and_other_trees_into_one_cache_at_the_same_time()
       throws IOException {
     Path tree =
@@ -504,6 +507,7 @@ class WarmupTest {
 
   /** The capability lets the user read the checkout, wherever it is. */
   @Test
+  @Tag("long")
   void commands_work_on_a_read_only_bind_mount_of_a_subdirectory_for_a_uid_without_a_passwd_entry()
       throws IOException {
     Path project = filled("container", random(3, 8) + "chown 61001 .");

@@ -131,6 +131,7 @@ class LeaderKillTest {
 
   @Test
   @Order(3) // it leaves one
+  @Tag("long")
   void a_mount_without_metaservers_is_not_taken_for_dead() {
     mount.unmount(); // while it answers
     ProcessHandle process = ProcessHandle.of(impatient.pid()).orElseThrow();

@@ -18,6 +18,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.function.Predicate;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -90,6 +91,7 @@ class ReadOnlyKeysTest {
   }
 
   @Test
+  @Tag("long")
   void a_read_only_mount_requests_no_discards() {
     try (Cluster cluster = new Cluster(1)) {
       cluster.createFileSystem(Storage.VOLUME, "blocks");

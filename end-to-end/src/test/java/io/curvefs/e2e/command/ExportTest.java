@@ -236,6 +236,7 @@ class ExportTest {
   }
 
   @Test
+  @Tag("long")
   void files_on_volumes_are_exported() {
     Mount volumes = cluster.mount(SharedCluster.newFileSystem(Storage.VOLUME));
     try {

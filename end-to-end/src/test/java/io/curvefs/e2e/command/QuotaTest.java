@@ -243,6 +243,7 @@ class QuotaTest {
   }
 
   @Test
+  @Tag("long")
   void a_mount_of_a_subdirectory_shows_its_quota_and_when_killed_leaves_what_it_committed()
       throws IOException {
     run(one, "mkdir -p home/ann");

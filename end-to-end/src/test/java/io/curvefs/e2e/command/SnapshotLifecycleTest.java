@@ -101,6 +101,7 @@ class SnapshotLifecycleTest {
   }
 
   @Test
+  @Tag("long")
   void a_load_keeps_snapshots_and_a_read_only_mount_lists_them(@TempDir Path local) {
     Mount mount = mountWithSnapshot();
     JsonNode created = list(mount.path("set")).at("/0/created");

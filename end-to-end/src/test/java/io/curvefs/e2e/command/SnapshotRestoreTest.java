@@ -214,6 +214,7 @@ setfacl -b kept; setfattr -x user.old kept; setfattr -n user.new -v 1 kept; chow
   }
 
   @Test
+  @Tag("long")
   void a_rerun_finishes_the_rollback_of_a_mounts_root_after_a_crash() throws Exception {
     Shell.bash(one.root(), "mkdir volume");
     Mount pod = SharedCluster.get().unmounted(one.fileSystem(), "subdir=/volume");
@@ -322,6 +323,7 @@ setfacl -b kept; setfattr -x user.old kept; setfattr -n user.new -v 1 kept; chow
   }
 
   @Test
+  @Tag("long")
   void after_random_changes_a_diff_matches_the_bytes_and_a_rollback_gives_the_snapshot()
       throws IOException {
     for (long seed : TestSeed.range(2)) {

@@ -12,7 +12,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/** The short run, on loopback. {@link PartitionConsistencyTest} is the full one. */
+/** Faults on loopback. {@link PartitionConsistencyTest} adds partitions. */
 @Tag("extended")
 class ConsistencyTest {
   private static final long SEED = TestSeed.get();
@@ -32,6 +32,16 @@ class ConsistencyTest {
   }
 
   @Test
+  void files_logs_and_locks_stay_consistent_through_pauses_and_kills() throws Exception {
+    try (Run run = new Run(testbed, SEED, Workload.MOUNTS)) {
+      Workload.executeFileRoles(run, new Schedule(SEED, run.hosts()).withoutPartitions());
+      run.assertConsistent();
+      run.markPassed();
+    }
+  }
+
+  @Test
+  @Tag("long")
   void mounts_stay_consistent_through_pauses_and_kills() throws Exception {
     try (Run run = new Run(testbed, SEED, Workload.MOUNTS)) {
       Workload.execute(run, new Schedule(SEED, run.hosts()).withoutPartitions());
@@ -41,6 +51,7 @@ class ConsistencyTest {
   }
 
   @Test
+  @Tag("long")
   void options_that_weaken_consistency_cause_violations() throws Exception {
     String options = "local_locks,open_cache=60";
     List<MountConfig> mounts =

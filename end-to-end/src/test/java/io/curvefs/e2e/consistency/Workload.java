@@ -7,7 +7,7 @@ import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 
-/** The mixed workload of the consistency tests: every role on every host, under a schedule. */
+/** The mixed workload of the consistency tests: the same roles on every host, under a schedule. */
 final class Workload {
   /** Options that all mounts get in addition, separated by commas. */
   private static final String OPTIONS = System.getProperty("curvefs.test.mount-options", "");
@@ -54,7 +54,11 @@ final class Workload {
           entry("update", 50),
           entry("claim", 20),
           entry("cycle", 10),
-          entry("list", 5),
+          entry("list", 5));
+
+  /** The same for the roles that work on paths and trees. */
+  private static final Map<String, Integer> PATH_MINIMUMS =
+      Map.ofEntries(
           entry("move", 20),
           entry("create", 60),
           entry("unlink", 20),
@@ -74,12 +78,29 @@ final class Workload {
     run.hosts().forEach(host -> run.client(host).work(ROLES));
   }
 
+  /** Runs the roles that work on files, logs and locks. They need a fraction of the CPU time. */
+  static void executeFileRoles(Run run, List<Schedule.Step> steps)
+      throws IOException, InterruptedException {
+    start(run);
+    workThroughFaults(run, steps);
+    audit(run);
+  }
+
+  /** Runs all roles. */
   static void execute(Run run, List<Schedule.Step> steps) throws IOException, InterruptedException {
     start(run);
     List<String> treeRoles = List.of(CAN_CLONE ? "tree-cloner" : "tree-copier", "tree-walker");
     run.hosts().forEach(host -> run.client(host).work(treeRoles));
     run.hosts().forEach(host -> run.client(host).work(PATH_ROLES));
     run.mount(IMMUTABLE).work(List.of("immutable-reader"));
+    workThroughFaults(run, steps);
+    run.awaitProgress(PATH_MINIMUMS);
+    run.awaitNone("replaced paths not exercised", ReplacedPathCheck::missingCases);
+    audit(run);
+  }
+
+  private static void workThroughFaults(Run run, List<Schedule.Step> steps)
+      throws InterruptedException {
     run.awaitProgress(Map.of());
     if (Storage.CHOSEN == Storage.BUCKET) {
       run.awaitNone(
@@ -94,7 +115,9 @@ final class Workload {
       step.faults().forEach(run::repair);
     }
     run.awaitProgress(MINIMUMS);
-    run.awaitNone("replaced paths not exercised", ReplacedPathCheck::missingCases);
+  }
+
+  private static void audit(Run run) throws IOException {
     run.workers().stop();
     run.audit(ClientHost::kill);
     if (Storage.CHOSEN == Storage.BUCKET) {

@@ -261,6 +261,7 @@ class CsiTest {
   }
 
   @Test
+  @Tag("long")
   void a_dead_mount_is_staged_anew_when_it_is_published_again() throws IOException {
     Kubelet.Claim claim = kubelet.stage(create("pvc-3", MIB));
     Path target = kubelet.publish(claim, false);

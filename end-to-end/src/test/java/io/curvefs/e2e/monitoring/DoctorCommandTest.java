@@ -59,6 +59,7 @@ class DoctorCommandTest {
   }
 
   @Test
+  @Tag("long")
   void json_stays_parseable_through_output_signals_and_a_mount_restart(@TempDir Path dir) {
     Shell.Result result =
         bash(

@@ -15,6 +15,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -182,6 +183,7 @@ class IdMappedMountTest {
 
   /** As in a rollout of the mounter, the old worker cannot identify the new one. */
   @Test
+  @Tag("long")
   void a_worker_in_another_pid_namespace_takes_over_and_trusts_no_thread_id() throws IOException {
     String fileSystem = SharedCluster.newFileSystem();
     Mount taken = SharedCluster.get().mount(fileSystem, "idmap");

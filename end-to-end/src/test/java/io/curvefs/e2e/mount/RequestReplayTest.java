@@ -13,6 +13,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -80,6 +81,7 @@ class RequestReplayTest {
   }
 
   @Test
+  @Tag("long")
   void lock_waiters_survive_a_crash_a_new_supervisor_and_an_upgrade_and_can_be_interrupted() {
     try (Python holder = opened("contended");
         Python waiter = opened("contended");

@@ -21,6 +21,7 @@ import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -59,6 +60,7 @@ class RestartedKernelCacheTest {
   }
 
   @Test
+  @Tag("long")
   void a_mount_with_no_open_drops_pages_that_an_earlier_worker_served() throws IOException {
     Files.writeString(writer.path("label"), "old");
     Mount reader = SharedCluster.get().mount(writer.fileSystem(), "ro,no_open");
@@ -75,6 +77,7 @@ class RestartedKernelCacheTest {
 
   @ParameterizedTest
   @ValueSource(booleans = {true, false})
+  @Tag("long")
   void a_read_that_waits_for_the_next_worker_returns_no_zeros_for_lost_appends(boolean readsFirst)
       throws IOException {
     Mount mount = SharedCluster.get().mount(writer.fileSystem());
@@ -147,6 +150,7 @@ class RestartedKernelCacheTest {
 
   @ParameterizedTest
   @EnumSource
+  @Tag("long")
   void a_reader_gets_no_zeros_for_data_that_another_host_has_truncated(Storage storage)
       throws IOException {
     boolean usesWriter = storage == Storage.CHOSEN;
@@ -187,6 +191,7 @@ class RestartedKernelCacheTest {
 
   @OnBuckets("passthrough reads from the disk cache")
   @Test
+  @Tag("long")
   void a_file_that_is_open_with_passthrough_can_be_opened_again() throws IOException {
     Files.writeString(writer.path("shard"), "a shard");
     Mount reader = SharedCluster.get().mount(writer.fileSystem(), "ro,passthrough");
@@ -235,6 +240,7 @@ class RestartedKernelCacheTest {
   }
 
   @Test
+  @Tag("long")
   void an_open_that_waits_for_the_next_worker_does_not_reach_a_file_by_its_former_name()
       throws IOException {
     Files.writeString(writer.path("current"), "old");

@@ -23,6 +23,7 @@ import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -74,6 +75,7 @@ class SupervisorTest {
 
   /** The helper of an updated JDK refuses to start programs for a JVM of the old version. */
   @Test
+  @Tag("long")
   void a_mount_unmounts_itself_after_a_java_update() {
     String copyJdk =
         """
@@ -185,6 +187,7 @@ class SupervisorTest {
   }
 
   @Test
+  @Tag("long")
   void before_linux_4_20_an_upgrade_keeps_a_waiter_and_a_crash_fails_it() {
     Python holder = opened(other, "old-kernel");
     holder.run("fcntl.flock(f, fcntl.LOCK_EX)");
@@ -234,6 +237,7 @@ class SupervisorTest {
 
   /** The thread cannot exit before the successor, which needs the journal, has served the read. */
   @Test
+  @Tag("long")
   void a_worker_that_is_killed_while_it_invalidates_pages_does_not_block_its_successor() {
     try (Cluster own = new Cluster(1)) {
       own.createFileSystem(Storage.BUCKET, "fs", Cluster.NO_SMALL_WRITES);

@@ -43,11 +43,6 @@ class TrainingThroughUpgradesTest {
   }
 
   @Test
-  void a_few_upgrades() throws Exception {
-    train(2);
-  }
-
-  @Test
   @Tag("long")
   void many_upgrades() throws Exception {
     train(Integer.getInteger("curvefs.test.upgrades", 20));

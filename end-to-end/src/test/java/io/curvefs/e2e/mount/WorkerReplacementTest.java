@@ -41,6 +41,7 @@ class WorkerReplacementTest {
   }
 
   @Test
+  @Tag("long")
   void a_worker_restarts_on_a_host_that_has_changed() throws IOException {
     Cluster cluster = SharedCluster.get();
     Mount mount = cluster.unmounted(SharedCluster.newFileSystem());

@@ -353,6 +353,7 @@ class LockTest {
   }
 
   @Test
+  @Tag("long")
   void a_wal_database_stays_locked_for_other_hosts_through_a_crash_of_the_worker() {
     Python ours = program(journaled, "wal-restart");
     Python theirs = program(there, "wal-restart");
@@ -376,6 +377,7 @@ class LockTest {
   }
 
   @Test
+  @Tag("long")
   void hosts_with_write_back_lose_no_update_and_one_that_is_shut_down_lets_go() {
     Mount leaving = mountWithJournal();
     changeTogether(journaled, leaving, "back");

@@ -7,5 +7,5 @@ import org.junit.jupiter.api.TestInstance;
 /** The same over a volume. */
 @OnVolumes
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
-@Tag("extended")
+@Tag("long")
 class PosixOnVolumesTest extends PosixTest {}

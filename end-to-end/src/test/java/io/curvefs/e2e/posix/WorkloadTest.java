@@ -74,6 +74,7 @@ class WorkloadTest {
   }
 
   @Test
+  @Tag("long")
   void an_archive_goes_round() {
     assertThat(
             bash(
@@ -85,6 +86,7 @@ class WorkloadTest {
   }
 
   @Test
+  @Tag("long")
   void programs_are_built_and_run() {
     assertThat(
             bash(
@@ -107,14 +109,19 @@ class WorkloadTest {
   }
 
   @ParameterizedTest
-  @CsvSource({
-    "write, 4k, 4m",
-    "write, 1m, 72m",
-    "randwrite, 4k, 6m",
-    "randwrite, 64k, 16m",
-    "randrw, 16k, 8m"
-  })
+  @CsvSource({"write, 1m, 72m", "randrw, 16k, 8m"})
   void fio_verifies_what_it_has_written(String pattern, String blockSize, String size) {
+    writeAndVerify(pattern, blockSize, size);
+  }
+
+  @Tag("long")
+  @ParameterizedTest
+  @CsvSource({"write, 4k, 4m", "randwrite, 4k, 6m", "randwrite, 64k, 16m"})
+  void fio_verifies_other_patterns(String pattern, String blockSize, String size) {
+    writeAndVerify(pattern, blockSize, size);
+  }
+
+  private void writeAndVerify(String pattern, String blockSize, String size) {
     Shell.bash(
         mount.root(),
         ("fio --name=%1$s-%2$s --rw=%1$s --bs=%2$s --size=%3$s --verify=crc32c --do_verify=1"

@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -60,6 +61,7 @@ class ExamplesTest {
   }
 
   @Test
+  @Tag("long")
   void several_workers_stream_every_sample_of_the_shards_in_every_epoch() {
     Path shards = mount.path("shards");
     Path original = local.resolve("shards");
@@ -75,6 +77,7 @@ class ExamplesTest {
   }
 
   @Test
+  @Tag("long")
   void another_mount_loads_the_latest_complete_checkpoint() throws IOException {
     Path requirements = CHECKPOINT.resolve("requirements.txt");
     Shell.run(

@@ -220,6 +220,7 @@ class AutomaticBackupTest {
   }
 
   @Test
+  @Tag("long")
   void a_failing_backup_is_reported_but_does_not_block_a_rolling_restart() {
     create(cluster, "denied");
     cluster.fs("backup", "denied").ok();
@@ -244,6 +245,7 @@ class AutomaticBackupTest {
   }
 
   @Test
+  @Tag("long")
   void a_file_system_that_is_deleted_during_its_backup_leaves_no_object() throws IOException {
     create(cluster, "doomed");
     s3.beforeRequest(
@@ -263,7 +265,7 @@ class AutomaticBackupTest {
   }
 
   @Test
-  @Tag("extended")
+  @Tag("long")
   void the_next_leader_repeats_the_backup_of_a_killed_one() throws IOException {
     try (Cluster three = new Cluster(3)) {
       Await.until("health", TIMEOUT, () -> three.members().exit() == 0);

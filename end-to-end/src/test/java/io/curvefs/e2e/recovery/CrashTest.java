@@ -173,6 +173,7 @@ class CrashTest {
   }
 
   @Test
+  @Tag("long")
   void a_mount_goes_on_when_its_metaserver_comes_back() throws Exception {
     Writer writer = new Writer("goes-on");
     writer.await(10);
@@ -200,6 +201,7 @@ class CrashTest {
   }
 
   @Test
+  @Tag("long")
   void sigterm_flushes_what_an_open_file_has_and_unmounts() throws Exception {
     ProcessHandle process = ProcessHandle.of(mount.pid()).orElseThrow();
     byte[] content = new byte[3_000_000];
@@ -268,6 +270,7 @@ class CrashTest {
 
   @Test
   @OnBuckets("the object store dies")
+  @Tag("long")
   void a_close_of_a_copy_of_the_descriptor_neither_consumes_the_error_nor_drops_the_data()
       throws Exception {
     try (Python writer = new Python("import os\n")) {
@@ -293,6 +296,7 @@ class CrashTest {
 
   @Test
   @OnBuckets("there write(2) itself fails without a metaserver, as it needs space")
+  @Tag("long")
   void when_the_lease_has_run_out_fsync_says_so_and_a_later_one_saves_the_bytes() throws Exception {
     Path path = impatient.path("silent");
     try (FileChannel file = FileChannel.open(path, CREATE, WRITE)) {

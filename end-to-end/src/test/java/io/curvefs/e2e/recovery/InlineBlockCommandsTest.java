@@ -150,6 +150,7 @@ class InlineBlockCommandsTest {
   }
 
   @Test
+  @Tag("long")
   void cp_fsck_info_and_backup_need_no_upload_and_a_restored_server_uploads_the_block() {
     appendInline("small");
     String key = heldKey.join();

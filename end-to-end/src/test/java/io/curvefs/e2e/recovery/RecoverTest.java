@@ -120,6 +120,7 @@ class RecoverTest {
   }
 
   @Test
+  @Tag("long")
   void a_running_cluster_loses_its_file_system_only_by_force_and_then_deletes_nothing() {
     Mount before = create("running");
     Shell.bash(before.root(), "head -c 200001 /dev/urandom > file");
@@ -228,6 +229,7 @@ class RecoverTest {
   }
 
   @Test
+  @Tag("long")
   void a_damaged_backup_names_an_older_one_whose_deleted_objects_are_reported() throws IOException {
     Mount before = create("damaged");
     assertThat(recover(name).oneLineError()).contains("has no backup in the bucket");

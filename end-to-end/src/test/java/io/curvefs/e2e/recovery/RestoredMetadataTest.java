@@ -30,7 +30,7 @@ import org.junit.jupiter.api.Timeout;
  * between is forgotten, and nothing that remembers it may answer for what is written now.
  */
 @Timeout(300)
-@Tag("extended")
+@Tag("long")
 class RestoredMetadataTest {
   private static final int FILES = 3;
   private static final int LENGTH = (2 << 20) + 77;

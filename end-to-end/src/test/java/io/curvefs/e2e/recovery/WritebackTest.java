@@ -188,6 +188,7 @@ class WritebackTest {
   }
 
   @Test
+  @Tag("long")
   void a_mount_without_the_option_uploads_what_one_with_it_has_left() throws Exception {
     String cache = "cache_dir=" + cluster.directory().resolve("cache-left");
     Mount mount = mount(cache);
@@ -245,6 +246,7 @@ class WritebackTest {
   }
 
   @Test
+  @Tag("long")
   void without_a_metaserver_umount_says_what_is_pending_and_that_it_did_not_finish()
       throws IOException {
     unmountAlone(

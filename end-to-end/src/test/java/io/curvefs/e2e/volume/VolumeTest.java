@@ -125,6 +125,7 @@ class VolumeTest {
   }
 
   @Test
+  @Tag("long")
   void one_directory_fills_a_volume_to_its_last_block_and_again_after_a_delete() {
     Path volume = create("filled", 270);
     Mount mount = cluster.mount("filled");
@@ -419,6 +420,7 @@ class VolumeTest {
   }
 
   @Test
+  @Tag("long")
   void a_lost_or_wrong_volume_is_refused_with_the_reason_and_the_others_can_be_read()
       throws IOException {
     create("halved", 129);
