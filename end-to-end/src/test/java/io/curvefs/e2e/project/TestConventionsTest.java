@@ -19,6 +19,8 @@ class TestConventionsTest {
 
     assertThat(found.lines().map(path -> path.substring(path.lastIndexOf('/') + 1)))
         .as("a rename breaks a match of stack frames: use a gate, a counter or BlockedThreads")
-        .containsExactly(getClass().getSimpleName() + ".java");
+        .contains("TestConventionsTest.java")
+        // The simulation prints the stacks of blocked tasks in its failure messages.
+        .isSubsetOf("TestConventionsTest.java", "Watchdog.java", "EventLoop.java");
   }
 }
