@@ -12,6 +12,7 @@ import io.curvefs.metaserver.membership.LeadershipTransfer;
 import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.metaserver.service.NamespaceService;
 import io.curvefs.metaserver.service.ViewReader;
+import io.curvefs.metaserver.store.RowStoreClosedException;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
 import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.CoordinateRequest;
@@ -183,19 +184,21 @@ record RequestDispatcher(
     }
     try {
       return withLeaderHint(id, work.apply(group));
+    } catch (RowStoreClosedException e) {
+      return withLeaderHint(id, CompletableFuture.failedFuture(e));
     } catch (IllegalArgumentException e) {
       return RpcErrors.failedWith(ErrorCode.BAD_REQUEST, String.valueOf(e.getMessage()));
     }
   }
 
-  /** Adds the leader's address, if known, to a not-leader error. */
+  /** Redirects the caller to the leader, if this server does not lead or has closed its replica. */
   private <T extends MessageLite> CompletableFuture<T> withLeaderHint(
       RaftGroupId group, CompletableFuture<T> answer) {
     return answer.exceptionallyCompose(
         failure -> {
           Throwable cause = RpcErrors.unwrap(failure);
           return RpcErrors.failed(
-              cause instanceof NotLeaderException
+              cause instanceof NotLeaderException || cause instanceof RowStoreClosedException
                   ? new NotLeaderException(leaders.apply(group).orElse(null))
                   : cause);
         });

@@ -89,7 +89,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
   private RocksDB db() {
     RocksDB current = db;
     if (current == null) {
-      throw new IllegalStateException("the store in " + directory + " is closed");
+      throw new RowStoreClosedException("the store in " + directory + " is closed");
     }
     return current;
   }
@@ -173,8 +173,8 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
    * rows on disk.
    *
    * @param fillCache whether to cache the blocks that are read, as point lookups need
-   * @throws IllegalStateException if the store is closed; reading the snapshot also throws it once
-   *     the store is closed or restored
+   * @throws RowStoreClosedException if the store is closed; reading the snapshot also throws it
+   *     once the store is closed or restored
    */
   public RowSnapshot snapshot(boolean fillCache) {
     handleLock.readLock().lock();
@@ -208,7 +208,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
 
     private RocksDB requireSameDb() {
       if (db != frozen) {
-        throw new IllegalStateException("the store in " + directory + " was closed or restored");
+        throw new RowStoreClosedException("the store in " + directory + " was closed or restored");
       }
       return frozen;
     }

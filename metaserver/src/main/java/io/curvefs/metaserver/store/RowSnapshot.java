@@ -7,7 +7,7 @@ import org.jspecify.annotations.Nullable;
 public interface RowSnapshot extends RowView, AutoCloseable {
   /**
    * Returns false once the replica's store has been closed or restored. Reads then throw {@link
-   * IllegalStateException}.
+   * RowStoreClosedException}.
    */
   boolean isReadable();
 

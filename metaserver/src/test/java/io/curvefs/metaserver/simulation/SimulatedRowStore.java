@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.simulation;
 
 import io.curvefs.metaserver.store.RowSnapshot;
+import io.curvefs.metaserver.store.RowStoreClosedException;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
 import java.util.List;
@@ -36,7 +37,7 @@ final class SimulatedRowStore implements RowView {
 
   private ImmutableRows rows() {
     if (isClosed) {
-      throw new IllegalStateException("the store is closed");
+      throw new RowStoreClosedException("the store is closed");
     }
     return current.rows();
   }
@@ -75,7 +76,7 @@ final class SimulatedRowStore implements RowView {
         throw new AssertionError("a closed row snapshot was read, which would crash RocksDB");
       }
       if (!isReadable()) {
-        throw new IllegalStateException("the store was closed or restored");
+        throw new RowStoreClosedException("the store was closed or restored");
       }
       return frozen;
     }
