@@ -7,6 +7,7 @@ import io.curvefs.simulation.namespace.LifecycleWorkload;
 import io.curvefs.simulation.namespace.LockWorkload;
 import io.curvefs.simulation.namespace.MoveWorkload;
 import io.curvefs.simulation.namespace.NameWorkload;
+import io.curvefs.simulation.views.ViewWorkload;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.SortedMap;
@@ -27,6 +28,7 @@ final class Workloads {
     ALL.put("locks", LockWorkload::new);
     ALL.put("moves", MoveWorkload::new);
     ALL.put("names", NameWorkload::new);
+    ALL.put("views", ViewWorkload::new);
     ALL.put("data", DataWorkload::new);
     ALL.put("markers", MarkerWorkload::new);
   }

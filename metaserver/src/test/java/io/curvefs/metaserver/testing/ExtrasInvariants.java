@@ -34,7 +34,7 @@ import java.util.stream.Stream;
 record ExtrasInvariants(int fileSystem, RowView view) {
   /** What a file counts for its partition and its quotas. */
   static long charge(Inode inode) {
-    return inode.getType() != FileType.REGULAR
+    return inode.getType() != FileType.REGULAR || inode.getExtras().hasSnapshot()
         ? 0
         : inode.getExtras().getPromisedList().stream()
             .mapToLong(FileSpan::getEnd)
