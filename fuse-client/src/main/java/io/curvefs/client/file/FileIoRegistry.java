@@ -2,7 +2,7 @@ package io.curvefs.client.file;
 
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.concurrent.Stripes;
-import io.netty.util.concurrent.DefaultThreadFactory;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -11,7 +11,6 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
@@ -124,21 +123,20 @@ public final class FileIoRegistry<F extends FileIo> {
    * See {@link FileIoProvider#flushAll}. Flushes in parallel, because each file may wait for an
    * unresponsive metaserver.
    */
-  public Map<InodeId, String> flushAll() {
+  public Map<InodeId, String> flushAll(Scheduler scheduler) {
     List<F> all = all();
     if (all.isEmpty()) {
       return Map.of();
     }
     ExecutorService threads =
-        Executors.newFixedThreadPool(
-            Math.min(all.size(), FLUSH_THREADS), new DefaultThreadFactory("flush-all", true));
+        scheduler.newPool("flush-all", Math.min(all.size(), FLUSH_THREADS), all.size());
     try {
       Map<InodeId, String> failures = new ConcurrentHashMap<>();
-      CompletableFuture.allOf(
+      scheduler.join(
+          CompletableFuture.allOf(
               all.stream()
                   .map(file -> CompletableFuture.runAsync(() -> flush(file, failures), threads))
-                  .toArray(CompletableFuture<?>[]::new))
-          .join();
+                  .toArray(CompletableFuture<?>[]::new)));
       return failures;
     } finally {
       threads.shutdown();

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.Scheduler;
 import java.lang.reflect.Proxy;
 import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.Test;
@@ -38,6 +39,8 @@ class FileIoRegistryTest {
     for (int i = 0; i < FILES; i++) {
       contents.open(new InodeId(100 + i));
     }
-    assertThat(contents.flushAll().values()).hasSize(FILES).contains("inode 100", "inode 139");
+    assertThat(contents.flushAll(Scheduler.SYSTEM).values())
+        .hasSize(FILES)
+        .contains("inode 100", "inode 139");
   }
 }

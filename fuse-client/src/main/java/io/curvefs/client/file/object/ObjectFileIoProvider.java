@@ -145,7 +145,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
 
   @Override
   public Map<InodeId, String> flushAll() {
-    return files.flushAll();
+    return files.flushAll(store.scheduler());
   }
 
   @Override

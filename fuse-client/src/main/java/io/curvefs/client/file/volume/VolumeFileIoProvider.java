@@ -227,7 +227,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
 
   @Override
   public Map<InodeId, String> flushAll() {
-    return files.flushAll();
+    return files.flushAll(Scheduler.SYSTEM);
   }
 
   /**
