@@ -95,7 +95,7 @@ final class Kernel {
       return child; // the name was valid, even if the inode has been removed since
     }
     // A mount pins only names in quiet directories, but consistency must not depend on that.
-    if (process.simulation().chance(0.5)
+    if (process.simulation().chance(0.8)
         && namespace.pinName(entry.parent(), entry.bytes(), child, () -> {})) {
       long timeout = KernelNameTracker.TIMEOUT_MAX.toNanos();
       long startDelay = process.random().nextLong(timeout / 2);

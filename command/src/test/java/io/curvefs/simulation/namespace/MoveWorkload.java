@@ -11,6 +11,7 @@ import io.curvefs.proto.SetAttributes;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.namespace.Kernel.RenameMode;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -28,6 +29,12 @@ public final class MoveWorkload extends NamespaceWorkload {
 
   private final List<Item> items = new ArrayList<>();
   private final List<InodeId> directories = new ArrayList<>();
+
+  /**
+   * A fixed subdirectory of each directory that moves. Two moves into each other's subdirectory
+   * lock no common row, so only the rename lock prevents the cycle.
+   */
+  private final Map<InodeId, InodeId> subdirectories = new HashMap<>();
 
   /** An inode and all attempts to give it a name, starting with its creation. */
   private record Item(InodeId id, List<Move> moves) {}
@@ -57,12 +64,13 @@ public final class MoveWorkload extends NamespaceWorkload {
     directories.add(root);
     for (int i = 0; i < 7; i++) {
       FileType type = i < 4 ? FileType.DIRECTORY : FileType.REGULAR;
-      Move creation = new Move(null, newEntry(pick(directories)));
+      Move creation = new Move(null, newEntry(root));
       InodeId id = observer.create(creation.target, type);
       creation.outcome = Outcome.ACKNOWLEDGED;
       items.add(new Item(id, new ArrayList<>(List.of(creation))));
       if (type == FileType.DIRECTORY) {
-        directories.add(id);
+        subdirectories.put(id, observer.create(newEntry(id), type));
+        directories.addAll(List.of(id, subdirectories.get(id)));
       } else {
         observer
             .namespace()
@@ -80,15 +88,14 @@ public final class MoveWorkload extends NamespaceWorkload {
       return;
     }
     Item item = pick(items);
-    InodeId parent = pick(directories);
-    if (simulation.chance(0.3) && directories.contains(item.id)) {
-      // The opposite move at the same time, which would form a cycle.
-      Kernel other = pick(kernels());
-      items.stream()
-          .filter(each -> each.id.equals(parent))
-          .forEach(each -> start(other, () -> move(other, each, item.id)));
+    Item other = pick(items);
+    if (subdirectories.containsKey(item.id) && subdirectories.containsKey(other.id)) {
+      Kernel rival = pick(kernels());
+      start(rival, () -> move(rival, other, subdirectories.get(item.id)));
+      move(kernel, item, subdirectories.get(other.id));
+    } else {
+      move(kernel, item, simulation.chance(0.5) ? root : pick(directories));
     }
-    move(kernel, item, parent);
   }
 
   private void move(Kernel kernel, Item item, InodeId parent) {
@@ -128,6 +135,7 @@ public final class MoveWorkload extends NamespaceWorkload {
     tree.checkFileLinks();
     assertThat(tree.nodes().stream().map(node -> node.attributes().id()))
         .as("the inodes that can be reached")
+        .filteredOn(id -> !subdirectories.containsValue(id))
         .containsExactlyInAnyOrderElementsOf(items.stream().map(Item::id).toList());
     items.forEach(item -> checkMoves(item, tree.inodesByEntry()));
     for (InodeId directory : directories) {

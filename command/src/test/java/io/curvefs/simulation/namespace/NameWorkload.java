@@ -8,6 +8,7 @@ import io.curvefs.proto.Dentry;
 import io.curvefs.proto.FileType;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.namespace.Kernel.RenameMode;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -50,14 +51,20 @@ public final class NameWorkload extends NamespaceWorkload {
       return;
     }
     Name name = pick(names);
-    lookup(kernel, name);
+    if (simulation.chance(0.7)) { // so that the name is cached and pinned when it changes
+      lookUpEverywhere(name);
+      kernel.process().pause(simulation.between(Duration.ofMillis(5), Duration.ofMillis(500)));
+    }
     switch (choose(5)) {
       case 0 -> create(kernel, name);
       case 1 -> remove(kernel, name);
       case 2 -> moveToNext(kernel, name);
       default -> publish(kernel, name);
     }
-    // A stale cache shows only briefly, so other hosts read at once.
+    lookUpEverywhere(name); // at once, because a stale cache shows only briefly
+  }
+
+  private void lookUpEverywhere(Name name) {
     for (Kernel other : kernels()) {
       start(other, () -> lookup(other, name));
     }
