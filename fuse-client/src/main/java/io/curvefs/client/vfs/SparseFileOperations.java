@@ -97,6 +97,11 @@ public final class SparseFileOperations {
       throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
     quotas.chargeGrowth(open.data, offset + length);
+    // The first comparison saves ordinary calls a request.
+    if (length > FileSystemUsage.NOMINAL_BYTES
+        && length > namespace.usage(open.data.inode()).totalBytes()) {
+      throw new ErrorCodeException(ErrorCode.ENOSPC);
+    }
     return open;
   }
 

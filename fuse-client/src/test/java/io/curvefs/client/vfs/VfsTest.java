@@ -557,6 +557,18 @@ class VfsTest extends OnLocalMount {
     assertThat(read(vfs, file, 0, 200)).isEqualTo(extended(random(1, 100), 200));
   }
 
+  @Test
+  void preallocating_more_than_the_size_that_df_shows_fails() throws Exception {
+    long handle = vfs.handles().createOpen(CALLER, root, name("f"), 0644).handle();
+
+    assertThat(refusal(() -> vfs.space().allocate(handle, 0, 2L << 50, false)))
+        .isEqualTo(ErrorCode.ENOSPC);
+    assertThat(refusal(() -> vfs.space().zero(handle, 0, 2L << 50, true)))
+        .isEqualTo(ErrorCode.ENOSPC);
+    vfs.space().allocate(handle, 2L << 50, 1, false);
+    vfs.handles().release(handle);
+  }
+
   private static ByteBuffer extended(ByteBuffer content, int length) {
     return ByteBuffer.allocate(length).put(content).position(length).flip();
   }

@@ -45,9 +45,7 @@ final class FuseOperations {
   private static final int DIRECT =
       System.getProperty("os.arch").equals("aarch64") ? 0200000 : 040000;
 
-  /** A bucket has no capacity limit, but df needs a total: 1 PiB and 2^40 files. */
-  private static final long TOTAL_BYTES = 1L << 50;
-
+  /** A bucket has no limit on files, but df needs a total. */
   private static final long TOTAL_FILES = 1L << 40;
 
   private final Vfs vfs;
@@ -196,9 +194,8 @@ final class FuseOperations {
 
   private void statfs(long request, long inode) throws IOException {
     FileSystemUsage usage = vfs.usage(requests.inode(inode));
-    long total = usage.bytesMax() == 0 ? TOTAL_BYTES : usage.bytesMax();
     long files = usage.inodesMax() == 0 ? TOTAL_FILES : usage.inodesMax();
-    replies.usage(request, total, usage.bytes(), files, usage.inodes());
+    replies.usage(request, usage.totalBytes(), usage.bytes(), files, usage.inodes());
   }
 
   // ---- files ----
