@@ -1,8 +1,7 @@
 package io.curvefs.metaserver.node;
 
+import java.io.File;
 import java.io.IOException;
-import java.nio.file.FileStore;
-import java.nio.file.Files;
 import java.nio.file.Path;
 
 /** The size of a disk and its free space. */
@@ -13,9 +12,17 @@ public record DiskSpace(long totalBytes, long freeBytes) {
     DiskSpace of(Path directory) throws IOException;
   }
 
-  /** Queries the operating system. */
+  /**
+   * Queries the operating system. A {@link java.nio.file.FileStore} would also read the mount table
+   * on each call, and fail if that lacks the directory's mount point, as in a chroot.
+   */
   public static DiskSpace of(Path directory) throws IOException {
-    FileStore store = Files.getFileStore(directory);
-    return new DiskSpace(store.getTotalSpace(), store.getUsableSpace());
+    File file = directory.toFile();
+    long freeBytes = file.getUsableSpace();
+    long totalBytes = file.getTotalSpace();
+    if (totalBytes == 0) { // File reports an error as 0
+      throw new IOException("cannot determine the size of the disk of " + directory);
+    }
+    return new DiskSpace(totalBytes, freeBytes);
   }
 }
