@@ -5,6 +5,8 @@ import io.curvefs.client.meta.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.CreateFsRequest;
@@ -137,12 +139,17 @@ public final class Scenario {
 
   /** Polls a condition. It is a violation if it stays false for {@link #LIVENESS_BOUND}. */
   public void await(String expectation, Callable<Boolean> condition) throws Exception {
-    long deadline = simulation.nanos() + LIVENESS_BOUND.toNanos();
+    await(expectation, LIVENESS_BOUND, condition);
+  }
+
+  private void await(String expectation, Duration bound, Callable<Boolean> condition)
+      throws Exception {
+    long deadline = simulation.nanos() + bound.toNanos();
     while (!condition.call()) {
       if (simulation.nanos() > deadline) {
         throw new AssertionError(
             "expected within %s: %s\n%s"
-                .formatted(LIVENESS_BOUND, expectation, simulation.describeBlockedTasks()));
+                .formatted(bound, expectation, simulation.describeBlockedTasks()));
       }
       driver.pause(POLL_INTERVAL);
     }
@@ -174,11 +181,21 @@ public final class Scenario {
     }
     hosts.forEach(SimulatedHost::unmount);
     await("all hosts unmount", () -> hosts.stream().noneMatch(host -> host.process().isAlive()));
+    // A leader keeps the unlinked files of an expired session, in case its mount returns.
+    await(
+        "all orphans are removed",
+        LIVENESS_BOUND.plus(SessionOpenInodeTracker.RETENTION),
+        this::hasNoOrphans);
     for (Workload workload : workloads) {
       workload.checkReclaimed();
     }
     new RowChecker(this).checkReclaimed();
     deleteFileSystem();
+  }
+
+  private boolean hasNoOrphans() {
+    return cluster.dataGroups().stream()
+        .allMatch(group -> cluster.rows(group).scan(RowKeys.orphans(), null, 1).isEmpty());
   }
 
   private void enter(Phase next) {
