@@ -12,6 +12,8 @@ import io.curvefs.simulation.Workload;
 import io.curvefs.simulation.views.TreeHistory.Period;
 import java.io.IOException;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * Takes snapshots and backups of a tree that keeps changing. Each must show a state that existed
@@ -19,6 +21,7 @@ import java.util.List;
  */
 public final class ViewWorkload implements Workload {
   private static final ByteString HOME = ByteString.copyFromUtf8("views");
+  private static final int BURSTS_PER_JOB_MAX = 5;
 
   private final Scenario scenario;
   private final TreeHistory history = new TreeHistory();
@@ -60,13 +63,13 @@ public final class ViewWorkload implements Workload {
     return List.of(() -> writer.step(mount), () -> runJob(mount));
   }
 
-  private void runJob(SimulatedMount mount) throws IOException {
+  private void runJob(SimulatedMount mount) throws Exception {
     boolean mustSucceed = scenario.isHealthy();
     try {
       switch (scenario.simulation().random().nextInt(12)) {
-        case 0, 1, 2 -> snapshots.create(mount);
+        case 0, 1, 2 -> amidChanges(mount, () -> snapshots.create(mount));
         case 3, 4, 5 -> snapshots.deleteSurplus(mount);
-        case 6 -> backups.backUpManually(mount);
+        case 6 -> amidChanges(mount, () -> backups.backUpManually(mount));
         case 7 -> backups.backUpNow(mount);
         default -> {} // the collector runs only while no hold is open
       }
@@ -75,6 +78,31 @@ public final class ViewWorkload implements Workload {
         throw e;
       }
       scenario.simulation().count("views.jobs.failed");
+    }
+  }
+
+  /** Often keeps a writer busy during a job, so that its view meets transactions in flight. */
+  private void amidChanges(SimulatedMount mount, Actor job) throws Exception {
+    if (scenario.simulation().chance(0.5)) {
+      job.step();
+      return;
+    }
+    AtomicBoolean hasEnded = new AtomicBoolean();
+    CompletableFuture<Boolean> stopped = new CompletableFuture<>();
+    mount
+        .process()
+        .spawn(
+            () -> {
+              for (int i = 0; i < BURSTS_PER_JOB_MAX && !hasEnded.get(); i++) {
+                writer.step(mount);
+              }
+              stopped.complete(true);
+            });
+    try {
+      job.step();
+    } finally {
+      hasEnded.set(true);
+      mount.process().join(stopped);
     }
   }
 
