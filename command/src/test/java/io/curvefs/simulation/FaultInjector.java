@@ -14,7 +14,8 @@ import io.curvefs.runtime.simulation.Simulation;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.EnumMap;
+import java.util.Collections;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
@@ -57,7 +58,7 @@ final class FaultInjector {
   private final Simulation simulation;
   private final SimulatedRaft raft;
   private final List<Fault> armed = new ArrayList<>();
-  private final Map<LogEntry.BodyCase, Integer> entrySteps = new EnumMap<>(LogEntry.BodyCase.class);
+  private final Map<String, Integer> entrySteps = new HashMap<>();
   private int addedServers;
   private boolean isStopped;
 
@@ -79,6 +80,9 @@ final class FaultInjector {
             .toList();
     Duration intervalMax = simulation.between(Duration.ofSeconds(3), Duration.ofSeconds(20));
     simulation.trace(() -> "faults " + enabled + " for " + duration);
+    if (simulation.chance(0.5)) { // repeated requests delay nothing, so they hide no other fault
+      cluster.network().setFaults(new SimulatedNetwork.Faults(0, 0, 0.1, Duration.ofSeconds(20)));
+    }
     EntryHook hook = this::afterEntryStep;
     raft.addHook(hook);
     long end = simulation.nanos() + duration.toNanos();
@@ -93,7 +97,7 @@ final class FaultInjector {
   private void inject(Fault fault) {
     Runnable injection =
         switch (fault) {
-          case LEADER_CHANGE -> () -> raft.depose(pick(raft.groups()), Uncommitted.RANDOM);
+          case LEADER_CHANGE -> this::changeLeaders;
           case SERVER_CRASH -> () -> pick(cluster.servers()).crash(outage());
           case SERVER_RESTART ->
               () ->
@@ -111,11 +115,28 @@ final class FaultInjector {
           case CRASH_AT_ENTRY, LEADER_CHANGE_AT_ENTRY, PAUSE_AT_ENTRY -> null;
         };
     if (injection == null) {
-      armed.add(fault);
+      // A leader change is brief, so a run has time for many.
+      int count = fault == Fault.LEADER_CHANGE_AT_ENTRY ? simulation.random().nextInt(1, 16) : 1;
+      armed.addAll(Collections.nCopies(count, fault));
     } else {
       record(fault, "");
       injection.run();
     }
+  }
+
+  /**
+   * Often a host is cut off just before, so that the new leaders do not know its leases and opens.
+   */
+  private void changeLeaders() {
+    if (simulation.chance(0.5)) {
+      raft.depose(pick(raft.groups()), Uncommitted.RANDOM);
+      return;
+    }
+    String host = pick(hosts).name();
+    Duration duration = simulation.between(Duration.ofSeconds(1), Duration.ofSeconds(12));
+    cluster.servers().forEach(server -> block(server.name(), host, duration));
+    cluster.servers().forEach(server -> block(host, server.name(), duration));
+    cluster.dataGroups().forEach(group -> raft.depose(group, Uncommitted.RANDOM));
   }
 
   private void record(Fault fault, String detail) {
@@ -126,12 +147,13 @@ final class FaultInjector {
   /** Fires an armed fault. Rare kinds of entries, such as a transaction's, are hit more often. */
   private void afterEntryStep(
       EntryHook.Step step, RaftGroupId group, LogEntry entry, SimulatedProcess leader) {
-    int seen = entrySteps.merge(entry.getBodyCase(), 1, Integer::sum);
+    String kind = entry.getMutation().hasDecision() ? "DECISION" : entry.getBodyCase().name();
+    int seen = entrySteps.merge(kind, 1, Integer::sum);
     if (armed.isEmpty() || !simulation.chance(0.3 / Math.sqrt(seen))) {
       return;
     }
-    Fault fault = armed.remove(0);
-    record(fault, ": " + entry.getBodyCase() + " is " + step + " in group " + group);
+    Fault fault = armed.remove(simulation.random().nextInt(armed.size()));
+    record(fault, ": " + kind + " is " + step + " in group " + group);
     if (fault == Fault.LEADER_CHANGE_AT_ENTRY) {
       raft.depose(group, Uncommitted.RANDOM);
     } else if (fault == Fault.PAUSE_AT_ENTRY) {

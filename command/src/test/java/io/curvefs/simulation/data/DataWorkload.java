@@ -215,7 +215,7 @@ public final class DataWorkload implements Workload {
   @Override
   public void check() throws Exception {
     FileOperations files = new FileOperations(scenario, scenario.observer(), checker);
-    if (simulation.chance(0.15)) {
+    if (simulation.chance(0.4)) {
       new GrowthDuringDeletion(scenario, files, directories).run();
     }
     for (FileModel file : checker.files()) {
