@@ -76,9 +76,9 @@ final class FaultInjector {
     Fault first = Fault.values()[Math.floorMod(simulation.seed(), Fault.values().length)];
     List<Fault> enabled =
         Arrays.stream(Fault.values())
-            .filter(fault -> fault == first || simulation.chance(0.4))
+            .filter(fault -> fault == first || simulation.chance(probability(fault)))
             .toList();
-    Duration intervalMax = simulation.between(Duration.ofSeconds(3), Duration.ofSeconds(20));
+    Duration intervalMax = simulation.between(Duration.ofSeconds(2), Duration.ofSeconds(12));
     simulation.trace(() -> "faults " + enabled + " for " + duration);
     if (simulation.chance(0.5)) { // repeated requests delay nothing, so they hide no other fault
       cluster.network().setFaults(new SimulatedNetwork.Faults(0, 0, 0.1, Duration.ofSeconds(20)));
@@ -92,6 +92,11 @@ final class FaultInjector {
     }
     raft.removeHook(hook);
     repair();
+  }
+
+  /** Growth is enabled less often, because its new groups make a run several times slower. */
+  private static double probability(Fault fault) {
+    return fault == Fault.GROWTH ? 0.1 : 0.4;
   }
 
   private void inject(Fault fault) {

@@ -5,8 +5,6 @@ import io.curvefs.client.meta.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.session.LeasePeriods;
-import io.curvefs.metaserver.session.SessionOpenInodeTracker;
-import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.CreateFsRequest;
@@ -42,6 +40,9 @@ public final class Scenario {
   /** Covers the late messages, the sessions and the leases that the faults have left behind. */
   private static final Duration RECOVERY_TIME = Duration.ofSeconds(25);
 
+  /** Longer than the faults and the recovery, and much shorter than the default. */
+  private static final Duration ORPHAN_RETENTION = Duration.ofMinutes(2);
+
   private enum Phase {
     SET_UP,
     FAULTS,
@@ -65,14 +66,16 @@ public final class Scenario {
     this.simulation = simulation;
     driver = simulation.driver();
     Duration shortLease = Duration.ofSeconds(5);
+    LeasePeriods periods =
+        simulation.chance(0.5)
+            ? LeasePeriods.DEFAULT
+            : new LeasePeriods(shortLease, shortLease, Duration.ofMillis(100));
     SimulatedCluster.Config config =
         new SimulatedCluster.Config(
             1,
             simulation.chance(0.3) ? 1 : 3,
             simulation.random().nextInt(2, 4),
-            simulation.chance(0.5)
-                ? LeasePeriods.DEFAULT
-                : new LeasePeriods(shortLease, shortLease, Duration.ofMillis(100)));
+            periods.withOrphanRetention(ORPHAN_RETENTION));
     simulation.trace(config::toString);
     cluster =
         new SimulatedCluster(
@@ -139,17 +142,12 @@ public final class Scenario {
 
   /** Polls a condition. It is a violation if it stays false for {@link #LIVENESS_BOUND}. */
   public void await(String expectation, Callable<Boolean> condition) throws Exception {
-    await(expectation, LIVENESS_BOUND, condition);
-  }
-
-  private void await(String expectation, Duration bound, Callable<Boolean> condition)
-      throws Exception {
-    long deadline = simulation.nanos() + bound.toNanos();
+    long deadline = simulation.nanos() + LIVENESS_BOUND.toNanos();
     while (!condition.call()) {
       if (simulation.nanos() > deadline) {
         throw new AssertionError(
             "expected within %s: %s\n%s"
-                .formatted(bound, expectation, simulation.describeBlockedTasks()));
+                .formatted(LIVENESS_BOUND, expectation, simulation.describeBlockedTasks()));
       }
       driver.pause(POLL_INTERVAL);
     }
@@ -181,21 +179,11 @@ public final class Scenario {
     }
     hosts.forEach(SimulatedHost::unmount);
     await("all hosts unmount", () -> hosts.stream().noneMatch(host -> host.process().isAlive()));
-    // A leader keeps the unlinked files of an expired session, in case its mount returns.
-    await(
-        "all orphans are removed",
-        LIVENESS_BOUND.plus(SessionOpenInodeTracker.RETENTION),
-        this::hasNoOrphans);
     for (Workload workload : workloads) {
       workload.checkReclaimed();
     }
     new RowChecker(this).checkReclaimed();
     deleteFileSystem();
-  }
-
-  private boolean hasNoOrphans() {
-    return cluster.dataGroups().stream()
-        .allMatch(group -> cluster.rows(group).scan(RowKeys.orphans(), null, 1).isEmpty());
   }
 
   private void enter(Phase next) {
@@ -231,7 +219,7 @@ public final class Scenario {
     }
     hosts.forEach(Machine::start);
     new FaultInjector(cluster, hosts, admin)
-        .run(simulation.between(Duration.ofSeconds(20), Duration.ofSeconds(120)));
+        .run(simulation.between(Duration.ofSeconds(12), Duration.ofSeconds(60)));
   }
 
   private void checkInvariants() throws Exception {

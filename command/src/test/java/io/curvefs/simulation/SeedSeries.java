@@ -27,7 +27,15 @@ final class SeedSeries {
   private Duration simulated = Duration.ZERO;
 
   void run(long seed) throws IOException {
+    Duration cpuTimeBefore = cpuTime();
     SeedRun run = SeedRun.of(seed);
+    System.out.printf(
+        Locale.ROOT,
+        "seed %d: %d simulated s, %d events, %d ms of CPU time%n",
+        seed,
+        run.simulated().toSeconds(),
+        run.events(),
+        cpuTime().minus(cpuTimeBefore).toMillis());
     schedules++;
     events += run.events();
     simulated = simulated.plus(run.simulated());

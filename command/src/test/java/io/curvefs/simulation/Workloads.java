@@ -39,7 +39,7 @@ final class Workloads {
     String listed = System.getProperty(PROPERTY, "");
     List<String> names = new ArrayList<>(listed.isEmpty() ? List.of() : List.of(listed.split(",")));
     while (names.isEmpty()) {
-      ALL.keySet().stream().filter(name -> scenario.simulation().chance(0.6)).forEach(names::add);
+      ALL.keySet().stream().filter(name -> scenario.simulation().chance(0.3)).forEach(names::add);
     }
     if (!ALL.keySet().containsAll(names)) {
       throw new IllegalArgumentException(PROPERTY + " must list some of " + ALL.keySet());

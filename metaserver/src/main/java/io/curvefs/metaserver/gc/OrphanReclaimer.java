@@ -35,7 +35,10 @@ final class OrphanReclaimer {
    * @return whether more orphans remain in this pass
    */
   boolean reclaim(MetadataRaftGroup group, LeaderState leadership) throws ErrorCodeException {
-    leadership.opens().releaseRetained(group.scheduler().nanoTime());
+    leadership
+        .opens()
+        .releaseRetained(
+            group.scheduler().nanoTime(), leadership.leases().periods().orphanRetention());
     QueueScanner.QueuePage page =
         queues.next(group.id(), group.rows(), RowKeys.orphans(), ORPHANS_PER_STEP);
     List<Row> orphans = page.rows();

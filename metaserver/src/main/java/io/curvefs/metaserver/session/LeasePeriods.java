@@ -12,8 +12,10 @@ import java.time.Duration;
  * @param session how long a session lasts without a heartbeat
  * @param metadata how long a metadata lease lasts after the request that renews it
  * @param cooldown how long a changed inode is not leased, because it is likely to change again
+ * @param orphanRetention how long the unlinked files of an expired session count as open
  */
-public record LeasePeriods(Duration session, Duration metadata, Duration cooldown) {
+public record LeasePeriods(
+    Duration session, Duration metadata, Duration cooldown, Duration orphanRetention) {
   private static final Duration SESSION_MAX = Duration.ofSeconds(20);
   private static final Duration METADATA_MAX = Duration.ofSeconds(10);
   private static final Duration COOLDOWN_MAX = Duration.ofSeconds(3);
@@ -32,6 +34,10 @@ public record LeasePeriods(Duration session, Duration metadata, Duration cooldow
     requireBetween("--lease-cooldown-millis", cooldown, Duration.ofMillis(1), COOLDOWN_MAX);
   }
 
+  public LeasePeriods(Duration session, Duration metadata, Duration cooldown) {
+    this(session, metadata, cooldown, SessionOpenInodeTracker.RETENTION);
+  }
+
   private static void requireBetween(String option, Duration value, Duration min, Duration max) {
     if (value.compareTo(min) < 0 || value.compareTo(max) > 0) {
       throw new IllegalArgumentException(
@@ -46,6 +52,10 @@ public record LeasePeriods(Duration session, Duration metadata, Duration cooldow
   }
 
   public LeasePeriods withCooldown(Duration period) {
-    return new LeasePeriods(session, metadata, period);
+    return new LeasePeriods(session, metadata, period, orphanRetention);
+  }
+
+  public LeasePeriods withOrphanRetention(Duration period) {
+    return new LeasePeriods(session, metadata, cooldown, period);
   }
 }

@@ -19,8 +19,8 @@ import java.util.function.Predicate;
  */
 public final class SessionOpenInodeTracker {
   /**
-   * How long {@link #retain} lasts: as long as a mount waits for the metaservers by default. The
-   * volume crash test shortens it.
+   * The default of {@link LeasePeriods#orphanRetention}: as long as a mount waits for the
+   * metaservers by default. The volume crash test shortens it.
    */
   public static final Duration RETENTION =
       Duration.ofSeconds(Long.getLong("curvefs.orphan_retention_seconds", 30 * 60));
@@ -152,8 +152,8 @@ public final class SessionOpenInodeTracker {
   }
 
   /**
-   * Keeps some of a session's files open until another session reports them, or for {@link
-   * #RETENTION}. Call before {@link #removeSession}.
+   * Keeps some of a session's files open until another session reports them, or until {@link
+   * #releaseRetained}. Call before {@link #removeSession}.
    *
    * @param which selects the files; may block, and is called without the monitor
    */
@@ -168,9 +168,9 @@ public final class SessionOpenInodeTracker {
     return List.copyOf(bySession.getOrDefault(session, Map.of()).keySet());
   }
 
-  /** Closes the files that have been retained for {@link #RETENTION}. */
-  public synchronized void releaseRetained(long nowNanos) {
-    retained.values().removeIf(since -> nowNanos - since >= RETENTION.toNanos());
+  /** Closes the files that have been retained for the given time. */
+  public synchronized void releaseRetained(long nowNanos, Duration retention) {
+    retained.values().removeIf(since -> nowNanos - since >= retention.toNanos());
   }
 
   public synchronized void removeSession(SessionId session) {

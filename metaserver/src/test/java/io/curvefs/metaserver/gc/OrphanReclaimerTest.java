@@ -121,7 +121,9 @@ class OrphanReclaimerTest {
     round();
     assertThat(Stream.of(10, 11).filter(this::isOrphan)).containsExactly(11);
 
-    opens.releaseRetained(System.nanoTime() + SessionOpenInodeTracker.RETENTION.toNanos());
+    opens.releaseRetained(
+        System.nanoTime() + SessionOpenInodeTracker.RETENTION.toNanos(),
+        SessionOpenInodeTracker.RETENTION);
     round();
     assertThat(isOrphan(11)).isFalse();
   }
