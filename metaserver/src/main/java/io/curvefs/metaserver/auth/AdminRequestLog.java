@@ -117,7 +117,9 @@ final class AdminRequestLog {
   }
 
   private static @Nullable String describeMutation(MutateRequest request) {
-    if (!request.hasSetQuota() && !request.hasRestore() && !request.hasEmptyTrash()) {
+    // A restarted worker sends an EmptyTrash without inodes as a no-op.
+    boolean emptiesTrash = request.getEmptyTrash().getInodesCount() > 0;
+    if (!request.hasSetQuota() && !request.hasRestore() && !emptiesTrash) {
       return null;
     }
     String kind = request.hasRestore() ? "restore_trash" : lowerCase(request.getKindCase());

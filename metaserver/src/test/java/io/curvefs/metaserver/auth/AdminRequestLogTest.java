@@ -11,6 +11,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Asker;
 import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.EmptyTrash;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.HeartbeatRequest;
 import io.curvefs.proto.MutateRequest;
@@ -92,6 +93,15 @@ class AdminRequestLogTest {
     fail(ErrorCode.NOT_GRANTED);
 
     assertThat(lines()).singleElement().asString().endsWith(": end_grace: NOT_GRANTED");
+  }
+
+  @Test
+  void the_no_op_of_a_restarted_worker_is_not_logged_as_emptying_the_trash() {
+    succeed(MutateRequest.newBuilder().setEmptyTrash(EmptyTrash.getDefaultInstance()).build());
+    assertThat(lines()).isEmpty();
+
+    succeed(MutateRequest.newBuilder().setEmptyTrash(EmptyTrash.newBuilder().addInodes(7)).build());
+    assertThat(lines()).singleElement().asString().endsWith(": empty_trash file_system=0: ok");
   }
 
   @Test
