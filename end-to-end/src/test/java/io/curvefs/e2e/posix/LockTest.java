@@ -193,6 +193,24 @@ class LockTest {
   }
 
   @Test
+  void with_strict_locks_a_descriptor_opened_before_the_first_lock_releases_it() {
+    Mount strict = SharedCluster.get().mount(here.fileSystem(), "strict_locks");
+    Python ours = program(strict, "strict");
+    Python theirs = program(there, "strict");
+    ours.run("first, second = opened(name, os.O_RDONLY), opened(name, os.O_RDONLY)");
+
+    ours.run("lock(first, R)");
+    assertThat(theirs.ask("holder(f, W)")).isEqualTo("R 0+0 pid 0");
+    ours.run("close(os.dup(first))");
+    assertThat(theirs.ask("holder(f, W)")).isEqualTo("nobody");
+
+    ours.run("lock(f, W); close(second)");
+    assertThat(theirs.ask("holder(f, W)")).isEqualTo("nobody");
+    endPrograms();
+    strict.unmount();
+  }
+
+  @Test
   void a_close_that_is_told_late_does_not_end_the_lock_of_the_next_open() {
     program(here, "again").run("reopen(name, '%s', 30)".formatted(there.path("again")));
   }

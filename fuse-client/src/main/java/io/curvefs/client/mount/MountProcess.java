@@ -233,7 +233,12 @@ public final class MountProcess implements AutoCloseable {
               () -> leaveBacklog = true,
               succession);
       VfsOptions vfsOptions =
-          new VfsOptions(root, options.readOnly(), budget.streamBytes(), options.listsSnapshots());
+          new VfsOptions(
+              root,
+              options.readOnly(),
+              budget.streamBytes(),
+              options.listsSnapshots(),
+              options.strictLocks());
       this.vfs = new Vfs(namespace, data, seen, control, vfsOptions);
       opened(vfs.reads()::closeUnopened);
       opened(vfs.locks());

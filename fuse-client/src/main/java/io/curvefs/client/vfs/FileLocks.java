@@ -56,6 +56,7 @@ public final class FileLocks implements AutoCloseable {
   private final NamespaceClient namespace;
   private final OpenFiles files;
   private final KernelCacheTracker seen;
+  private final boolean isStrict;
   private final SqliteWalGuard walGuard;
   private final Map<InodeId, HostFileLocks> locked = new ConcurrentHashMap<>();
   private final LockWaitQueue waits = new LockWaitQueue(this);
@@ -71,7 +72,8 @@ public final class FileLocks implements AutoCloseable {
 
   private volatile StalePageListener pages = inode -> {};
 
-  FileLocks(NamespaceClient namespace, OpenFiles files, KernelCacheTracker seen) {
+  FileLocks(NamespaceClient namespace, OpenFiles files, KernelCacheTracker seen, boolean isStrict) {
+    this.isStrict = isStrict;
     this.namespace = namespace;
     this.files = files;
     this.seen = seen;
@@ -146,6 +148,14 @@ public final class FileLocks implements AutoCloseable {
   /** Whether a process on this mount holds a lock on the file. */
   public boolean areHeldOn(InodeId inode) {
     return locked.containsKey(inode);
+  }
+
+  /**
+   * Whether the kernel must report each close of a read-only descriptor that is opened now. That is
+   * decided at the open, so a file's first lock cannot change it.
+   */
+  public boolean needsClose(InodeId inode) {
+    return isStrict || areHeldOn(inode);
   }
 
   /**

@@ -62,7 +62,7 @@ public final class Vfs {
     this.paths = new NameResolver(namespace, attributes::get, siblings.directories(), nodes);
     this.listingFilter = new ListingFilter(namespace, options.listsSnapshots());
     this.entries = new EntryOperations(namespace, paths, files, quotas, listingFilter, options);
-    this.locks = new FileLocks(namespace, files, kernelCache);
+    this.locks = new FileLocks(namespace, files, kernelCache, options.strictLocks());
     this.handles =
         new HandleOperations(namespace, files, entries, locks, kernelCache, staleReads, options);
     ImplicitlyOpenedFiles unopened = new ImplicitlyOpenedFiles(files, handles::openImplicitly);

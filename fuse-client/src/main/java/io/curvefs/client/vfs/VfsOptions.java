@@ -11,12 +11,18 @@ import io.curvefs.id.InodeId;
  * @param readOnly whether all modifications are rejected
  * @param readAheadBytesMax the maximum read-ahead of a sequential read
  * @param listsSnapshots whether listings include snapshot directories
+ * @param strictLocks whether every close must release fcntl(2) locks; see {@link
+ *     FileLocks#needsClose}
  */
 public record VfsOptions(
-    InodeId root, boolean readOnly, long readAheadBytesMax, boolean listsSnapshots) {
-  /** Creates options that hide snapshot directories. */
+    InodeId root,
+    boolean readOnly,
+    long readAheadBytesMax,
+    boolean listsSnapshots,
+    boolean strictLocks) {
+  /** Creates options that have the defaults of a mount. */
   public VfsOptions(InodeId root, boolean readOnly, long readAheadBytesMax) {
-    this(root, readOnly, readAheadBytesMax, false);
+    this(root, readOnly, readAheadBytesMax, false, false);
   }
 
   void requireWritable() throws ErrorCodeException {

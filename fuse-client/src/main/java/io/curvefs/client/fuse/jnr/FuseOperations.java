@@ -281,7 +281,7 @@ final class FuseOperations {
                   handle,
                   opened.keepPages(),
                   local,
-                  vfs.locks().areHeldOn(requests.inode(inode)))
+                  vfs.locks().needsClose(requests.inode(inode)))
               : replies.opened(request, fileInfo, handle, opened.keepPages());
     } finally {
       if (!delivered) {

@@ -195,7 +195,7 @@ final class FuseReplies {
    * Like {@link #opened}, for a read-only open: the kernel need not send a flush on each close.
    *
    * @param localFile the id of the passthrough backing file, or 0 for none
-   * @param isLocked whether a close may release locks, in which case the flush is still required
+   * @param needsFlush whether the flush is still required, because a close may release locks
    */
   boolean openedReadOnly(
       long request,
@@ -203,12 +203,12 @@ final class FuseReplies {
       long handle,
       boolean keepPages,
       int localFile,
-      boolean isLocked) {
+      boolean needsFlush) {
     setHandle(fileInfo, handle, keepPages);
     int kind = localFile > 0 ? FOPEN_PASSTHROUGH : keepPages ? FOPEN_KEEP_CACHE : 0;
     long out = scratch.get().entry;
     NativeMemory.putLong(out, handle);
-    NativeMemory.putInt(out + 8, isLocked ? kind : kind | FOPEN_NO_FLUSH);
+    NativeMemory.putInt(out + 8, needsFlush ? kind : kind | FOPEN_NO_FLUSH);
     NativeMemory.putInt(out + 12, localFile);
     return completeRequest().fuse_reply_buf(request, out, OPEN_OUT_BYTES) == 0;
   }

@@ -42,6 +42,11 @@ final class MountOptionCatalog {
           "local_locks",
           "flock and fcntl locks apply to this host only and need no metaserver request;"
               + " no_open implies this");
+  static final MountOptionDefinition<Boolean> STRICT_LOCKS =
+      MOUNTING.toggle(
+          "strict_locks",
+          "every close of a read-only descriptor releases the process's fcntl locks on the file;"
+              + " costs one more kernel request for each close");
   static final MountOptionDefinition<Boolean> NO_ACL =
       MOUNTING.toggle(
           "noacl",

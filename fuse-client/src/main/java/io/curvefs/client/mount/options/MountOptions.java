@@ -223,6 +223,11 @@ public record MountOptions(
     return isOn(MountOptionCatalog.LIST_SNAPSHOTS, given);
   }
 
+  /** Whether every close releases fcntl(2) locks, even if the file had none when it was opened. */
+  public boolean strictLocks() {
+    return isOn(MountOptionCatalog.STRICT_LOCKS, given);
+  }
+
   /** Returns which import sources the mount may contact. */
   public SourcePolicy sourcePolicy() {
     return sourcePolicy(given);
