@@ -313,20 +313,8 @@ final class GarbageCollector {
     DeletionResult deletion = delete(fileSystem, steps);
     ForgetGarbage.Builder forget = ForgetGarbage.newBuilder();
     deletion.done.forEach(step -> forget.mergeFrom(step.rowsToDelete));
-    List<ByteString> chunks = forget.getChunkKeysList();
-    List<ByteString> files = forget.getKeysList();
-    BlockingProposer.proposeYielding(
-        group,
-        leadership,
-        chunks.size() + files.size(),
-        (from, to) ->
-            LogEntry.newBuilder()
-                .setForgetGarbage(
-                    ForgetGarbage.newBuilder()
-                        .addAllChunkKeys(BlockingProposer.within(chunks, from, to))
-                        .addAllKeys(
-                            BlockingProposer.within(
-                                files, from - chunks.size(), to - chunks.size()))));
+    GarbageEntryParts parts = new GarbageEntryParts(forget.build());
+    BlockingProposer.proposeYielding(group, leadership, parts.count(), parts);
     if (deletion.refusal != null) {
       page.resumeAt(page.rows().indexOf(steps.get(deletion.tried - 1).row) + 1);
       throw new ObjectStoreException(

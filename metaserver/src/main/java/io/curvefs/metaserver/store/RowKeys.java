@@ -223,6 +223,10 @@ public final class RowKeys {
     return key(SHARED_SLICE, fileSystem, slice, 0).array();
   }
 
+  public static boolean isSharedSlice(byte[] key) {
+    return key[0] == SHARED_SLICE;
+  }
+
   public static long inodeOfSharedSlice(byte[] key) {
     return ByteBuffer.wrap(key).getLong(1 + 4 + 8);
   }
