@@ -8,6 +8,7 @@ import io.curvefs.metaserver.session.InodeLeaseTable.InodeChange;
 import io.curvefs.metaserver.session.KernelNameDeadlines;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.session.RecallCounters;
+import io.curvefs.metaserver.session.RecentRefusals;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.state.ChangedInodes;
@@ -47,6 +48,7 @@ public final class LeaderState {
   private final int era;
   private final InodeAllocator inodes;
   private final SessionOpenInodeTracker opens;
+  private final RecentRefusals refusals = new RecentRefusals();
   private final FileLockQueues locks;
   private final InodeLeaseTable leases;
   private final InodeVersionReader versions;
@@ -137,6 +139,10 @@ public final class LeaderState {
     return inodes;
   }
 
+  public RecentRefusals refusals() {
+    return refusals;
+  }
+
   public SessionOpenInodeTracker opens() {
     return opens;
   }
@@ -167,6 +173,7 @@ public final class LeaderState {
     // must come first: it may mark the session's open files as uncertain
     leases.removeSession(session);
     opens.removeSession(session);
+    refusals.removeSession(session);
     locks.removeSession(session);
   }
 

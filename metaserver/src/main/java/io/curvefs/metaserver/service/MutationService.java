@@ -161,6 +161,7 @@ record MutationService(
         if (answered != null) {
           return conclude(leadership, answered);
         }
+        leadership.refusals().requireNotRefused(request);
         if (request.hasCompact()) {
           CompactChunkOperation.requireUnchanged(
               request.getCompact(), new NamespaceRows(group.rows(), fileSystem));
@@ -348,6 +349,7 @@ record MutationService(
      */
     private CompletableFuture<MutateReply> reject(
         LeaderState leadership, ErrorCodeException refusal) {
+      leadership.refusals().record(request, refusal);
       finished.complete(null); // the losers of a race share read barriers
       return group
           .barrier(leadership)

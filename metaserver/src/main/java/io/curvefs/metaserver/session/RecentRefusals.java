@@ -1,0 +1,62 @@
+package io.curvefs.metaserver.session;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.SessionId;
+import io.curvefs.proto.MutateRequest;
+import java.util.HashMap;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The last mutation of each slot that a leader has refused with an errno. A refusal has no log
+ * entry, so without this record a late delivery of the same request could be applied after its
+ * caller saw it fail. Lasts for one term; bounded by sessions times slots. Thread-safe.
+ */
+public final class RecentRefusals {
+  /**
+   * The hash tells a duplicate from a substitute, which a new worker sends with the same number.
+   */
+  private record Refusal(long sequence, int requestHash, ErrorCodeException error) {}
+
+  @GuardedBy("this")
+  private final Map<Integer, Map<Integer, Refusal>> bySessionAndSlot = new HashMap<>();
+
+  /** Records the refusal of an admitted session's request, unless its caller will retry it. */
+  public void record(MutateRequest request, ErrorCodeException error) {
+    if (!error.errorCode().isErrno()) {
+      return;
+    }
+    Refusal refusal = new Refusal(request.getSequence(), request.hashCode(), error);
+    synchronized (this) {
+      bySessionAndSlot
+          .computeIfAbsent(request.getTarget().getSession(), session -> new HashMap<>())
+          .merge(
+              request.getSlot(), refusal, (old, next) -> old.sequence > next.sequence ? old : next);
+    }
+  }
+
+  /** Fails if the request was refused before, or is older than one that was. */
+  public void requireNotRefused(MutateRequest request) throws ErrorCodeException {
+    Refusal last = last(request);
+    if (last == null || request.getSequence() > last.sequence) {
+      return;
+    }
+    if (request.getSequence() < last.sequence) {
+      throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "the slot has moved on");
+    }
+    if (request.hashCode() == last.requestHash) {
+      throw last.error;
+    }
+  }
+
+  private synchronized @Nullable Refusal last(MutateRequest request) {
+    Map<Integer, Refusal> slots = bySessionAndSlot.get(request.getTarget().getSession());
+    return slots == null ? null : slots.get(request.getSlot());
+  }
+
+  public synchronized void removeSession(SessionId session) {
+    bySessionAndSlot.remove(session.value());
+  }
+}
