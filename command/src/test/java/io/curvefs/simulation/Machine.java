@@ -49,8 +49,18 @@ public abstract class Machine {
   /** Kills the process and starts another one later. Does not return to a task of that process. */
   public void crash(Duration downtime) {
     simulation.trace(() -> name + " crashes for " + downtime);
-    simulation.driver().after(downtime).execute(this::start);
-    process.kill();
+    SimulatedProcess crashed = process;
+    simulation.driver().after(downtime).execute(() -> restart(crashed));
+    crashed.kill();
+  }
+
+  /**
+   * Does nothing if the machine was started meanwhile, because it may have been shut down since.
+   */
+  private void restart(SimulatedProcess crashed) {
+    if (process.equals(crashed)) {
+      start();
+    }
   }
 
   public void setWallClockOffset(Duration offset) {
