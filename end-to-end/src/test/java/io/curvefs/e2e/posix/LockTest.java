@@ -216,6 +216,17 @@ class LockTest {
   }
 
   @Test
+  @Tag("long")
+  void getlk_does_not_report_the_lock_of_a_file_whose_last_close_has_returned() {
+    Python ours = program(here, "getlk");
+    ours.run(
+        "def after_close(): g = opened(name); lock(g, W, 0, 1, F_OFD_SETLK); close(g);"
+            + " return holder(f, W)");
+
+    assertThat(ours.ask("sum(after_close() != 'nobody' for _ in range(300))")).isEqualTo("0");
+  }
+
+  @Test
   void the_locks_of_a_killed_process_go_to_those_that_wait_with_what_it_wrote() {
     Python ours = program(here, "killed");
     Python theirs = program(there, "killed");

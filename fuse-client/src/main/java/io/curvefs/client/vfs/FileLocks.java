@@ -36,7 +36,7 @@ public final class FileLocks implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(FileLocks.class);
 
   /**
-   * How often to poll before failing on a local conflict. The kernel sends the release of a last
+   * How often to poll before reporting a local conflict. The kernel sends the release of a last
    * close to another thread after close(2) has returned, so a conflicting lock may be about to
    * disappear. The limit counts polls rather than time, because load or a GC pause that delays that
    * thread delays the polls too.
@@ -167,9 +167,7 @@ public final class FileLocks implements AutoCloseable {
    */
   public void set(long handle, FileLock change, LockWaiter waiter) throws IOException {
     InodeId inode = files.use(handle).data.inode();
-    for (int poll = 0; poll < RELEASE_POLLS && !localConflicts(inode, change).isEmpty(); poll++) {
-      LockSupport.parkNanos(POLL_NANOS);
-    }
+    awaitLateRelease(inode, change);
     LockContention contention =
         change.getFlock()
             ? new LockContention(false, Deadline.in(REMOTE_RELEASE_GRACE))
@@ -219,6 +217,7 @@ public final class FileLocks implements AutoCloseable {
   public @Nullable FileLock test(long handle, FileLock wanted) throws IOException {
     InodeId inode = files.use(handle).data.inode();
     releaseClosed(inode);
+    awaitLateRelease(inode, wanted);
     FileLock here = lowest(localConflicts(inode, wanted).stream());
     if (here != null) {
       return here;
@@ -232,6 +231,12 @@ public final class FileLocks implements AutoCloseable {
     return other == null || other.getSession() == session
         ? other
         : other.toBuilder().clearPid().build();
+  }
+
+  private void awaitLateRelease(InodeId inode, FileLock wanted) {
+    for (int poll = 0; poll < RELEASE_POLLS && !localConflicts(inode, wanted).isEmpty(); poll++) {
+      LockSupport.parkNanos(POLL_NANOS);
+    }
   }
 
   /** Linux reports an owner's locks in this order, so a program can list them with F_GETLK. */
