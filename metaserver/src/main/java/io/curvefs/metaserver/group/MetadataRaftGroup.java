@@ -51,6 +51,7 @@ public final class MetadataRaftGroup {
 
   private final RaftGroupReplica<Outcome> raft;
   private final ForegroundLoad foreground;
+  private final CommittedTransactions committed;
   private final Scheduler scheduler;
   private final ClockJumpFilter clockBounds;
   private final LongAdder requests = new LongAdder();
@@ -63,17 +64,20 @@ public final class MetadataRaftGroup {
    *
    * @param mayHaveLeases whether a session may hold a lease, as far as this server knows
    * @param foreground shared by all groups of this server
+   * @param committed must also be given each entry that the replica applies
    */
   public MetadataRaftGroup(
       RaftGroupReplica<Outcome> raft,
       LeasePeriods periods,
       Predicate<SessionId> mayHaveLeases,
       ForegroundLoad foreground,
+      CommittedTransactions committed,
       Scheduler scheduler,
       ClockJumpFilter clockBounds) {
     this.scheduler = scheduler;
     this.clockBounds = clockBounds;
     this.foreground = foreground;
+    this.committed = committed;
     this.raft = raft;
     raft.listen(
         new LeadershipListener() {
@@ -440,11 +444,14 @@ public final class MetadataRaftGroup {
         chooseId(leader, prepare.getFileSystem(), effect);
       }
     }
+    LogEntry entry = LogEntry.newBuilder().setTime(time).setPrepare(prepare).build();
     return unblockOpensAfter(
         leader,
         blockedFiles,
-        raft.propose(
-            LogEntry.newBuilder().setTime(time).setPrepare(prepare).build(), leader.term()));
+        committed.unlessCommitted(
+            prepare.getId(),
+            () -> raft.propose(entry, leader.term()),
+            CompletableFuture.completedFuture(CONFLICT)));
   }
 
   /** Proposes an entry that does not depend on the leader's in-memory state. */
@@ -463,6 +470,7 @@ public final class MetadataRaftGroup {
               () -> put(leader, entry))
           .thenApply(ChangeResult::outcome);
     }
+    committed.record(entry);
     return entry.hasFinish()
         ? put(leader, entry)
             .thenApply(

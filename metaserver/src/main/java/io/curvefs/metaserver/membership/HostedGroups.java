@@ -5,6 +5,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.coordinator.Coordinator;
 import io.curvefs.metaserver.coordinator.CoordinatorStateMachine;
+import io.curvefs.metaserver.group.CommittedTransactions;
 import io.curvefs.metaserver.group.ForegroundLoad;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
@@ -109,15 +110,18 @@ public final class HostedGroups implements AutoCloseable {
       return;
     }
     DataGroupStateMachine replica = new DataGroupStateMachine();
+    CommittedTransactions committed = new CommittedTransactions();
     LogEntryApplier<Outcome> applier =
         (entry, index, rows) -> {
           foreground.record(entry);
+          committed.record(entry);
           return replica.apply(entry, index, rows);
         };
     RaftGroupReplica<Outcome> raft =
         host.startGroup(id, directory.group(id), members, applier, metrics.group(id));
     MetadataRaftGroup group =
-        new MetadataRaftGroup(raft, periods, mayHaveLeases, foreground, scheduler, clockBounds);
+        new MetadataRaftGroup(
+            raft, periods, mayHaveLeases, foreground, committed, scheduler, clockBounds);
     groups.put(id, group);
     metrics.registerGroup(group, () -> load(group));
     log.info("group {} is hosted here", id);

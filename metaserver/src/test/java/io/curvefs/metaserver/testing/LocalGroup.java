@@ -3,6 +3,7 @@ package io.curvefs.metaserver.testing;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.BlockDiscardDispatcher;
+import io.curvefs.metaserver.group.CommittedTransactions;
 import io.curvefs.metaserver.group.ForegroundLoad;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
@@ -73,6 +74,7 @@ public final class LocalGroup implements AutoCloseable {
             LeasePeriods.DEFAULT,
             session -> false,
             foreground,
+            new CommittedTransactions(),
             Scheduler.SYSTEM,
             new ClockJumpFilter(WallClock.SYSTEM, System::nanoTime));
     while (group.leadership() == null) {

@@ -1,0 +1,90 @@
+package io.curvefs.metaserver.group;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.TransactionId;
+import java.util.BitSet;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.function.Supplier;
+
+/**
+ * The transactions that a replica has seen commit as a participant. A late delivery of a PREPARE
+ * must not prepare one of them again: its home may still have the decision, so it would be applied
+ * twice.
+ *
+ * <p>To bound the memory, a transaction also counts as committed if it is far older than one that
+ * has, or from an earlier term of the same home. That is safe, because a refused PREPARE only makes
+ * the driver start a new transaction. Thread-safe.
+ */
+public final class CommittedTransactions {
+  static final int WINDOW = 1 << 14;
+
+  @GuardedBy("this")
+  private final Map<Integer, Window> byHomeGroup = new HashMap<>();
+
+  /** One bit for each of the last {@link #WINDOW} transaction numbers of one term. */
+  private static final class Window {
+    private final long term;
+    private final BitSet committed = new BitSet(WINDOW);
+    private long highest;
+
+    Window(long term) {
+      this.term = term;
+    }
+
+    void add(long number) {
+      for (long passed = Math.max(highest, number - WINDOW) + 1; passed < number; passed++) {
+        committed.clear(bit(passed));
+      }
+      highest = Math.max(highest, number);
+      if (number > highest - WINDOW) {
+        committed.set(bit(number));
+      }
+    }
+
+    boolean mayContain(long number) {
+      return number <= highest - WINDOW || (number <= highest && committed.get(bit(number)));
+    }
+
+    private static int bit(long number) {
+      return Math.floorMod(number, WINDOW);
+    }
+  }
+
+  /**
+   * Notes a FINISH. A leader calls this before it proposes an entry, and every replica when it
+   * applies one, so that a later leader knows it too.
+   */
+  public void record(LogEntry entry) {
+    if (entry.hasFinish() && entry.getFinish().getCommit()) {
+      add(entry.getFinish().getId());
+    }
+  }
+
+  private synchronized void add(TransactionId id) {
+    Window window = byHomeGroup.get(id.getHomeGroup());
+    if (window == null || window.term < id.getTerm()) {
+      window = new Window(id.getTerm());
+      byHomeGroup.put(id.getHomeGroup(), window);
+    }
+    if (window.term == id.getTerm()) {
+      window.add(id.getNumber());
+    }
+  }
+
+  /**
+   * Proposes a PREPARE unless its transaction may have committed. The lock ensures that the entry
+   * precedes the transaction's FINISH in the log.
+   *
+   * @param propose must not block
+   */
+  synchronized <T> T unlessCommitted(TransactionId id, Supplier<T> propose, T refusal) {
+    Window window = byHomeGroup.get(id.getHomeGroup());
+    boolean mayHaveCommitted =
+        window != null
+            && (id.getTerm() < window.term
+                || (id.getTerm() == window.term && window.mayContain(id.getNumber())));
+    return mayHaveCommitted ? refusal : propose.get();
+  }
+}
