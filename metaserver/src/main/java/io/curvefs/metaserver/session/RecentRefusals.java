@@ -10,9 +10,9 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The last mutation of each slot that a leader has refused with an errno. A refusal has no log
- * entry, so without this record a late delivery of the same request could be applied after its
- * caller saw it fail. Lasts for one term; bounded by sessions times slots. Thread-safe.
+ * The last mutation of each slot that a leader has refused for good. A refusal has no log entry, so
+ * without this record a late delivery of the same request could be applied after its caller saw it
+ * fail. Lasts for one term; bounded by sessions times slots. Thread-safe.
  */
 public final class RecentRefusals {
   /**
@@ -25,16 +25,29 @@ public final class RecentRefusals {
 
   /** Records the refusal of an admitted session's request, unless its caller will retry it. */
   public void record(MutateRequest request, ErrorCodeException error) {
-    if (!error.errorCode().isErrno()) {
+    if (!isFinal(error.errorCode())) {
       return;
     }
-    Refusal refusal = new Refusal(request.getSequence(), request.hashCode(), error);
+    Refusal refusal = new Refusal(request.getSequence(), hash(request), error);
     synchronized (this) {
       bySessionAndSlot
           .computeIfAbsent(request.getTarget().getSession(), session -> new HashMap<>())
           .merge(
               request.getSlot(), refusal, (old, next) -> old.sequence > next.sequence ? old : next);
     }
+  }
+
+  /** Whether the caller takes the error to mean that the request has no effect. */
+  private static boolean isFinal(ErrorCode error) {
+    return switch (error) {
+      case INLINE_DECLINED, CHANGED, NOT_RESERVED, SPACE_RESTS, SPACE_HELD_OPEN -> true;
+      default -> error.isErrno();
+    };
+  }
+
+  /** Ignores a lock's grace period, which the leader clears once it has passed. */
+  private static int hash(MutateRequest request) {
+    return request.toBuilder().clearLockGraceMillis().build().hashCode();
   }
 
   /** Fails if the request was refused before, or is older than one that was. */
@@ -46,7 +59,7 @@ public final class RecentRefusals {
     if (request.getSequence() < last.sequence) {
       throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "the slot has moved on");
     }
-    if (request.hashCode() == last.requestHash) {
+    if (hash(request) == last.requestHash) {
       throw last.error;
     }
   }
