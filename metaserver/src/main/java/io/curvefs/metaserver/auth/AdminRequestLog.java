@@ -4,7 +4,6 @@ import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Asker;
 import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.BalanceLimits;
@@ -65,13 +64,8 @@ final class AdminRequestLog {
   }
 
   private synchronized void ended(Asker caller, String action, @Nullable Throwable failure) {
-    ErrorCode error = null;
-    if (failure != null) {
-      error =
-          RpcErrors.unwrap(failure) instanceof ErrorCodeException refused
-              ? refused.errorCode()
-              : ErrorCode.INTERNAL;
-    }
+    ErrorCode error =
+        failure == null ? null : ErrorCode.ofCode(RpcErrors.toMessage(failure).getCode());
     if (error == ErrorCode.NOT_LEADER || error == ErrorCode.WRONG_GROUP) {
       return; // the caller repeats the request at another server
     }

@@ -20,8 +20,11 @@ import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.proto.SourceUsers;
 import io.curvefs.proto.Unlink;
 import io.curvefs.runtime.auth.GrantChecks;
+import io.curvefs.runtime.rpc.NotLeaderException;
+import io.curvefs.runtime.rpc.RpcErrors;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
@@ -93,6 +96,14 @@ class AdminRequestLogTest {
     fail(ErrorCode.NOT_GRANTED);
 
     assertThat(lines()).singleElement().asString().endsWith(": end_grace: NOT_GRANTED");
+  }
+
+  @Test
+  void a_failure_is_logged_as_the_caller_sees_it() {
+    log.watch(CALLER, END_GRACE, RpcErrors.failed(new NotLeaderException(null)));
+    log.watch(CALLER, END_GRACE, RpcErrors.failed(new RejectedExecutionException()));
+
+    assertThat(lines()).singleElement().asString().endsWith(": end_grace: BUSY");
   }
 
   @Test
