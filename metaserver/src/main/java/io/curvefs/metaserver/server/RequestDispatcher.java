@@ -117,17 +117,19 @@ record RequestDispatcher(
       case COORDINATE -> {
         CoordinateRequest coordinate = (CoordinateRequest) request;
         yield isForThisCluster(coordinate.getCluster())
-            ? withLeaderHint(RaftGroupId.COORDINATOR, coordinator.handle(coordinate))
+            ? withLeaderHint(RaftGroupId.COORDINATOR, leaders, () -> coordinator.handle(coordinate))
             : CompletableFuture.failedFuture(otherCluster());
       }
       case HELLO -> CompletableFuture.completedFuture(hello.apply((HelloRequest) request));
       case BACKUP -> {
         BackupRequest backup = (BackupRequest) request;
-        yield withLeaderHint(new RaftGroupId(backup.getGroup()), backups.handle(backup));
+        yield withLeaderHint(
+            new RaftGroupId(backup.getGroup()), leaders, () -> backups.handle(backup));
       }
       case STEER -> {
         SteerRequest steer = (SteerRequest) request;
-        yield withLeaderHint(new RaftGroupId(steer.getGroup()), handOver.handle(steer));
+        yield withLeaderHint(
+            new RaftGroupId(steer.getGroup()), leaders, () -> handOver.handle(steer));
       }
       case ENTER, KEY ->
           RpcErrors.failedWith(
@@ -183,17 +185,23 @@ record RequestDispatcher(
       group.countRequest();
     }
     try {
-      return withLeaderHint(id, work.apply(group));
-    } catch (RowStoreClosedException e) {
-      return withLeaderHint(id, CompletableFuture.failedFuture(e));
+      return withLeaderHint(id, leaders, () -> work.apply(group));
     } catch (IllegalArgumentException e) {
       return RpcErrors.failedWith(ErrorCode.BAD_REQUEST, String.valueOf(e.getMessage()));
     }
   }
 
   /** Redirects the caller to the leader, if this server does not lead or has closed its replica. */
-  private <T extends MessageLite> CompletableFuture<T> withLeaderHint(
-      RaftGroupId group, CompletableFuture<T> answer) {
+  static <T extends MessageLite> CompletableFuture<T> withLeaderHint(
+      RaftGroupId group,
+      Function<RaftGroupId, Optional<ServerInfo>> leaders,
+      Supplier<CompletableFuture<T>> work) {
+    CompletableFuture<T> answer;
+    try {
+      answer = work.get();
+    } catch (RowStoreClosedException e) {
+      answer = CompletableFuture.failedFuture(e);
+    }
     return answer.exceptionallyCompose(
         failure -> {
           Throwable cause = RpcErrors.unwrap(failure);
