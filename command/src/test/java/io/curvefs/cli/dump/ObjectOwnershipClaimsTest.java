@@ -1,0 +1,21 @@
+package io.curvefs.cli.dump;
+
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.curvefs.objectstore.testing.MemoryObjectStore;
+import java.io.IOException;
+import java.util.UUID;
+import org.junit.jupiter.api.Test;
+
+class ObjectOwnershipClaimsTest {
+  @Test
+  void the_claim_of_another_cluster_is_found_if_the_store_returns_short_pages() throws IOException {
+    MemoryObjectStore store = new MemoryObjectStore();
+    String uuid = new UUID(1, 1).toString();
+    new ObjectOwnershipClaims(store, uuid, "release", "b").claim("token");
+    store.limitPages(1); // the first page then has only the new claim
+
+    assertThatThrownBy(() -> new ObjectOwnershipClaims(store, uuid, "release", "a").claim("token"))
+        .hasMessageContaining("claimed by a load into cluster b");
+  }
+}
