@@ -1,7 +1,5 @@
 package io.curvefs.simulation;
 
-import io.curvefs.id.RaftGroupId;
-import io.curvefs.metaserver.simulation.SimulatedRaft.Uncommitted;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.testing.Invariants;
@@ -28,12 +26,6 @@ final class RowChecker {
   void checkReclaimed() throws Exception {
     int fileSystem = scenario.fileSystem().getId();
     scenario.await("the trash expires", () -> isEmpty(RowKeys.trashedTimes(fileSystem)));
-    for (RaftGroupId group : cluster.dataGroups()) {
-      if (!isEmpty(cluster.rows(group), RowKeys.orphans())) {
-        // Only a leader change ends the half hour for which a crashed host's files are kept.
-        cluster.raft().depose(group, Uncommitted.COMMITTED);
-      }
-    }
     scenario.await("all orphans are deleted", () -> isEmpty(RowKeys.orphans()));
     checkConsistent();
   }
