@@ -11,15 +11,16 @@ import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.JRaftHost;
+import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.server.MetaServer;
+import io.curvefs.metaserver.server.ServerEnvironment;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.lang.reflect.Field;
 import java.nio.file.Path;
-import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -35,6 +36,23 @@ import org.junit.jupiter.api.io.TempDir;
 class ClusterHealthTest {
   private final Map<ServerId, MetaServer> servers = new HashMap<>();
   private final Map<ServerId, HostPort> peers = new HashMap<>();
+  private final Map<ServerId, RaftHost> raftHosts = new HashMap<>();
+
+  /** Returns the real environment, and records the server's Raft host. */
+  private ServerEnvironment environment(ServerId id) {
+    ServerEnvironment system = ServerEnvironment.SYSTEM;
+    return new ServerEnvironment(
+        system.scheduler(),
+        system.network(),
+        config -> {
+          RaftHost host = system.raftHosts().open(config);
+          raftHosts.put(id, host);
+          return host;
+        },
+        system.objectStores(),
+        system.raftPorts(),
+        system.disk());
+  }
 
   private static Field field(Class<?> owner, String name) throws ReflectiveOperationException {
     Field field = owner.getDeclaredField(name);
@@ -44,8 +62,7 @@ class ClusterHealthTest {
 
   /** Closes a server's Raft port, as a firewall rule would, until the result is closed. */
   private AutoCloseable closeRaftPort(ServerId id) throws ReflectiveOperationException {
-    Collection<?> parts = (Collection<?>) field(MetaServer.class, "open").get(servers.get(id));
-    Object host = parts.stream().filter(JRaftHost.class::isInstance).findAny().orElseThrow();
+    RaftHost host = raftHosts.get(id);
     Field listener = field(JRaftHost.class, "rpcServer");
     ((RpcServer) listener.get(host)).shutdown();
     return () -> {
@@ -99,7 +116,12 @@ class ClusterHealthTest {
               LeasePeriods.DEFAULT);
       servers.put(
           peer.getKey(),
-          MetaServer.start(config, new SimpleMeterRegistry(), () -> {}, message -> {}));
+          MetaServer.start(
+              config,
+              new SimpleMeterRegistry(),
+              () -> {},
+              message -> {},
+              environment(peer.getKey())));
     }
     await(said -> said.exit() == 0);
     ServerId third = new ServerId(3);

@@ -232,7 +232,9 @@ class CrashTest {
   @OnBuckets("the object store dies")
   void when_the_object_store_is_gone_fsync_says_so_within_the_bound_and_works_again_later()
       throws Exception {
-    Path directory = Files.createDirectory(impatient.path("outage"));
+    // After a restart, changes wait for the leases of killed mounts, longer than 'impatient' does.
+    Files.createDirectory(mount.path("outage"));
+    Path directory = impatient.path("outage");
     Path first = Files.writeString(directory.resolve("first"), "first");
     Path overwritten = Files.writeString(directory.resolve("overwritten"), "old");
     Path lost = directory.resolve("lost");

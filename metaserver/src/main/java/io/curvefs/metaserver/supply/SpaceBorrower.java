@@ -110,7 +110,7 @@ public final class SpaceBorrower {
     this(lenders, scheduler::nanoTime, scheduler.after(PAUSE));
   }
 
-  SpaceBorrower(BlockLoanClient lenders, LongSupplier nanoTime, Executor later) {
+  public SpaceBorrower(BlockLoanClient lenders, LongSupplier nanoTime, Executor later) {
     this.lenders = lenders;
     this.nanoTime = nanoTime;
     this.later = later;

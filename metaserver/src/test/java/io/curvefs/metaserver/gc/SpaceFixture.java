@@ -115,7 +115,10 @@ abstract class SpaceFixture {
             threads,
             threads,
             new BlockGroupAcquirer(
-                coordinator, new SpaceBorrower(new NoLenders(), Scheduler.SYSTEM), () -> nanos),
+                coordinator,
+                new SpaceBorrower(
+                    new NoLenders(), () -> nanos, Scheduler.SYSTEM.after(Duration.ofMillis(300))),
+                () -> nanos),
             timer);
   }
 
