@@ -155,12 +155,29 @@ class RemoteNameChangesTest {
         make('gone')
         os.chdir(a + 'gone')
         os.rmdir(b + 'gone')
-        print(outcome(os.stat, 'x'), outcome(os.mkdir, 'x'), outcome(open, 'x', 'w'),
+        print(outcome(os.mkdir, 'x'), outcome(os.stat, 'x'), outcome(open, 'x', 'w'),
               outcome(os.symlink, 'x', 'y'), outcome(os.chmod, '.', 0o700),
               outcome(os.listdir, '.') in ('ok', 'ENOENT'))
         """;
 
     assertThat(python(script)).isEqualTo("ENOENT ENOENT ENOENT ENOENT ENOENT True\n");
+  }
+
+  /** opendir(3) calls fstat after its open, and Linux does not retry that after ESTALE. */
+  @Test
+  void an_open_directory_that_another_host_has_removed_has_no_links() throws IOException {
+    String script =
+        """
+        make('gone')
+        directory = os.open(a + 'gone', os.O_RDONLY)
+        os.rmdir(b + 'gone')
+        AT_EMPTY_PATH, AT_STATX_FORCE_SYNC, STATX_BASIC_STATS = 0x1000, 0x2000, 0x7ff
+        print(ctypes.CDLL(None).statx(directory, b'', AT_EMPTY_PATH | AT_STATX_FORCE_SYNC,
+                                      STATX_BASIC_STATS, ctypes.create_string_buffer(256)))
+        print(os.fstat(directory).st_nlink, outcome(os.stat, a + 'gone'))
+        """;
+
+    assertThat(python(script)).isEqualTo("0\n0 ENOENT\n");
   }
 
   @Test

@@ -108,7 +108,7 @@ public record Attributes(
   }
 
   /** Returns a copy with a link count of 0. */
-  Attributes unlinked() {
+  public Attributes unlinked() {
     Timestamp mtime = Timestamp.newBuilder().setSeconds(mtimeSeconds).setNanos(mtimeNanos).build();
     return with(0, length, allocated, mtime, null, SetAttributes.getDefaultInstance());
   }

@@ -296,7 +296,7 @@ public final class NameResolver {
   }
 
   /** Whether the mount's options keep the kernel from caching a name without a lease. */
-  private boolean areNamesCurrent() {
+  public boolean areNamesCurrent() {
     return namespace.options().unleasedNameTimeout(false).isZero();
   }
 

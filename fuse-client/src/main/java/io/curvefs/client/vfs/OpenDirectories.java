@@ -10,6 +10,8 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
 /** Open directories and their handles, including those of earlier workers. Thread-safe. */
@@ -27,6 +29,9 @@ public final class OpenDirectories {
   private final KernelCacheTracker kernelCache;
   private final ListingFilter filter;
   private final InodeId root;
+
+  /** By handle, the attributes at the open. Handles of earlier workers are absent. */
+  private final Map<Long, Attributes> opened = new ConcurrentHashMap<>();
 
   OpenDirectories(
       NamespaceClient namespace,
@@ -79,7 +84,20 @@ public final class OpenDirectories {
       throw e;
     }
     streams.put(handle, stream);
+    opened.put(handle, attributes);
     return handle;
+  }
+
+  /**
+   * Returns the attributes of a directory that another host has removed while it is open here,
+   * because Linux does not retry fstat(2) after ESTALE. Returns null if it is not open.
+   */
+  public @Nullable Attributes removedWhileOpen(InodeId directory) {
+    return opened.values().stream()
+        .filter(attributes -> attributes.id().equals(directory))
+        .findAny()
+        .map(Attributes::unlinked)
+        .orElse(null);
   }
 
   public boolean isOpen(long handle) {
@@ -156,6 +174,7 @@ public final class OpenDirectories {
   }
 
   public void release(long handle) throws ErrorCodeException {
+    opened.remove(handle);
     streams.remove(handle).close();
   }
 

@@ -78,6 +78,11 @@ final class FuseNameCallbacks {
               ? vfs.paths().lookupDots(directory, name.equals(DOT_DOT))
               : vfs.paths().lookup(directory, name);
     } catch (ErrorCodeException e) {
+      if (e.errorCode() == ErrorCode.ESTALE && !noOpen && vfs.paths().areNamesCurrent()) {
+        // The directory was removed during this call, so it was empty. Linux would not retry the
+        // last lookup of mkdir, mknod, symlink or link after ESTALE.
+        throw new ErrorCodeException(ErrorCode.ENOENT);
+      }
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
       }

@@ -14,6 +14,7 @@ import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.runtime.time.WallClock;
@@ -157,12 +158,27 @@ final class FuseOperations {
     } else if (isForRead) {
       vfs.staleReads().beforeAttributes(FuseReplies.handle(fileInfo));
     }
-    Attributes found = vfs.attributes().get(requests.inode(inode));
+    Attributes found = attributesEvenIfRemoved(requests.inode(inode));
     if (noOpen && !isForRead) {
       vfs.staleReads().rejectIfRemoved(found);
     }
     beforeReply(found);
     replies.attributes(request, found);
+  }
+
+  private Attributes attributesEvenIfRemoved(InodeId inode) throws ErrorCodeException {
+    try {
+      return vfs.attributes().get(inode);
+    } catch (ErrorCodeException e) {
+      // Only ESTALE makes the kernel look up a name again that it has cached without a lease.
+      boolean isFinal =
+          e.errorCode() == ErrorCode.ENOENT && !noOpen && vfs.paths().areNamesCurrent();
+      Attributes open = isFinal ? vfs.directories().removedWhileOpen(inode) : null;
+      if (open == null) {
+        throw e;
+      }
+      return open;
+    }
   }
 
   /** Invalidates stale pages before the caller can see new attributes. */
