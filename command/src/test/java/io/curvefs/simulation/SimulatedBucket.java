@@ -43,7 +43,7 @@ public final class SimulatedBucket {
    * @param error the request fails, before or after its effect
    * @param slowness the request or its response takes up to seconds
    * @param latePut a PUT fails and takes effect afterwards
-   * @param shortPage a listing returns fewer objects than it could
+   * @param shortPage a listing returns fewer objects than it could, or none
    */
   public record Faults(double error, double slowness, double latePut, double shortPage) {
     public static final Faults NONE = new Faults(0, 0, 0, 0);

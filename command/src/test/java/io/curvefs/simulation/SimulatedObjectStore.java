@@ -1,10 +1,12 @@
 package io.curvefs.simulation;
 
+import io.curvefs.objectstore.ListResponse;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.PrefixListing.Position;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
 import java.nio.ByteBuffer;
@@ -23,6 +25,8 @@ import org.jspecify.annotations.Nullable;
  * if the process is suspended or killed.
  */
 final class SimulatedObjectStore implements ObjectStore {
+  private static final int EMPTY_PAGES_MAX = 3;
+
   private static final Duration LATENCY_MIN = Duration.ofMillis(1);
   private static final Duration LATENCY_MAX = Duration.ofMillis(50);
   private static final Duration SLOW_LATENCY_MAX = Duration.ofSeconds(4);
@@ -113,20 +117,27 @@ final class SimulatedObjectStore implements ObjectStore {
   }
 
   @Override
-  public ObjectListPage list(String prefix, @Nullable String startAfter, int limit)
+  public ListResponse requestListing(String prefix, Position from, int limit)
       throws ObjectStoreException {
-    if (limit < 1 || limit > 1000) {
-      throw new IllegalArgumentException("a page of " + limit + " objects");
-    }
     boolean isShort = simulation.chance(bucket.faults().shortPage());
-    int size = isShort ? 1 + simulation.random().nextInt(Math.min(limit, 4)) : limit;
+    int size = isShort ? simulation.random().nextInt(Math.min(limit, 4) + 1) : limit;
+    // Consecutive empty pages stay far below the number at which a listing gives up.
+    if (size == 0 && from.token().length() < EMPTY_PAGES_MAX) {
+      simulation.count("store.empty-page");
+      return request(
+          "listing " + prefix,
+          fails(),
+          () -> new ListResponse(List.of(), true, from.token() + "e"));
+    }
     ObjectListPage page =
         request(
-            "listing " + prefix, fails(), () -> bucket.list(prefix, startAfter, size, backdating));
+            "listing " + prefix,
+            fails(),
+            () -> bucket.list(prefix, from.after(), Math.max(1, size), backdating));
     if (page.more() && size < limit) {
       simulation.count("store.short-page");
     }
-    return page;
+    return new ListResponse(page.objects(), page.more(), "");
   }
 
   private <T extends @Nullable Object> T request(String doing, boolean fails, Supplier<T> effect)

@@ -4,6 +4,7 @@ import io.curvefs.objectstore.ObjectStoreException.Kind;
 import java.nio.ByteBuffer;
 import java.time.Instant;
 import java.util.List;
+import java.util.Optional;
 import java.util.Random;
 import java.util.UUID;
 import java.util.random.RandomGenerator;
@@ -44,7 +45,7 @@ public final class BucketProbe {
       throws ObjectStoreException {
     requireSame(store, key, content, 0, PROBE_BYTES);
     requireSame(store, key, content, 100, 1000);
-    requireListed(key, store.list(key, null, 1));
+    requireListed(key, store.find(key).isPresent());
   }
 
   /** Reads the store's clock by writing, listing and deleting an object under the prefix. */
@@ -52,14 +53,14 @@ public final class BucketProbe {
       throws ObjectStoreException {
     String key = prefix + "probe-" + new UUID(random.nextLong(), random.nextLong());
     store.putAndWait(key, List.of(ByteBuffer.allocate(1)));
-    ObjectListPage page = store.list(key, null, 1);
+    Optional<ObjectListPage.ListedObject> listed = store.find(key);
     store.delete(List.of(key));
-    requireListed(key, page);
-    return page.objects().get(0).modified();
+    requireListed(key, listed.isPresent());
+    return listed.orElseThrow().modified();
   }
 
-  private static void requireListed(String key, ObjectListPage page) throws ObjectStoreException {
-    if (page.objects().isEmpty()) {
+  private static void requireListed(String key, boolean isListed) throws ObjectStoreException {
+    if (!isListed) {
       throw new ObjectStoreException(
           Kind.REJECTED,
           "object '"

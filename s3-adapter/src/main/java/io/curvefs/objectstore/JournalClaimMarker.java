@@ -19,7 +19,6 @@ import java.util.regex.Pattern;
  */
 public record JournalClaimMarker(String fsUuid, String journal, int session, int bytes) {
   private static final Pattern NAME = Pattern.compile("([0-9a-f]{16})_([1-9][0-9]{0,9})");
-  private static final int PAGE = 1000;
   private static final int ID_BYTES = 8;
   private static final int BYTES_MAX = 8192;
 
@@ -35,22 +34,19 @@ public record JournalClaimMarker(String fsUuid, String journal, int session, int
       throws ObjectStoreException {
     String prefix = ObjectKeys.journals(fsUuid);
     List<JournalClaimMarker> claims = new ArrayList<>();
-    String after = null;
-    do {
-      ObjectListPage page = store.list(prefix, after, PAGE);
-      for (ObjectListPage.ListedObject item : page.objects()) {
-        Matcher name = NAME.matcher(item.key().substring(prefix.length()));
-        if (name.matches() && Long.parseLong(name.group(2)) <= Integer.MAX_VALUE) {
-          claims.add(
-              new JournalClaimMarker(
-                  fsUuid,
-                  name.group(1),
-                  Integer.parseInt(name.group(2)),
-                  (int) Math.min(item.bytes(), Integer.MAX_VALUE)));
-        }
+
+    for (ObjectListPage.ListedObject item : store.listAll(prefix)) {
+      Matcher name = NAME.matcher(item.key().substring(prefix.length()));
+      if (name.matches() && Long.parseLong(name.group(2)) <= Integer.MAX_VALUE) {
+        claims.add(
+            new JournalClaimMarker(
+                fsUuid,
+                name.group(1),
+                Integer.parseInt(name.group(2)),
+                (int) Math.min(item.bytes(), Integer.MAX_VALUE)));
       }
-      after = page.next();
-    } while (after != null);
+    }
+
     return claims;
   }
 

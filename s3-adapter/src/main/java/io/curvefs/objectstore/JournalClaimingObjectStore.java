@@ -1,5 +1,6 @@
 package io.curvefs.objectstore;
 
+import io.curvefs.objectstore.PrefixListing.Position;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -14,7 +15,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
-import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -118,9 +118,9 @@ public final class JournalClaimingObjectStore implements ObjectStore {
   }
 
   @Override
-  public ObjectListPage list(String prefix, @Nullable String startAfter, int limit)
+  public ListResponse requestListing(String prefix, Position from, int limit)
       throws ObjectStoreException {
-    return store.list(prefix, startAfter, limit);
+    return store.requestListing(prefix, from, limit);
   }
 
   @Override

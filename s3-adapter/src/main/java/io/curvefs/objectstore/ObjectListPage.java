@@ -7,8 +7,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * One page of a listing, in key order.
  *
- * @param objects the objects of this page, at most the requested number
- * @param more whether more objects follow; if so, this page is not empty
+ * @param objects the objects of this page, fewer than requested only in the last page
+ * @param more whether more objects may follow; if so, this page is not empty
  */
 public record ObjectListPage(List<ListedObject> objects, boolean more) {
 

@@ -1,9 +1,11 @@
 package io.curvefs.objectstore;
 
+import io.curvefs.objectstore.PrefixListing.Position;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import org.jspecify.annotations.Nullable;
@@ -105,24 +107,38 @@ public interface ObjectStore extends AutoCloseable {
   void delete(Collection<String> keys) throws ObjectStoreException;
 
   /**
-   * Lists objects in key order. Blocks the calling thread.
+   * Sends one list request, whose response may be short or empty. Blocks the calling thread. Only
+   * {@link #list} and stores that wrap another one call this.
+   *
+   * @param limit the maximum number of objects, 1 to 1000
+   */
+  ListResponse requestListing(String prefix, Position from, int limit) throws ObjectStoreException;
+
+  /**
+   * Lists the first {@code limit} objects in key order, or fewer only if no more exist, in as many
+   * requests as the store needs. Blocks the calling thread. Only code that wants a bounded part of
+   * a listing calls this.
    *
    * @param prefix the key prefix; empty for all objects
    * @param startAfter the last key of the previous page, or null for the first page
-   * @param limit the maximum number of objects, 1 to 1000
+   * @param limit 1 to 1000
    */
-  ObjectListPage list(String prefix, @Nullable String startAfter, int limit)
-      throws ObjectStoreException;
+  default ObjectListPage list(String prefix, @Nullable String startAfter, int limit)
+      throws ObjectStoreException {
+    return ListPageReader.read(this, prefix, startAfter == null ? "" : startAfter, limit);
+  }
 
-  /**
-   * Lists all objects under a prefix that has few. Even then one page may not suffice, because a
-   * store can return fewer objects than requested.
-   */
+  /** Looks up one object in a listing, where it precedes all other keys that start with its key. */
+  default Optional<ObjectListPage.ListedObject> find(String key) throws ObjectStoreException {
+    return list(key, null, 1).objects().stream().filter(one -> one.key().equals(key)).findAny();
+  }
+
+  /** Lists all objects under a prefix that has few enough to fit in memory. */
   default List<ObjectListPage.ListedObject> listAll(String prefix) throws ObjectStoreException {
     List<ObjectListPage.ListedObject> objects = new ArrayList<>();
     String after = null;
     do {
-      ObjectListPage page = list(prefix, after, 1000);
+      ObjectListPage page = list(prefix, after, PrefixListing.PAGE_OBJECTS_MAX);
       objects.addAll(page.objects());
       after = page.next();
     } while (after != null);

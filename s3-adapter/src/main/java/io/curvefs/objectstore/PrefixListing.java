@@ -34,9 +34,18 @@ public interface PrefixListing {
   /** Returns a page of at most {@code limit} objects. */
   Page list(Position from, int limit) throws ObjectStoreException;
 
-  /** Whether one request shows that there are no objects. */
+  /** Whether there are no objects. An empty page does not show that, unless it is the last. */
   default boolean isEmpty() throws ObjectStoreException {
-    Page first = list(Position.after(""), 1);
-    return first.objects().isEmpty() && first.next() == null;
+    Position from = Position.after("");
+    for (int i = 0; i < ListPageReader.EMPTY_RESPONSES_MAX; i++) {
+      Page page = list(from, 1);
+      if (!page.objects().isEmpty() || page.next() == null) {
+        return page.objects().isEmpty();
+      }
+      from = page.next();
+    }
+    throw new ObjectStoreException(
+        ObjectStoreException.Kind.REJECTED,
+        "the listing does not advance: the store reports more results but sends only empty pages");
   }
 }

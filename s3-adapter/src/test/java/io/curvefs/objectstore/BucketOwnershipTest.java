@@ -30,7 +30,6 @@ class BucketOwnershipTest {
   void a_revocation_is_found_if_the_store_returns_short_pages() throws IOException {
     old.renew();
     next.takeOver();
-    store.limitPages(1);
 
     assertThat(old.status()).isEqualTo(BucketOwnership.Status.REVOKED);
   }

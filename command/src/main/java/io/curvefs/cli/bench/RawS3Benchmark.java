@@ -20,7 +20,6 @@ import java.util.zip.CRC32C;
 final class RawS3Benchmark implements AutoCloseable {
   static final int OBJECT_BYTES = 4 << 20;
   static final int IN_FLIGHT = 8;
-  private static final int LIST_MAX = 1000;
 
   private final String prefix = "bench-" + UUID.randomUUID() + "/";
   private final ObjectStore store;
@@ -99,14 +98,7 @@ final class RawS3Benchmark implements AutoCloseable {
 
   /** Deletes everything written so far. */
   void clear() throws ObjectStoreException {
-    ObjectListPage page;
-    do {
-      page = store.list(prefix, null, LIST_MAX);
-      List<String> keys = page.objects().stream().map(ObjectListPage.ListedObject::key).toList();
-      if (!keys.isEmpty()) {
-        store.delete(keys);
-      }
-    } while (page.more());
+    store.delete(store.listAll(prefix).stream().map(ObjectListPage.ListedObject::key).toList());
   }
 
   @Override

@@ -302,7 +302,7 @@ public final class ObjectIntegrityCheck {
       boolean isIntact = size == suspect.object.blockLength() && InlineBlocks.isIntact(inline);
       return new RecheckResult(suspect, isIntact ? null : DamageKind.CORRUPT, size);
     }
-    Optional<ObjectListPage.ListedObject> found = BucketBatchLister.stat(store, suspect.object);
+    Optional<ObjectListPage.ListedObject> found = store.find(ObjectKeys.block(suspect.object));
     if (found.isEmpty()) {
       return new RecheckResult(suspect, DamageKind.MISSING, 0);
     }

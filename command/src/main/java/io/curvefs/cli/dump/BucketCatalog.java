@@ -158,8 +158,7 @@ record BucketCatalog(S3Prefix url, List<Entry> entries) {
       }
     }
     String key = ObjectKeys.marker(uuid);
-    List<ObjectListPage.ListedObject> found = store.list(key, null, 1).objects();
-    long bytes = found.isEmpty() ? 0 : found.get(0).bytes();
+    long bytes = store.find(key).map(ObjectListPage.ListedObject::bytes).orElse(0L);
     if (bytes == 0 || bytes > MARKER_BYTES_MAX) {
       return Optional.empty();
     }

@@ -107,7 +107,7 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
       throws IOException {
     String uuid = dump.header().uuid();
     String marker = ObjectKeys.marker(uuid);
-    if (objects.list(marker, null, 1).objects().isEmpty()) {
+    if (objects.find(marker).isEmpty()) {
       throw new IOException(
           "bucket %s has no objects of file system '%s' (%s): specify the bucket that has them"
               .formatted(store.getBucket(), dump.header().name(), marker));

@@ -1,26 +1,19 @@
 package io.curvefs.cli.dump;
 
+import io.curvefs.cli.inspect.BucketBatchLister;
 import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
-import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.Extent;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
-import java.util.ArrayDeque;
 import java.util.Arrays;
 import java.util.BitSet;
 import java.util.HashSet;
 import java.util.List;
-import java.util.Objects;
-import java.util.Queue;
 import java.util.Set;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
 import java.util.function.LongConsumer;
 import java.util.stream.IntStream;
 import java.util.stream.LongStream;
@@ -30,14 +23,6 @@ import java.util.stream.LongStream;
  * and their highest IDs. Uses 8 bytes per object. Not thread-safe.
  */
 public final class DumpObjectReferences {
-  private static final int KEYS_PER_PAGE = 1000;
-  private static final int LISTINGS_AT_ONCE = 8;
-
-  /**
-   * The number of prefixes over which {@link ObjectKeys} spreads blocks. Each is listed separately.
-   */
-  private static final int PREFIXES = 256;
-
   /** See {@link io.curvefs.id.SliceId}. */
   private static final long BY_LEADER = 1L << 62;
 
@@ -158,45 +143,13 @@ public final class DumpObjectReferences {
     found.clear();
     found.or(supplied);
     foundCount = found.cardinality();
-    ExecutorService threads = Executors.newFixedThreadPool(LISTINGS_AT_ONCE);
-    try {
-      Queue<PendingListing> listings = new ArrayDeque<>();
-      int begun = 0;
-      while (begun < PREFIXES || !listings.isEmpty()) {
-        while (begun < PREFIXES && listings.size() < LISTINGS_AT_ONCE) {
-          String prefix = ObjectKeys.data(uuid) + "%02x/".formatted(begun++);
-          listings.add(
-              new PendingListing(
-                  prefix, threads.submit(() -> store.list(prefix, null, KEYS_PER_PAGE))));
-        }
-        PendingListing listing = listings.remove();
-        ObjectListPage page = listing.await();
-        if (page.more()) {
-          listings.add(
-              new PendingListing(
-                  listing.prefix,
-                  threads.submit(() -> store.list(listing.prefix, page.next(), KEYS_PER_PAGE))));
-        }
-        page.objects().forEach(this::markFound);
-        progress.accept(foundCount);
-      }
-    } finally {
-      threads.shutdownNow();
-    }
-  }
-
-  /** A list request in flight. */
-  private record PendingListing(String prefix, Future<ObjectListPage> page) {
-    ObjectListPage await() throws IOException {
-      try {
-        return page.get();
-      } catch (InterruptedException e) {
-        Thread.currentThread().interrupt();
-        throw ObjectStoreException.interrupted("listing '" + prefix + "'", e);
-      } catch (ExecutionException e) {
-        throw new IOException(Objects.requireNonNullElse(e.getCause(), e).getMessage(), e);
-      }
-    }
+    BucketBatchLister.forEachPage(
+        store,
+        uuid,
+        page -> {
+          page.forEach(this::markFound);
+          progress.accept(foundCount);
+        });
   }
 
   private void markFound(ObjectListPage.ListedObject item) {

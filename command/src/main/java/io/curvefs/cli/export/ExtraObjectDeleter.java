@@ -3,9 +3,8 @@ package io.curvefs.cli.export;
 import io.curvefs.cli.export.ExportFileStatus.EntryType;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.objectstore.ParallelLister;
 import io.curvefs.objectstore.PrefixListing;
-import io.curvefs.objectstore.PrefixListing.Page;
-import io.curvefs.objectstore.PrefixListing.Position;
 import io.curvefs.objectstore.SourceObject;
 import io.curvefs.objectstore.s3.S3TargetBucket;
 import java.io.IOException;
@@ -44,19 +43,16 @@ final class ExtraObjectDeleter {
 
   void run(PrefixListing listing, ExportTargetGuard guard, ExportWorkers workers)
       throws IOException {
-    for (Position at = Position.after(""); at != null; ) {
-      workers.requireRunning();
-      Page page = listing.list(at, PrefixListing.PAGE_OBJECTS_MAX);
-      for (SourceObject object : page.objects()) {
-        if (!guard.isInFileSystem(object.key())) {
-          workers.start(() -> deleteIfExtra(object));
-        }
-      }
-      if (at.equals(page.next())) {
-        throw new IOException("the store's listing does not advance");
-      }
-      at = page.next();
-    }
+    new ParallelLister(listing, prefix, 1)
+        .run(
+            page -> {
+              workers.requireRunning();
+              for (SourceObject object : page) {
+                if (!guard.isInFileSystem(object.key())) {
+                  workers.start(() -> deleteIfExtra(object));
+                }
+              }
+            });
   }
 
   private void deleteIfExtra(SourceObject object) throws IOException {

@@ -5,19 +5,20 @@ import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
-import io.curvefs.objectstore.ObjectStoreException;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Lists a file system's objects in batches that fit in memory. Comparing them with the metadata
- * takes one full metadata scan per batch. Not thread-safe.
+ * Lists a file system's blocks: all at once in any order, or in key order in batches that fit in
+ * memory. Comparing batches with the metadata takes one full metadata scan per batch. Not
+ * thread-safe.
  */
 public final class BucketBatchLister {
   /** Leaves room for growing the arrays, and for the rest of the command. */
@@ -29,7 +30,7 @@ public final class BucketBatchLister {
   public static final int PAGE = 1000;
 
   private static final int DIRECTORIES = 256;
-  private static final int DIRECTORIES_AHEAD = 8;
+  private static final int DIRECTORIES_AHEAD = 16;
 
   private final ObjectStore store;
   private final String fsUuid;
@@ -99,7 +100,7 @@ public final class BucketBatchLister {
       Class<M> marks, Function<ObjectListPage.ListedObject, M> first) throws IOException {
     ListedObjects<M> run = new ListedObjects<>(fsUuid, marks);
     while (hasNext() && run.size() < objectsMax) {
-      for (ObjectListPage.ListedObject item : nextPage()) {
+      for (ObjectListPage.ListedObject item : nextPage(true)) {
         lastKey = item.key();
         Optional<DataObjectKey> block = block(fsUuid, item.key());
         if (block.isPresent()) {
@@ -114,34 +115,43 @@ public final class BucketBatchLister {
     return run;
   }
 
+  /** Passes all objects to the calling thread, page by page, from many directories at a time. */
+  public static void forEachPage(
+      ObjectStore store, String fsUuid, Consumer<List<ObjectListPage.ListedObject>> pages)
+      throws IOException {
+    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(DIRECTORIES_AHEAD)) {
+      BucketBatchLister lister =
+          new BucketBatchLister(store, fsUuid, threads, PAGE, TaskProgressListener.NONE);
+      while (lister.hasNext()) {
+        pages.accept(lister.nextPage(false));
+      }
+    }
+  }
+
   /** Parses a key; empty if this file system could not have written it. */
   static Optional<DataObjectKey> block(String fsUuid, String key) {
     return ObjectKeys.parseBlock(key)
         .filter(block -> block.fsUuid().equals(fsUuid) && ListedObjects.isPossible(block));
   }
 
-  private List<ObjectListPage.ListedObject> nextPage() throws IOException {
+  private List<ObjectListPage.ListedObject> nextPage(boolean inKeyOrder) throws IOException {
     while (!prefixes.isEmpty() && inFlight.size() < DIRECTORIES_AHEAD) {
       inFlight.add(requestPage(prefixes.remove(), null));
     }
     PendingPage first = inFlight.remove();
     ObjectListPage page = threads.await(first.page);
     if (page.more()) {
-      inFlight.push(requestPage(first.prefix, page.next()));
+      PendingPage next = requestPage(first.prefix, page.next());
+      if (inKeyOrder) {
+        inFlight.addFirst(next);
+      } else {
+        inFlight.addLast(next);
+      }
     }
     return page.objects();
   }
 
   private PendingPage requestPage(String prefix, @Nullable String after) {
     return new PendingPage(prefix, threads.submit(() -> store.list(prefix, after, PAGE)));
-  }
-
-  /** Fetches the current state of one object; empty if it does not exist. */
-  public static Optional<ObjectListPage.ListedObject> stat(ObjectStore store, DataObjectKey block)
-      throws ObjectStoreException {
-    String key = ObjectKeys.block(block);
-    return store.list(key, null, 1).objects().stream()
-        .filter(item -> item.key().equals(key))
-        .findAny();
   }
 }

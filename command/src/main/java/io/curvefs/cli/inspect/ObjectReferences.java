@@ -3,6 +3,7 @@ package io.curvefs.cli.inspect;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.DataObjectKey;
+import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.ScanChunks;
@@ -66,7 +67,7 @@ public record ObjectReferences(
     boolean isInline =
         files.size() == 1
             && reads.inlineBlock(new InodeId(files.keySet().iterator().next()), object).isPresent();
-    ObjectListPage.ListedObject stored = BucketBatchLister.stat(store, object).orElse(null);
+    ObjectListPage.ListedObject stored = store.find(ObjectKeys.block(object)).orElse(null);
     return new ObjectReferences(stored, files, files.isEmpty() && has(garbage, object), isInline);
   }
 

@@ -13,7 +13,6 @@ class ObjectOwnershipClaimsTest {
     MemoryObjectStore store = new MemoryObjectStore();
     String uuid = new UUID(1, 1).toString();
     new ObjectOwnershipClaims(store, uuid, "release", "b").claim("token");
-    store.limitPages(1); // the first page then has only the new claim
 
     assertThatThrownBy(() -> new ObjectOwnershipClaims(store, uuid, "release", "a").claim("token"))
         .hasMessageContaining("claimed by a load into cluster b");

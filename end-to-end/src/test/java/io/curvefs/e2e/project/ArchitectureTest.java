@@ -24,6 +24,8 @@ import com.tngtech.archunit.lang.ArchRule;
 import com.tngtech.archunit.lang.ConditionEvents;
 import com.tngtech.archunit.lang.SimpleConditionEvent;
 import io.curvefs.localcluster.CurvefsHome;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.PrefixListing;
 import java.time.Clock;
 import java.util.Arrays;
 import java.util.Map;
@@ -505,6 +507,26 @@ class ArchitectureTest {
                   .and(not(SYSTEM_ADAPTERS)))
           .should(new BypassTheScheduler());
 
+  /** A response may be short or empty although more objects follow. */
+  @ArchTest
+  static final ArchRule onlyPageReadersSendSingleListRequests =
+      onlyCalledBy(
+          ObjectStore.class,
+          "requestListing",
+          "ListPageReader|AddressingStyleDetector|ThrottledObjectStore|JournalClaimingObjectStore");
+
+  @ArchTest
+  static final ArchRule onlyTheListerReadsPagesOfOtherBuckets =
+      onlyCalledBy(PrefixListing.class, "list", "PrefixListing|ParallelLister");
+
+  /** Other code uses {@code find}, {@code listAll} or {@code BucketBatchLister}. */
+  @ArchTest
+  static final ArchRule onlyListedClassesReadPartOfAListing =
+      onlyCalledBy(
+          ObjectStore.class,
+          "list",
+          "ObjectStore|BucketBatchLister|LeakedObjectSweep|BucketCatalog|BucketClientCache|BucketContentCheck");
+
   @ArchTest
   static final ArchRule packagesFormNoCycle =
       slices().matching("io.curvefs.(**)").should().beFreeOfCycles();
@@ -564,6 +586,18 @@ class ArchitectureTest {
         .should()
         .dependOnClassesThat()
         .resideInAPackage(library);
+  }
+
+  private static ArchRule onlyCalledBy(Class<?> owner, String method, String callers) {
+    return noClasses()
+        .that(not(nameMatching(".*[.](" + callers + ")([$].*)?")))
+        .should()
+        .accessTargetWhere(
+            DescribedPredicate.describe(
+                "the target is " + owner.getSimpleName() + "." + method,
+                access ->
+                    access.getName().equals(method)
+                        && access.getTargetOwner().isAssignableTo(owner)));
   }
 
   private static String[] join(String[] some, String... more) {

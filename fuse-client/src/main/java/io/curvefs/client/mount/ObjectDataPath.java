@@ -253,7 +253,7 @@ final class ObjectDataPath implements DataPath {
     String marker = ObjectKeys.marker(fileSystem.getUuid());
     try (ObjectStore check =
         S3ObjectStore.open(location, limits(options).withTotalTimeout(options.startMax()))) {
-      if (check.list(marker, null, 1).objects().isEmpty()) {
+      if (check.find(marker).isEmpty()) {
         throw new IOException(
             ("bucket %s has no objects of file system '%s' (%s): check whether it was emptied"
                     + " or is a different bucket with the same name")

@@ -4,10 +4,11 @@ import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.throttle.BandwidthLimit;
 import io.curvefs.client.throttle.ByteRateLimiter;
-import io.curvefs.objectstore.ObjectListPage;
+import io.curvefs.objectstore.ListResponse;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.PrefixListing.Position;
 import io.curvefs.runtime.io.ChecksummedBuffers;
 import java.nio.ByteBuffer;
 import java.util.Collection;
@@ -16,7 +17,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Applies a mount's bandwidth limits. A request waits before it reaches the store, so the wait does
@@ -141,9 +141,9 @@ final class ThrottledObjectStore implements ObjectStore {
   }
 
   @Override
-  public ObjectListPage list(String prefix, @Nullable String startAfter, int limit)
+  public ListResponse requestListing(String prefix, Position from, int limit)
       throws ObjectStoreException {
-    return store.list(prefix, startAfter, limit);
+    return store.requestListing(prefix, from, limit);
   }
 
   @Override

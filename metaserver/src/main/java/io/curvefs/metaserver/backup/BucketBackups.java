@@ -1,7 +1,6 @@
 package io.curvefs.metaserver.backup;
 
 import io.curvefs.objectstore.ObjectKeys;
-import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectListPage.ListedObject;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.BackupManifest;
@@ -40,7 +39,6 @@ public record BucketBackups(ObjectStore store, String uuid) {
       DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss.SSSX", Locale.ROOT).withZone(ZoneOffset.UTC);
   private static final Pattern KEY =
       Pattern.compile("([0-9]{8}T[0-9]{6}[.][0-9]{3}Z)/(?:[0-9]{6,}|" + MANIFEST + ")");
-  private static final int PAGE_KEYS = 1000;
   private static final int BUFFER_BYTES = 1 << 16;
 
   /**
@@ -70,22 +68,19 @@ public record BucketBackups(ObjectStore store, String uuid) {
     String prefix = ObjectKeys.backups(uuid);
     Map<String, List<String>> parts = new TreeMap<>(Comparator.reverseOrder());
     Map<String, ListedObject> manifests = new HashMap<>();
-    String after = null;
-    do {
-      ObjectListPage page = store.list(prefix, after, PAGE_KEYS);
-      for (ListedObject object : page.objects()) {
-        Matcher key = KEY.matcher(object.key().substring(prefix.length()));
-        if (key.matches()) {
-          List<String> keys = parts.computeIfAbsent(key.group(1), name -> new ArrayList<>());
-          if (object.key().endsWith(MANIFEST)) {
-            manifests.put(key.group(1), object);
-          } else {
-            keys.add(object.key());
-          }
+
+    for (ListedObject object : store.listAll(prefix)) {
+      Matcher key = KEY.matcher(object.key().substring(prefix.length()));
+      if (key.matches()) {
+        List<String> keys = parts.computeIfAbsent(key.group(1), name -> new ArrayList<>());
+        if (object.key().endsWith(MANIFEST)) {
+          manifests.put(key.group(1), object);
+        } else {
+          keys.add(object.key());
         }
       }
-      after = page.next();
-    } while (after != null);
+    }
+
     return parts.entrySet().stream()
         .map(each -> new Listed(each.getKey(), each.getValue(), manifests.get(each.getKey())))
         .toList();

@@ -21,6 +21,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 
@@ -151,12 +152,12 @@ final class BucketClientCache
     try {
       factory.requireListable(config, marker);
       try (ObjectStore store = open(config)) {
-        List<ObjectListPage.ListedObject> found = store.list(marker, null, 1).objects();
+        Optional<ObjectListPage.ListedObject> found = store.find(marker);
         if (found.isEmpty()) {
           throw new IOException("the marker object " + marker + " was not found");
         }
         store.get(
-            marker, Math.toIntExact(found.get(0).bytes()), 0, 1, List.of(ByteBuffer.allocate(1)));
+            marker, Math.toIntExact(found.get().bytes()), 0, 1, List.of(ByteBuffer.allocate(1)));
       }
     } catch (IllegalArgumentException e) {
       throw new IOException(e.getMessage(), e);

@@ -36,7 +36,7 @@ record BucketContentCheck(FileSystem fileSystem, String location, ObjectStore st
    */
   void requireObjectsOf(ObjectStoreFactory factory, ObjectStoreConfig before) throws IOException {
     String marker = ObjectKeys.marker(fileSystem.getUuid());
-    if (store.list(marker, null, 1).objects().isEmpty()) {
+    if (store.find(marker).isEmpty()) {
       List<ListedObject> others = store.list("", null, 1).objects();
       throw new IOException(
           location
@@ -58,7 +58,7 @@ record BucketContentCheck(FileSystem fileSystem, String location, ObjectStore st
     }
   }
 
-  private void requireSample(ObjectStore old, String prefix) throws IOException {
+  void requireSample(ObjectStore old, String prefix) throws IOException {
     List<String> expected = keys(old, prefix);
     if (expected.isEmpty()) {
       return;

@@ -12,11 +12,12 @@ import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.LocalGroup;
+import io.curvefs.objectstore.ListResponse;
 import io.curvefs.objectstore.ObjectKeys;
-import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.PrefixListing.Position;
 import io.curvefs.objectstore.SliceCopier;
 import io.curvefs.objectstore.testing.MemoryObjectStore;
 import io.curvefs.proto.Chunk;
@@ -115,9 +116,9 @@ class ChunkCompactorTest {
         }
 
         @Override
-        public ObjectListPage list(String prefix, String startAfter, int limit)
+        public ListResponse requestListing(String prefix, Position from, int limit)
             throws ObjectStoreException {
-          return bucket.list(prefix, startAfter, limit);
+          return bucket.requestListing(prefix, from, limit);
         }
 
         @Override

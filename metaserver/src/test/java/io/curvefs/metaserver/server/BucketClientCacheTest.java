@@ -7,6 +7,7 @@ import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
+import io.curvefs.objectstore.testing.MemoryObjectStore;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.net.InetAddress;
@@ -83,6 +84,23 @@ class BucketClientCacheTest {
       copy.putAndWait(block, body);
       assertThat(buckets.verifyNewLocation(train, next)).isEqualTo(next);
     }
+  }
+
+  @Test
+  void short_and_empty_pages_hide_no_object_that_a_copy_lacks() throws Exception {
+    ObjectStore old = new MemoryObjectStore();
+    ObjectStore copy = new MemoryObjectStore();
+    String directory = ObjectKeys.data(UUID) + "00/";
+    for (String key : List.of(directory + "a", directory + "b")) {
+      old.putAndWait(key, List.of(ByteBuffer.allocate(1)));
+      copy.putAndWait(key, List.of(ByteBuffer.allocate(1)));
+    }
+    copy.delete(List.of(directory + "b"));
+    FileSystem train = in(at("http://old.test", "old"));
+
+    assertThatThrownBy(
+            () -> new BucketContentCheck(train, "the copy", copy).requireSample(old, directory))
+        .hasMessageContainingAll("incomplete copy", directory + "b");
   }
 
   @Test

@@ -3,6 +3,7 @@ package io.curvefs.objectstore.s3;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
+import io.curvefs.objectstore.PrefixListing.Position;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.time.Duration;
@@ -27,7 +28,7 @@ public final class AddressingStyleDetector {
   public static void probe(S3Location location, String prefix) throws ObjectStoreException {
     location.requireGeneralPurposeBucket();
     try (S3ObjectStore store = S3ObjectStore.open(location, LIMITS)) {
-      store.list(prefix, null, 1);
+      store.requestListing(prefix, Position.after(""), 1);
     }
   }
 

@@ -1,9 +1,10 @@
 package io.curvefs.objectstore.s3;
 
-import io.curvefs.objectstore.ObjectListPage;
+import io.curvefs.objectstore.ListResponse;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.PrefixListing.Position;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.runtime.io.ChecksummedBuffers;
 import java.io.IOException;
@@ -11,6 +12,7 @@ import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
+import java.util.Objects;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
@@ -27,14 +29,6 @@ import software.amazon.awssdk.services.s3.S3Client;
 
 /** One bucket of an S3 service. Thread-safe. */
 public final class S3ObjectStore implements ObjectStore {
-
-  private static final int LIST_KEYS_MAX = 1000;
-
-  /**
-   * Limits consecutive empty pages. Some stores return an empty page for each run of deleted keys
-   * that they scan.
-   */
-  private static final int EMPTY_PAGES_MAX = 1000;
 
   /** Number of connection checks per stall timeout. */
   private static final int CHECKS_PER_STALL = 8;
@@ -228,30 +222,19 @@ public final class S3ObjectStore implements ObjectStore {
   }
 
   @Override
-  public ObjectListPage list(String prefix, @Nullable String startAfter, int limit)
+  public ListResponse requestListing(String prefix, Position from, int limit)
       throws ObjectStoreException {
-    if (limit < 1 || limit > LIST_KEYS_MAX) {
-      throw new IllegalArgumentException(
-          "a page of " + limit + " objects; 1 to " + LIST_KEYS_MAX + " are possible");
-    }
     SortedMap<String, String> query = listQuery(prefix, limit);
-    if (startAfter != null) {
-      query.put("start-after", startAfter);
+    if (!from.after().isEmpty()) {
+      query.put("start-after", from.after());
     }
-    String doing = "listing '" + prefix + "'";
-    for (int i = 0; i < EMPTY_PAGES_MAX; i++) {
-      ListObjectsResult page = call(doing, (http, timeLeft) -> http.list(query, timeLeft));
-      if (!page.more() || !page.objects().isEmpty()) {
-        return new ObjectListPage(page.objects(), page.more());
-      }
-      if (page.next() == null) {
-        break;
-      }
-      query.put("continuation-token", page.next());
+    if (!from.token().isEmpty()) {
+      query.put("continuation-token", from.token());
     }
-    throw new ObjectStoreException(
-        ObjectStoreException.Kind.REJECTED,
-        doing + " failed: the store reports more results but sends only empty pages");
+    ListObjectsResult page =
+        call("listing '" + prefix + "'", (http, timeLeft) -> http.list(query, timeLeft));
+    return new ListResponse(
+        page.objects(), page.more(), Objects.requireNonNullElse(page.next(), ""));
   }
 
   private static SortedMap<String, String> listQuery(String prefix, int limit) {

@@ -93,16 +93,11 @@ public final class S3TargetBucket implements AutoCloseable {
     } catch (ObjectStoreException e) {
       // If s3:ListBucket is limited to a prefix, some stores answer 403 for a missing key.
       if (hasStatus(e, HttpStatus.SC_NOT_FOUND)
-          || (hasStatus(e, HttpStatus.SC_FORBIDDEN) && !isListed(key))) {
+          || (hasStatus(e, HttpStatus.SC_FORBIDDEN) && control.find(key).isEmpty())) {
         return Optional.empty();
       }
       throw e;
     }
-  }
-
-  /** A key precedes all others that start with it. */
-  private boolean isListed(String key) throws ObjectStoreException {
-    return control.list(key, null, 1).objects().stream().anyMatch(first -> first.key().equals(key));
   }
 
   private static boolean hasStatus(ObjectStoreException failure, int status) {

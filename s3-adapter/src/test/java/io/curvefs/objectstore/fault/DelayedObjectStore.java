@@ -1,16 +1,16 @@
 package io.curvefs.objectstore.fault;
 
-import io.curvefs.objectstore.ObjectListPage;
+import io.curvefs.objectstore.ListResponse;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.PrefixListing.Position;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import org.jspecify.annotations.Nullable;
 
 /**
  * A store that takes its time: every operation first waits for the latency. Any number of threads
@@ -82,10 +82,10 @@ public final class DelayedObjectStore implements ObjectStore {
   }
 
   @Override
-  public ObjectListPage list(String prefix, @Nullable String startAfter, int limit)
+  public ListResponse requestListing(String prefix, Position from, int limit)
       throws ObjectStoreException {
     pause.lasting(latency).join();
-    return store.list(prefix, startAfter, limit);
+    return store.requestListing(prefix, from, limit);
   }
 
   @Override

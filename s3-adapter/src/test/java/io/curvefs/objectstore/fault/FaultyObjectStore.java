@@ -1,11 +1,12 @@
 package io.curvefs.objectstore.fault;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.objectstore.ObjectListPage;
+import io.curvefs.objectstore.ListResponse;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.PrefixListing.Position;
 import io.curvefs.objectstore.fault.FaultScript.Effect;
 import io.curvefs.objectstore.fault.FaultScript.Fault;
 import java.nio.ByteBuffer;
@@ -158,13 +159,13 @@ public final class FaultyObjectStore implements ObjectStore {
   }
 
   @Override
-  public ObjectListPage list(String prefix, @Nullable String startAfter, int limit)
+  public ListResponse requestListing(String prefix, Position from, int limit)
       throws ObjectStoreException {
-    ObjectListPage[] page = new ObjectListPage[1];
+    ListResponse[] page = new ListResponse[1];
     run(
         Operation.LIST,
         script.next(Operation.LIST),
-        () -> page[0] = store.list(prefix, startAfter, limit));
+        () -> page[0] = store.requestListing(prefix, from, limit));
     return page[0];
   }
 

@@ -172,8 +172,15 @@ class S3AnswersTest {
     first.add(page("<NextContinuationToken>1</NextContinuationToken>"));
     first.add(page("<NextContinuationToken>2</NextContinuationToken>"));
     answer = page("<Contents><Key>k</Key><Size>1</Size></Contents>");
-    assertThat(store.list("", null, 10).next()).isEqualTo("k");
+    assertThat(store.list("", null, 1).next()).isEqualTo("k");
     assertThat(requests).hasSize(3);
+  }
+
+  @Test
+  void a_store_that_repeats_a_page_fails_the_listing() {
+    status = 200;
+    answer = page("<Contents><Key>k</Key><Size>1</Size></Contents>");
+    assertThatThrownBy(() -> store.listAll("")).hasMessageContaining("repeats earlier ones");
   }
 
   @Test

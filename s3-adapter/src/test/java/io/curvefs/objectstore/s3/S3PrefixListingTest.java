@@ -63,6 +63,17 @@ class S3PrefixListingTest {
   }
 
   @Test
+  void an_empty_first_page_does_not_decide_whether_a_prefix_is_empty() throws IOException {
+    s3.enable(Quirk.EMPTY_PAGES);
+    try (S3PrefixListing listing =
+        S3PrefixListing.open(s3.location("datasets"), PREFIX, false, 1)) {
+      assertThat(listing.isEmpty()).isTrue();
+      bucket.put(PREFIX + "a", "a");
+      assertThat(listing.isEmpty()).isFalse();
+    }
+  }
+
+  @Test
   void a_versioned_bucket_lists_the_current_versions_if_it_allows_that() throws IOException {
     bucket.put(PREFIX + "before", "1");
     bucket.putArchived(PREFIX + "cold", new byte[1], "DEEP_ARCHIVE");

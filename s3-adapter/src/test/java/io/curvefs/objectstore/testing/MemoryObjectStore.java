@@ -1,11 +1,13 @@
 package io.curvefs.objectstore.testing;
 
+import io.curvefs.objectstore.ListResponse;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.ObjectStoreMetrics.Verb;
+import io.curvefs.objectstore.PrefixListing.Position;
 import java.nio.ByteBuffer;
 import java.time.Clock;
 import java.time.Instant;
@@ -20,7 +22,8 @@ import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * A bucket in memory. Puts complete at once on the calling thread. Any number of threads may use
- * it. {@link #rewrites} tells whether somebody broke the rule that objects are written once.
+ * it. {@link #rewrites} tells whether somebody broke the rule that objects are written once. Its
+ * listings alternate between empty pages and pages of one object, as those of a real store may.
  */
 public final class MemoryObjectStore implements ObjectStore {
 
@@ -31,7 +34,6 @@ public final class MemoryObjectStore implements ObjectStore {
   private final AtomicLong rewrites = new AtomicLong();
   private final Clock clock;
   private volatile boolean closed;
-  private volatile int pageSizeMax = Integer.MAX_VALUE;
 
   public MemoryObjectStore() {
     this(Clock.systemUTC());
@@ -44,11 +46,6 @@ public final class MemoryObjectStore implements ObjectStore {
   /** Puts that gave an existing key other bytes; always 0 if CurveFS is right. */
   public long rewrites() {
     return rewrites.get();
-  }
-
-  /** Returns at most this many objects in each page of a listing, as a real store may. */
-  public void limitPages(int size) {
-    pageSizeMax = size;
   }
 
   /** The keys there are now. */
@@ -114,26 +111,29 @@ public final class MemoryObjectStore implements ObjectStore {
   }
 
   @Override
-  public ObjectListPage list(String prefix, String startAfter, int limit)
+  public ListResponse requestListing(String prefix, Position from, int limit)
       throws ObjectStoreException {
-    if (limit < 1 || limit > 1000) {
-      throw new IllegalArgumentException("a page of " + limit + " objects");
-    }
     requireOpen("listing");
     metrics.request(Verb.LIST);
-    boolean fromPrefix = startAfter == null || startAfter.compareTo(prefix) < 0;
-    List<ObjectListPage.ListedObject> found =
-        objects.tailMap(fromPrefix ? prefix : startAfter, fromPrefix).entrySet().stream()
-            .takeWhile(entry -> entry.getKey().startsWith(prefix))
-            .limit(limit + 1L)
-            .map(
-                e ->
-                    new ObjectListPage.ListedObject(
-                        e.getKey(), e.getValue().bytes().length, e.getValue().modified(), false))
-            .toList();
-    int size = Math.min(limit, pageSizeMax);
-    boolean more = found.size() > size;
-    return new ObjectListPage(more ? found.subList(0, size) : found, more);
+    if (from.token().isEmpty()) {
+      return new ListResponse(List.of(), true, "after an empty page");
+    }
+    String key =
+        from.after().compareTo(prefix) < 0
+            ? objects.ceilingKey(prefix)
+            : objects.higherKey(from.after());
+    if (key == null || !key.startsWith(prefix)) {
+      return new ListResponse(List.of(), false, "");
+    }
+    Stored stored = objects.get(key);
+    if (stored == null) { // deleted concurrently
+      return new ListResponse(List.of(), true, from.token());
+    }
+    return new ListResponse(
+        List.of(
+            new ObjectListPage.ListedObject(key, stored.bytes().length, stored.modified(), false)),
+        true,
+        "");
   }
 
   @Override

@@ -11,6 +11,7 @@ import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.ObjectStoreMetrics.Snapshot;
+import io.curvefs.objectstore.PrefixListing.Position;
 import io.curvefs.testing.TestSeed;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -272,7 +273,7 @@ public abstract class ObjectStoreContract {
       store.putAndWait(key, pages(content(BLOCK)));
       read(store, key, BLOCK, 0, BLOCK);
       read(store, key, BLOCK, PAGE, PAGE);
-      store.list(key, null, 1000);
+      store.requestListing(key, Position.after(""), 1000);
       store.delete(List.of(key));
       assertThat(store.metrics().snapshot())
           .isEqualTo(new Snapshot(1, 2, 1, 1, 0, 0, 0, BLOCK, BLOCK + PAGE));

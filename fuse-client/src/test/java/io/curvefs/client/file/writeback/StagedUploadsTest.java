@@ -16,9 +16,10 @@ import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.id.InodeId;
-import io.curvefs.objectstore.ObjectListPage;
+import io.curvefs.objectstore.ListResponse;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.PrefixListing.Position;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.InodeExtras;
@@ -103,7 +104,7 @@ class StagedUploadsTest {
     public void delete(Collection<String> keys) {}
 
     @Override
-    public ObjectListPage list(String prefix, String startAfter, int limit) {
+    public ListResponse requestListing(String prefix, Position from, int limit) {
       throw new UnsupportedOperationException();
     }
 
