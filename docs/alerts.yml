@@ -62,6 +62,14 @@ groups:
           summary: 'File system {{ $labels.file_system }} has had no recorded backup for {{ $value | humanizeDuration }}'
           description: "'curvefs cluster' shows why automatic backups fail. If they are off, run 'curvefs fs set NAME --backup-interval 1h'. After an upgrade, manual backups count only once you have run 'curvefs backup --hold FILE', and only if this version takes them. Both commands rule out a downgrade."
 
+      - alert: CurveFSLaterHistory
+        expr: max without (instance, server_id, version, pod) (curvefs_backup_later_history) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The bucket of file system {{ $labels.file_system }} has a later history than the cluster'
+          description: "The cluster was restored to an older state. It deletes nothing and writes no backup until you choose one of the two, with the commands that 'curvefs cluster' shows."
+
   - name: curvefs-mounts
     rules:
       - alert: CurveFSMountDisconnected

@@ -48,6 +48,21 @@ tests:
               summary: "File system forgotten has had no recorded backup for 3d 0h 0m 0s"
               description: "'curvefs cluster' shows why automatic backups fail. If they are off, run 'curvefs fs set NAME --backup-interval 1h'. After an upgrade, manual backups count only once you have run 'curvefs backup --hold FILE', and only if this version takes them. Both commands rule out a downgrade."
 
+  - name: a later history in the bucket
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_backup_later_history{job="c",instance="s1",file_system="restored"}', values: '1x5 0x5'}
+      - {series: 'curvefs_backup_later_history{job="c",instance="s1",file_system="other"}', values: '0x10'}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: CurveFSLaterHistory
+        exp_alerts:
+          - exp_labels: {severity: critical, job: 'c', file_system: 'restored'}
+            exp_annotations:
+              summary: "The bucket of file system restored has a later history than the cluster"
+              description: "The cluster was restored to an older state. It deletes nothing and writes no backup until you choose one of the two, with the commands that 'curvefs cluster' shows."
+      - {eval_time: 8m, alertname: CurveFSLaterHistory, exp_alerts: []}
+
   - name: a metaserver that is down is told, a mount that has ended is not
     interval: 1m
     input_series:

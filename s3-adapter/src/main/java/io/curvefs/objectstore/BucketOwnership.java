@@ -7,18 +7,29 @@ import java.time.Instant;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.NavigableMap;
+import java.util.TreeMap;
+import java.util.function.BinaryOperator;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Records in a bucket which clusters use a file system, and which have lost it to a recovery. Only
  * the keys and the modification times of these objects have a meaning:
  *
  * <pre>
- * &lt;uuid&gt;/clusters/&lt;cluster&gt;.heartbeat   rewritten periodically by that cluster
- * &lt;uuid&gt;/clusters/&lt;cluster&gt;.revoked     that cluster must not change the bucket any more
+ * &lt;uuid&gt;/clusters/&lt;cluster&gt;.heartbeat     written once, so that 0.4 revokes the right name
+ * &lt;uuid&gt;/clusters/&lt;cluster&gt;.&lt;n&gt;.heartbeat   rewritten periodically by that cluster
+ * &lt;uuid&gt;/clusters/&lt;cluster&gt;.revoked       that cluster must not change the bucket any more
  * </pre>
  *
- * Thread-safe. Calls block and can be retried.
+ * The number {@code n} grows every hour, because stores limit the versions of one key. It is the
+ * store's time in seconds when the key was chosen, or the previous number plus one.
+ *
+ * <p>Thread-safe. Calls block and can be retried.
  *
  * @param cluster the UUID of the cluster for which the caller acts
  */
@@ -28,8 +39,12 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
   /** How long a cluster may start deletions after it has found that it is not revoked. */
   public static final Duration LEASE = Duration.ofSeconds(5);
 
+  private static final Logger log = LoggerFactory.getLogger(BucketOwnership.class);
   private static final String HEARTBEAT = ".heartbeat";
   private static final String REVOKED = ".revoked";
+  private static final Pattern HEARTBEAT_NAME =
+      Pattern.compile("([^.]+)(?:[.]([0-9]{1,18}))?[.]heartbeat");
+  private static final long KEY_SECONDS = 3600;
 
   /** A cluster's standing in the bucket. */
   public enum Status {
@@ -70,17 +85,69 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
   }
 
   public void writeHeartbeat() throws ObjectStoreException {
-    put(cluster + HEARTBEAT);
+    Map<String, Instant> objects = list();
+    if (!objects.containsKey(cluster + HEARTBEAT)) {
+      put(cluster + HEARTBEAT);
+    }
+    NavigableMap<Long, Instant> own = new TreeMap<>();
+    objects.forEach(
+        (name, modified) -> {
+          Matcher parts = HEARTBEAT_NAME.matcher(name);
+          if (parts.matches() && parts.group(1).equals(cluster) && parts.group(2) != null) {
+            own.put(Long.parseLong(parts.group(2)), modified);
+          }
+        });
+    Map.Entry<Long, Instant> current = own.lastEntry();
+    if (current == null) {
+      put(numbered(0));
+      return;
+    }
+    long written = current.getValue().getEpochSecond();
+    if (written - current.getKey() >= KEY_SECONDS || !tryPut(numbered(current.getKey()))) {
+      put(numbered(Math.max(written, current.getKey() + 1)));
+      // Only lower numbers are deleted, so concurrent writers leave the highest key in place.
+      tryDelete(own.keySet().stream().map(number -> prefix() + numbered(number)).toList());
+    }
+  }
+
+  private String numbered(long number) {
+    return cluster + "." + number + HEARTBEAT;
+  }
+
+  /** Returns false if the store rejects the key, as it does at its limit of versions. */
+  private boolean tryPut(String name) throws ObjectStoreException {
+    try {
+      put(name);
+      return true;
+    } catch (ObjectStoreException e) {
+      if (e.kind() != ObjectStoreException.Kind.REJECTED) {
+        throw e;
+      }
+      return false;
+    }
+  }
+
+  private void tryDelete(List<String> keys) {
+    try {
+      store.delete(keys);
+    } catch (ObjectStoreException e) {
+      log.debug("old heartbeats stay until the key changes again: {}", e.getMessage());
+    }
   }
 
   /** Returns the heartbeats of the other clusters that are not revoked, newest first. */
   public List<ClusterHeartbeat> otherOwners() throws ObjectStoreException {
     Map<String, Instant> objects = list();
-    return objects.entrySet().stream()
-        .filter(object -> object.getKey().endsWith(HEARTBEAT))
-        .map(
-            object ->
-                new ClusterHeartbeat(object.getKey().replace(HEARTBEAT, ""), object.getValue()))
+    Map<String, Instant> latest = new TreeMap<>();
+    objects.forEach(
+        (name, modified) -> {
+          Matcher parts = HEARTBEAT_NAME.matcher(name);
+          if (parts.matches()) {
+            latest.merge(parts.group(1), modified, BinaryOperator.maxBy(Instant::compareTo));
+          }
+        });
+    return latest.entrySet().stream()
+        .map(object -> new ClusterHeartbeat(object.getKey(), object.getValue()))
         .filter(
             other ->
                 !other.cluster.equals(cluster) && !objects.containsKey(other.cluster + REVOKED))

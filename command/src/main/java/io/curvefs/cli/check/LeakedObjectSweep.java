@@ -5,6 +5,8 @@ import io.curvefs.cli.inspect.ListedObjects;
 import io.curvefs.cli.inspect.ObjectStoreCallPool;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
 import io.curvefs.client.inspect.TaskProgressListener;
+import io.curvefs.metaserver.backup.BackupHistory;
+import io.curvefs.metaserver.backup.BucketBackups;
 import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.JournalClaimMarker;
@@ -37,6 +39,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Consumer;
@@ -160,6 +163,7 @@ public final class LeakedObjectSweep {
     if (options.delete) {
       String cluster = reads.reader().latestRouting().getClusterUuid();
       new BucketOwnership(store, fileSystem.getUuid(), cluster).requireNotRevoked();
+      requireNoLaterHistory();
       ofBucket = ofBucket.with(Fact.BUCKET_REVOKED, false);
     }
     Scheduler scheduler = reads.reader().scheduler();
@@ -192,6 +196,17 @@ public final class LeakedObjectSweep {
                           && !live.contains(claim.session()))
               .map(JournalClaimMarker::key)
               .toList());
+    }
+  }
+
+  /** The objects of a later history look like leaked ones. */
+  private void requireNoLaterHistory() throws IOException {
+    Optional<String> later =
+        BackupHistory.findLater(
+            new BucketBackups(store, fileSystem.getUuid()),
+            () -> reads.reader().latestRouting().getFileSystem());
+    if (later.isPresent()) {
+      throw new IOException(BackupHistory.explain(fileSystem, later.get()));
     }
   }
 

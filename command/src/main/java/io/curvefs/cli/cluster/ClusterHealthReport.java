@@ -164,6 +164,7 @@ final class ClusterHealthReport {
 
   /** Not a problem, because rolling restarts wait for a healthy cluster. */
   private void noteBackups(FileSystemStatus status) {
+    BackupStatusReport.laterHistory(status).ifPresent(notes::add);
     BackupStatusReport.failure(status).ifPresent(notes::add);
     BackupStatusReport.holdLimitWarning(status).ifPresent(notes::add);
   }

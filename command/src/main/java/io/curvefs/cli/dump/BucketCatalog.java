@@ -7,6 +7,7 @@ import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
+import io.curvefs.metaserver.backup.BackupSearch;
 import io.curvefs.metaserver.backup.BucketBackups;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
@@ -23,14 +24,12 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import java.util.TreeSet;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /** The file systems and the backups in a bucket. */
 record BucketCatalog(S3Prefix url, List<Entry> entries) {
-  private static final int PAGE_KEYS = 1000;
   private static final int MARKER_BYTES_MAX = 4096;
   private static final Pattern NAME = Pattern.compile("\"name\": \"([a-z0-9-]+)\"");
 
@@ -92,6 +91,17 @@ record BucketCatalog(S3Prefix url, List<Entry> entries) {
     Instant time() {
       return manifest == null ? listed.time() : TimeFormat.instant(manifest.getHeader().getTime());
     }
+
+    /** Returns where its history starts. Backups with the same text follow from each other. */
+    String history() {
+      if (manifest == null) {
+        return "-";
+      }
+      return manifest.hasResumedFrom()
+          ? "resumed from " + TimeFormat.LOCAL.format(TimeFormat.instant(manifest.getResumedFrom()))
+          : "created "
+              + TimeFormat.LOCAL.format(TimeFormat.instant(manifest.getFileSystem().getCreated()));
+    }
   }
 
   /** Searches the whole bucket, or the one file system whose UUID is the URL's prefix. */
@@ -100,7 +110,9 @@ record BucketCatalog(S3Prefix url, List<Entry> entries) {
     try (ProgressLine progress = new ProgressLine();
         ObjectStoreCallPool threads = new ObjectStoreCallPool(16)) {
       for (String uuid :
-          url.prefix().isEmpty() ? findUuids(store, progress) : Set.of(topOf(url.prefix()))) {
+          url.prefix().isEmpty()
+              ? findUuids(store, progress)
+              : Set.of(BackupSearch.topOf(url.prefix()))) {
         progress.show("listing the backups of " + uuid);
         BucketBackups bucket = new BucketBackups(store, uuid);
         List<Backup> backups = new ArrayList<>();
@@ -117,28 +129,14 @@ record BucketCatalog(S3Prefix url, List<Entry> entries) {
     return new BucketCatalog(url, entries);
   }
 
-  /** Lists at most one page of each top-level directory, however many objects it has. */
   private static Set<String> findUuids(ObjectStore store, ProgressLine progress)
       throws IOException {
-    Set<String> uuids = new TreeSet<>();
-    String after = null;
-    do {
-      ObjectListPage page = store.list("", after, PAGE_KEYS);
-      page.objects().stream()
-          .map(object -> topOf(object.key()))
-          .filter(ObjectKeys::isUuid)
-          .forEach(uuids::add);
-      after = page.next();
-      if (after != null && after.contains("/")) {
-        after = topOf(after) + (char) ('/' + 1);
-      }
-      progress.show("searching the bucket: " + uuids.size() + " file systems");
-    } while (after != null && after.compareTo("g") < 0); // a UUID starts with a hex digit
-    return uuids;
-  }
-
-  static String topOf(String key) {
-    return key.substring(0, Math.max(0, key.indexOf('/')));
+    return BackupSearch.uuids(
+        store,
+        found -> {
+          progress.show("searching the bucket: " + found + " file systems");
+          return true;
+        });
   }
 
   private static Backup readManifest(BucketBackups bucket, BucketBackups.Listed listed) {
@@ -205,6 +203,12 @@ record BucketCatalog(S3Prefix url, List<Entry> entries) {
       JsonObject json =
           new JsonObject().with("backup", backup.name()).with("time", backup.time().toString());
       BackupManifest manifest = backup.manifest;
+      if (manifest != null) {
+        json.put("created", TimeFormat.instant(manifest.getFileSystem().getCreated()).toString());
+        if (manifest.hasResumedFrom()) {
+          json.put("resumed_from", TimeFormat.instant(manifest.getResumedFrom()).toString());
+        }
+      }
       backups.add(
           manifest == null
               ? json.with("error", backup.error)
@@ -222,10 +226,11 @@ record BucketCatalog(S3Prefix url, List<Entry> entries) {
     if (entries.isEmpty()) {
       return url + " has no CurveFS file system";
     }
-    TextTable table = new TextTable("NAME", "UUID", "BACKUP", "AGE", "INODES", "SIZE", "");
+    TextTable table =
+        new TextTable("NAME", "UUID", "BACKUP", "AGE", "INODES", "SIZE", "STATE OF", "HISTORY", "");
     for (Entry entry : entries) {
       if (entry.backups.isEmpty()) {
-        table.row(entry.name, entry.uuid, "-", "-", "-", "-", "no backup");
+        table.row(entry.name, entry.uuid, "-", "-", "-", "-", "-", "-", "no backup");
       }
       for (Backup backup : entry.backups) {
         BackupManifest manifest = backup.manifest;
@@ -236,6 +241,8 @@ record BucketCatalog(S3Prefix url, List<Entry> entries) {
             DurationFormat.approximate(Duration.between(backup.time(), Instant.now())),
             manifest == null ? "-" : manifest.getInodes(),
             manifest == null ? "-" : ByteSize.text(manifest.getLengthBytes()),
+            TimeFormat.LOCAL.format(backup.time()),
+            backup.history(),
             backup.error);
       }
     }

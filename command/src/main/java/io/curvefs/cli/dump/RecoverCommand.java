@@ -261,11 +261,11 @@ public final class RecoverCommand extends MetaServerRequestCommand {
     /** Takes the first backup, which also shows that the metaservers can reach the bucket. */
     private boolean backUp(AdminClient client) {
       try {
-        BucketBackupClient.backUpNow(client, name);
+        BucketBackupClient.keepThisState(client, name, manifest.getHeader().getTime());
         return true;
       } catch (IOException e) {
         System.err.printf(
-            "curvefs: warning: the first backup failed: %s; then run 'curvefs fs backup %s'%n",
+            "curvefs: warning: the first backup failed: %s; then run 'curvefs fs backup %s --keep-this-state'%n",
             e.getMessage(), name);
         return false;
       }
@@ -292,7 +292,8 @@ public final class RecoverCommand extends MetaServerRequestCommand {
         return;
       }
       System.out.printf(
-          "backup %s has the state of %s%n", chosen.name(), TimeFormat.LOCAL.format(chosen.time()));
+          "backup %s has the state of %s, in the history %s%n",
+          chosen.name(), TimeFormat.LOCAL.format(chosen.time()), chosen.history());
       report.print(dryRun ? "would recover" : "recovered");
       if (trashed > 0) {
         System.out.println("not recovered: " + trashed + " in the trash");

@@ -11,23 +11,43 @@ import io.curvefs.proto.BackUpNowReply;
 import io.curvefs.proto.BackUpNowRequest;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystemStatus;
+import io.curvefs.proto.FoundBackup;
 import io.curvefs.proto.SetBackupIntervalRequest;
+import io.curvefs.proto.Timestamp;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.List;
 
 /** Requests backups to a file system's bucket, and changes their interval. */
 public final class BucketBackupClient {
   public static final int DEFAULT_INTERVAL_SECONDS = 3600;
 
   private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
+  private static final Duration SEARCH_TIMEOUT = Duration.ofSeconds(15);
   private static final String UPGRADE_ADVICE = "upgrade all of them first";
 
   private BucketBackupClient() {}
 
+  /**
+   * Takes the first backup of a file system that was loaded. Whatever backups its bucket has then
+   * count as its past.
+   *
+   * @param state the time of the loaded state
+   */
+  public static void keepThisState(AdminClient client, String name, Timestamp state)
+      throws IOException {
+    backUpNow(
+        client,
+        BackUpNowRequest.newBuilder()
+            .setFileSystem(name)
+            .setKeepThisState(true)
+            .setResumedFrom(state));
+  }
+
   /** Waits, with progress, for a backup that starts after this call. Survives a leader change. */
   @CanIgnoreReturnValue
-  public static BackUpNowReply backUpNow(AdminClient client, String name) throws IOException {
-    BackUpNowRequest.Builder request = BackUpNowRequest.newBuilder().setFileSystem(name);
+  static BackUpNowReply backUpNow(AdminClient client, BackUpNowRequest.Builder request)
+      throws IOException {
     try (ProgressLine progress = new ProgressLine()) {
       while (true) {
         BackUpNowReply reply =
@@ -45,6 +65,26 @@ public final class BucketBackupClient {
                 : "backup: " + reply.getRows() + " rows");
         InterruptibleRunner.sleepUntil(System.nanoTime() + POLL_INTERVAL.toNanos());
       }
+    }
+  }
+
+  /** Points to {@code recover} if a new file system's bucket has backups under the same name. */
+  static void warnAboutEarlierBackups(AdminClient client, String name, String bucket) {
+    List<FoundBackup> found;
+    try {
+      found =
+          client
+              .callCoordinator(CoordinateRequest.newBuilder().setFindBackups(name), SEARCH_TIMEOUT)
+              .getFoundBackupsList();
+    } catch (IOException e) {
+      return; // an older metaserver or a slow bucket: the file system exists nevertheless
+    }
+    for (FoundBackup backup : found) {
+      System.err.printf(
+          "curvefs: warning: the new '%1$s' is empty, but the bucket has backups of another file system"
+              + " with that name, the newest %2$s. If its metaservers were lost, run 'curvefs fs"
+              + " delete %1$s', then 'curvefs recover s3://%3$s %4$s'%n",
+          name, backup.getName(), bucket, backup.getUuid());
     }
   }
 

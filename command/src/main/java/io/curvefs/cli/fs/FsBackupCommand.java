@@ -9,6 +9,7 @@ import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.proto.BackUpNowReply;
+import io.curvefs.proto.BackUpNowRequest;
 import io.curvefs.proto.CompletedBackup;
 import io.curvefs.proto.FileSystem;
 import java.io.IOException;
@@ -23,13 +24,24 @@ import picocli.CommandLine.Option;
       "This is the backup that --backup-interval takes automatically. It contains no keys or tokens, and 'curvefs recover' reads it. Interrupting this command does not stop it."
     })
 final class FsBackupCommand extends FileSystemArgumentCommand {
+  @Option(
+      names = "--keep-this-state",
+      description =
+          "Continue from the cluster's state although the bucket has a later history, as after"
+              + " 'curvefs restore'. Deletion and backups resume, and that history's files may"
+              + " become unreadable.")
+  private boolean keepThisState;
+
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
   @Override
   public Integer call() throws IOException {
     try (AdminClient client = connect()) {
-      BackUpNowReply reply = BucketBackupClient.backUpNow(client, name);
+      BackUpNowReply reply =
+          BucketBackupClient.backUpNow(
+              client,
+              BackUpNowRequest.newBuilder().setFileSystem(name).setKeepThisState(keepThisState));
       CompletedBackup backup = reply.getCompleted();
       FileSystem fileSystem = client.route(name, CommandTimeouts.LONG).getFileSystem();
       String url =

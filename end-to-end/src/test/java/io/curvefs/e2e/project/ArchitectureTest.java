@@ -525,7 +525,7 @@ class ArchitectureTest {
       onlyCalledBy(
           ObjectStore.class,
           "list",
-          "ObjectStore|BucketBatchLister|LeakedObjectSweep|BucketCatalog|BucketClientCache|BucketContentCheck");
+          "ObjectStore|BucketBatchLister|LeakedObjectSweep|BackupSearch|BucketBackups|BucketClientCache|BucketContentCheck");
 
   @ArchTest
   static final ArchRule packagesFormNoCycle =

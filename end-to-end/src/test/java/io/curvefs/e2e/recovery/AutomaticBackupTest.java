@@ -115,10 +115,10 @@ class AutomaticBackupTest {
   void backups_run_unattended_are_thinned_and_go_with_the_file_system() throws IOException {
     BucketBackups bucket = create(cluster, "hourly", "--sse=s3");
     assertThat(cluster.members().out())
-        .contains("last backup of 'hourly': none recorded (every 1h)");
-    store.putAndWait(
-        ObjectKeys.backups(bucket.uuid()) + "20260101T000000.000Z/000000",
-        List.of(ByteBuffer.allocate(1)));
+        .contains("last backup of 'hourly': none in the bucket (every 1h); manual: none recorded");
+    for (String key : List.of("20260101T000000.000Z/000000", "20260101T000100.000Z/manifest")) {
+      store.putAndWait(ObjectKeys.backups(bucket.uuid()) + key, List.of(ByteBuffer.allocate(1)));
+    }
     s3.clearRequests();
 
     cluster.fs("set", "hourly", "--backup-interval=1s").ok();
@@ -134,7 +134,8 @@ class AutomaticBackupTest {
         .filteredOn(request -> request.method().equals("PUT"))
         .isNotEmpty()
         .allMatch(request -> request.headers().containsKey("x-amz-server-side-encryption"));
-    assertThat(cluster.members().out()).containsPattern("last backup of 'hourly': \\d+s ago");
+    assertThat(cluster.members().out())
+        .containsPattern("last backup of 'hourly': \\d+s ago in the bucket");
     Await.until(
         "the metrics", TIMEOUT, () -> gauge("curvefs_backup_interval_seconds", "hourly") == 7200);
 
@@ -176,6 +177,10 @@ class AutomaticBackupTest {
           .doesNotContain("SECRET", "neighbour", clusterKey(directory.resolve("manual")));
     }
     assertThat(info("neighbour").has("backup_time")).as("a manual backup counts").isTrue();
+    cluster.fs("backup", "train").ok();
+    assertThat(cluster.members().out())
+        .containsPattern("'neighbour': none in the bucket .every 1h.; manual: \\w+ ago")
+        .containsPattern("'train': \\w+ ago in the bucket .every 1h.; manual: \\w+ ago");
   }
 
   private static String clusterKey(Path file) throws IOException {
@@ -287,7 +292,6 @@ class AutomaticBackupTest {
                                               && sample.getValue() == 1))
                       .findAny()
                       .orElseThrow();
-              // Stored after the kill, the part could miss the next leader's cleanup.
               s3.bucket("data").put(request.key(), "abandoned");
               three.metaserver(leader).kill();
               throw new IOException("the sender was killed");
@@ -302,7 +306,7 @@ class AutomaticBackupTest {
                   .filter(key -> key.endsWith("/000000"))
                   .distinct())
           .hasSizeGreaterThan(1);
-      assertThat(bucket.listAll()).singleElement().matches(BucketBackups.Listed::isComplete);
+      assertThat(bucket.list()).hasSize(1);
     }
   }
 }

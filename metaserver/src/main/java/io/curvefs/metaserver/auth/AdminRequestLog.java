@@ -170,6 +170,7 @@ final class AdminRequestLog {
           RELEASE_BLOCK_GROUPS,
           RENEW_HOLD,
           GET_HOLDS,
+          FIND_BACKUPS,
           KIND_NOT_SET ->
           false;
     };

@@ -7,6 +7,7 @@ import io.curvefs.proto.BackupManifest;
 import io.curvefs.proto.BackupRow;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Partition;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -70,6 +71,11 @@ public final class BucketBackupWriter implements AutoCloseable {
     } else if (row.getKey().equals(settings)) {
       manifest.setFileSystem(FileSystem.parseFrom(row.getValue()));
     }
+  }
+
+  /** Records in the manifest the time of the state from which this history continues. */
+  public void setResumedFrom(Timestamp time) {
+    manifest.setResumedFrom(time);
   }
 
   public long rows() {

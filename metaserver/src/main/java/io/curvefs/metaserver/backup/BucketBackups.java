@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.backup;
 
 import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectListPage.ListedObject;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.BackupManifest;
@@ -11,12 +12,15 @@ import java.time.Instant;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
 import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -39,6 +43,7 @@ public record BucketBackups(ObjectStore store, String uuid) {
       DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss.SSSX", Locale.ROOT).withZone(ZoneOffset.UTC);
   private static final Pattern KEY =
       Pattern.compile("([0-9]{8}T[0-9]{6}[.][0-9]{3}Z)/(?:[0-9]{6,}|" + MANIFEST + ")");
+  private static final int PAGE_KEYS = 1000;
   private static final int BUFFER_BYTES = 1 << 16;
 
   /**
@@ -86,6 +91,23 @@ public record BucketBackups(ObjectStore store, String uuid) {
         .toList();
   }
 
+  /** Returns the name of the oldest complete backup that sorts after a name. */
+  Optional<String> firstAfter(String name) throws IOException {
+    String prefix = ObjectKeys.backups(uuid);
+    String after = manifestKey(name);
+    while (after != null) {
+      ObjectListPage page = store.list(prefix, after, PAGE_KEYS);
+      for (ListedObject object : page.objects()) {
+        Matcher key = KEY.matcher(object.key().substring(prefix.length()));
+        if (key.matches() && object.key().endsWith(MANIFEST)) {
+          return Optional.of(key.group(1));
+        }
+      }
+      after = page.next();
+    }
+    return Optional.empty();
+  }
+
   /** Reads and verifies the manifest of a complete backup. */
   public BackupManifest manifest(Listed backup) throws IOException {
     ListedObject object = Objects.requireNonNull(backup.manifest(), "the backup is incomplete");
@@ -104,10 +126,17 @@ public record BucketBackups(ObjectStore store, String uuid) {
     store.delete(backups.stream().flatMap(backup -> backup.parts().stream()).toList());
   }
 
-  /** Names a new backup so that it sorts after the existing ones, even if a clock was wrong. */
-  public static String nextName(Instant now, List<Listed> existing) {
-    Instant earliest = existing.isEmpty() ? now : existing.get(0).time().plusMillis(1);
-    return NAME.format(now.isAfter(earliest) ? now : earliest);
+  /** Names a new backup so that it sorts after all earlier ones, even if a clock was wrong. */
+  public static String nextName(Instant now, Collection<String> earlier) {
+    Instant next = now;
+    for (String name : earlier) {
+      next = Collections.max(List.of(next, NAME.parse(name, Instant::from).plusMillis(1)));
+    }
+    return nameAt(next);
+  }
+
+  static String nameAt(Instant time) {
+    return NAME.format(time);
   }
 
   String partKey(String name, int index) {

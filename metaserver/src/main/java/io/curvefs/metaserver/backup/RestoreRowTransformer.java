@@ -3,6 +3,7 @@ package io.curvefs.metaserver.backup;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Cluster;
+import io.curvefs.proto.FileSystem;
 import io.curvefs.runtime.time.WallClock;
 import org.jspecify.annotations.Nullable;
 
@@ -15,6 +16,7 @@ final class RestoreRowTransformer {
   private static final long ROUTING_EPOCHS = 1L << 20;
 
   private static final byte CLUSTER = RowKeys.cluster()[0];
+  private static final byte FILE_SYSTEM = RowKeys.fileSystems()[0];
   private static final byte SERVER = RowKeys.servers()[0];
   private static final byte REPLICA_MOVE = RowKeys.replicaMoves()[0];
   private static final byte FILE_LOCKS = RowKeys.fileLocks()[0];
@@ -44,6 +46,13 @@ final class RestoreRowTransformer {
               .clearLeavingServers()
               .build()
               .toByteArray());
+    }
+    if (table == FILE_SYSTEM) {
+      FileSystem.Builder fileSystem = row.parse(FileSystem.parser()).toBuilder();
+      if (fileSystem.hasObjectStore()) {
+        fileSystem.getBucketBackupBuilder().setResumedFrom(taken.now());
+      }
+      return new Row(row.key(), fileSystem.build().toByteArray());
     }
     if (table == SERVER || table == REPLICA_MOVE) {
       return null; // each server registers its address at startup and has a replica of every group

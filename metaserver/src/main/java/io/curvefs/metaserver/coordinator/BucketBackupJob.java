@@ -3,21 +3,25 @@ package io.curvefs.metaserver.coordinator;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.metaserver.backup.BackupHistory;
 import io.curvefs.proto.BackUpNowReply;
 import io.curvefs.proto.BackUpNowRequest;
 import io.curvefs.proto.BackupStatus;
 import io.curvefs.proto.CompletedBackup;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FoundBackup;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.time.Instant;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.atomic.AtomicLong;
@@ -44,15 +48,35 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
   @GuardedBy("this")
   private final Map<Integer, Attempts> byFileSystem = new HashMap<>();
 
-  /** Takes one backup and records it in the file system's row. Blocking. Thread-safe. */
-  @FunctionalInterface
+  /** The job's work in a bucket. Blocking. Thread-safe. */
   public interface Runner {
-    CompletedBackup backUp(FileSystem fileSystem, LongConsumer rowsWritten) throws IOException;
+    /**
+     * Takes one backup and records it in the file system's row.
+     *
+     * @param request the default instance for a scheduled backup
+     */
+    CompletedBackup backUp(
+        FileSystem fileSystem, BackUpNowRequest request, LongConsumer rowsWritten)
+        throws IOException;
+
+    /** Searches, for a bounded time, for backups under the same name that this cluster lacks. */
+    List<FoundBackup> findSameName(FileSystem fileSystem) throws IOException;
+  }
+
+  /** No backup was written, because the bucket has a later history. */
+  static final class LaterHistoryException extends IOException {
+    private final String backup;
+
+    LaterHistoryException(FileSystem fileSystem, String backup) {
+      super(BackupHistory.explain(fileSystem, backup));
+      this.backup = backup;
+    }
   }
 
   private final class Attempt {
     final long id = coordinator.scheduler().random().nextLong(1, Long.MAX_VALUE);
     final AtomicLong rows = new AtomicLong();
+    BackUpNowRequest request = BackUpNowRequest.getDefaultInstance();
     @Nullable CompletedBackup completed;
     String error = "";
   }
@@ -64,8 +88,18 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
     @Nullable Attempt finished;
     int failures;
     long retryAtNanos;
+    String error = "";
 
-    Attempt findOrRequest(long id) {
+    /** The result of the latest search for a later history; empty if there was none. */
+    String laterBackup = "";
+
+    /** A choice ends the condition at once, because it records a higher name. */
+    boolean hasLaterHistory(FileSystem fileSystem) {
+      return BackupHistory.isLater(laterBackup, fileSystem);
+    }
+
+    Attempt findOrRequest(BackUpNowRequest request) {
+      long id = request.getAttempt();
       if (running != null && running.id == id) {
         return running;
       }
@@ -74,6 +108,9 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
       }
       if (requested == null) {
         requested = new Attempt();
+      }
+      if (request.getKeepThisState()) {
+        requested.request = request;
       }
       return requested;
     }
@@ -129,6 +166,7 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
     Attempts attempts = attemptsOf(fileSystem);
     boolean isDue =
         BucketBackupSchedule.isDue(fileSystem, coordinator.now())
+            && !attempts.hasLaterHistory(fileSystem)
             && (attempts.failures == 0 || nanoTime.getAsLong() - attempts.retryAtNanos >= 0);
     if (attempts.running == null && (isDue || attempts.requested != null)) {
       Attempt attempt = attempts.requested == null ? new Attempt() : attempts.requested;
@@ -141,16 +179,22 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
   private void run(FileSystem fileSystem, Attempts attempts, Attempt attempt) {
     long begun = nanoTime.getAsLong();
     CompletedBackup completed = null;
+    boolean hasFailed = true;
     String error = "internal error; see the log of the coordinator's leader";
     try {
-      completed = runner.backUp(fileSystem, attempt.rows::set);
+      completed = runner.backUp(fileSystem, attempt.request, attempt.rows::set);
       error = "";
+      hasFailed = false;
       log.info(
           "backed up '{}' to its bucket as {}: {} bytes in {} ms",
           fileSystem.getName(),
           completed.getName(),
           completed.getBytes(),
           completed.getMillis());
+    } catch (LaterHistoryException e) {
+      error = String.valueOf(e.getMessage());
+      hasFailed = false;
+      reportLaterBackup(fileSystem, e.backup);
     } catch (IOException e) {
       error = String.valueOf(e.getMessage());
       log.warn("the backup of '{}' failed: {}", fileSystem.getName(), error);
@@ -162,7 +206,8 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
         attempt.error = error;
         attempts.running = null;
         attempts.finished = attempt;
-        if (completed == null) {
+        attempts.error = hasFailed ? error : "";
+        if (hasFailed) {
           long now = nanoTime.getAsLong();
           attempts.retryAtNanos =
               now + BucketBackupSchedule.retryNanos(++attempts.failures, now - begun);
@@ -180,7 +225,7 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
     BucketBackupChanges.requireEligible(fileSystem);
     ServerJoinLeaveHandler.requireAllReported(
         tables, ServerFeatures.FORMAT_7, "backups can be written to the bucket");
-    Attempt attempt = attemptsOf(fileSystem).findOrRequest(request.getAttempt());
+    Attempt attempt = attemptsOf(fileSystem).findOrRequest(request);
     if (!attempt.error.isEmpty()) {
       throw new ErrorCodeException(
           ErrorCode.WRONG_STATE,
@@ -195,6 +240,42 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
     return CoordinateReply.newBuilder().setBackup(reply).build();
   }
 
+  /** Records the result of a search for a later history: its first backup, or the empty string. */
+  synchronized void reportLaterBackup(FileSystem fileSystem, String backup) {
+    Attempts attempts = attemptsOf(fileSystem);
+    if (!backup.isEmpty() && !backup.equals(attempts.laterBackup)) {
+      log.error("{}", BackupHistory.explain(fileSystem, backup));
+    }
+    attempts.laterBackup = backup;
+  }
+
+  /** Rejects a deletion of the file system with its objects, which a later history needs. */
+  void requireNoLaterHistory(@Nullable FileSystem fileSystem) throws ErrorCodeException {
+    if (fileSystem != null) {
+      String later = status(fileSystem).map(BackupStatus::getLaterBackup).orElse("");
+      if (!later.isEmpty()) {
+        throw new ErrorCodeException(
+            ErrorCode.WRONG_STATE, BackupHistory.explain(fileSystem, later));
+      }
+    }
+  }
+
+  /** Searches the file system's bucket for backups under its name. Does not block. */
+  CompletableFuture<CoordinateReply> findSameName(FileSystem fileSystem) throws ErrorCodeException {
+    BucketBackupChanges.requireEligible(fileSystem);
+    return CompletableFuture.supplyAsync(
+        () -> {
+          CoordinateReply.Builder reply = CoordinateReply.newBuilder();
+          try {
+            reply.addAllFoundBackups(runner.findSameName(fileSystem));
+          } catch (IOException e) { // the keys may be limited to the file system's own prefix
+            log.info("cannot search the bucket of '{}': {}", fileSystem.getName(), e.getMessage());
+          }
+          return reply.build();
+        },
+        workers);
+  }
+
   /** Returns the status of a file system that owns objects. */
   synchronized Optional<BackupStatus> status(FileSystem fileSystem) {
     if (!BucketBackupChanges.isEligible(fileSystem)) {
@@ -205,7 +286,8 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
         BackupStatus.newBuilder()
             .setIntervalSeconds(BucketBackupSchedule.intervalSeconds(fileSystem))
             .setFailures(attempts.failures)
-            .setError(attempts.finished == null ? "" : attempts.finished.error);
+            .setError(attempts.error)
+            .setLaterBackup(attempts.hasLaterHistory(fileSystem) ? attempts.laterBackup : "");
     long newestMillis = fileSystem.getHolds().getLastBackupMillis();
     if (newestMillis != 0) {
       status.setNewest(WallClock.of(Instant.ofEpochMilli(newestMillis)));

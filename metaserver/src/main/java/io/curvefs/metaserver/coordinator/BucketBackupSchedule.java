@@ -25,7 +25,7 @@ final class BucketBackupSchedule {
 
   static boolean isDue(FileSystem fileSystem, Timestamp now) {
     Timestamp last =
-        fileSystem.hasBucketBackup()
+        fileSystem.getBucketBackup().hasTime()
             ? fileSystem.getBucketBackup().getTime()
             : fileSystem.getCreated();
     long interval = intervalSeconds(fileSystem);

@@ -1,6 +1,8 @@
 package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.backup.BackupHistory;
+import io.curvefs.metaserver.backup.BucketBackups;
 import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.gc.ObjectStoreProvider;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
@@ -26,7 +28,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Shows {@code curvefs recover} that this cluster still uses its buckets, and gives up a file
- * system that another cluster has recovered. See {@link BucketOwnership}.
+ * system that another cluster has recovered. See {@link BucketOwnership}. Also reports a later
+ * history to the backup job, which may have no backup to write for hours.
  */
 public final class BucketHeartbeatJob extends PeriodicCoordinatorJob {
   private static final Logger log = LoggerFactory.getLogger(BucketHeartbeatJob.class);
@@ -34,6 +37,7 @@ public final class BucketHeartbeatJob extends PeriodicCoordinatorJob {
   private final Coordinator coordinator;
   private final JobStepRunner steps;
   private final ObjectStoreProvider buckets;
+  private final BucketBackupJob backups;
   private final Executor calls;
 
   /** The latest heartbeat of each file system that owns its objects. */
@@ -46,7 +50,7 @@ public final class BucketHeartbeatJob extends PeriodicCoordinatorJob {
 
     boolean isNextDue(FileSystem fileSystem, long nowNanos) {
       return found(Status.UNTRACKED)
-          ? fileSystem.hasBucketBackup()
+          ? fileSystem.getBucketBackup().hasTime()
           : result.isDone()
               && nowNanos - startNanos >= BucketOwnership.HEARTBEAT_INTERVAL.toNanos();
     }
@@ -61,12 +65,14 @@ public final class BucketHeartbeatJob extends PeriodicCoordinatorJob {
       Coordinator coordinator,
       GroupLeaderClient groups,
       ObjectStoreProvider buckets,
+      BucketBackupJob backups,
       ScheduledExecutorService thread,
       Executor calls) {
     super(thread);
     this.coordinator = coordinator;
     this.steps = new JobStepRunner(coordinator, groups, coordinator.scheduler());
     this.buckets = buckets;
+    this.backups = backups;
     this.calls = calls;
   }
 
@@ -117,10 +123,13 @@ public final class BucketHeartbeatJob extends PeriodicCoordinatorJob {
           new BucketOwnership(buckets.of(fileSystem), fileSystem.getUuid(), cluster);
       Status status = ownership.status();
       if (status == Status.REVOKED
-          || (status == Status.UNTRACKED && !fileSystem.hasBucketBackup())) {
+          || (status == Status.UNTRACKED && !fileSystem.getBucketBackup().hasTime())) {
         return Optional.of(status);
       }
       ownership.writeHeartbeat();
+      BucketBackups bucket = new BucketBackups(ownership.store(), fileSystem.getUuid());
+      backups.reportLaterBackup(
+          fileSystem, BackupHistory.findLater(bucket, () -> currentRow(fileSystem)).orElse(""));
       return Optional.of(Status.OWNER);
     } catch (IOException | RuntimeException e) {
       log.warn(
@@ -129,6 +138,12 @@ public final class BucketHeartbeatJob extends PeriodicCoordinatorJob {
           e.getMessage());
       return Optional.empty();
     }
+  }
+
+  private FileSystem currentRow(FileSystem fileSystem) throws IOException {
+    return coordinator
+        .await(coordinator.read(), BucketOwnership.HEARTBEAT_INTERVAL)
+        .requireFileSystem(fileSystem.getName());
   }
 
   private void giveUp(LeaderTerm term, FileSystem fileSystem) throws IOException {

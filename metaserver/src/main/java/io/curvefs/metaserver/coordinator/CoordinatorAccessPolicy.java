@@ -71,6 +71,7 @@ final class CoordinatorAccessPolicy {
           SET_TRASH,
           SET_BACKUP_INTERVAL,
           BACK_UP_NOW,
+          FIND_BACKUPS,
           SET_SMALL_WRITES,
           SET_BUCKET_KEYS,
           SET_READ_ONLY_KEYS,

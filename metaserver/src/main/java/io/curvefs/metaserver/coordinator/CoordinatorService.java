@@ -126,7 +126,11 @@ public final class CoordinatorService {
       case LIST_TOKENS -> tokens.list();
       case REVOKE_TOKEN -> tokens.revoke(leaderTerm, request.getRevokeToken());
       case CREATE_FS -> jobs.create(leaderTerm, request.getCreateFs());
-      case DELETE_FS -> jobs.delete(leaderTerm, request.getDeleteFs().getName());
+      case DELETE_FS -> {
+        String name = request.getDeleteFs().getName();
+        backups.requireNoLaterHistory(coordinator.tables().fileSystem(name));
+        yield jobs.delete(leaderTerm, name);
+      }
       case OPEN_SESSION ->
           coordinator.read(tables -> open(leaderTerm, tables, request.getOpenSession(), caller));
       case HEARTBEAT -> {
@@ -166,6 +170,9 @@ public final class CoordinatorService {
           BucketBackupChanges.setInterval(coordinator, leaderTerm, request.getSetBackupInterval());
       case BACK_UP_NOW ->
           coordinator.query(tables -> backups.backUpNow(tables, request.getBackUpNow()));
+      case FIND_BACKUPS ->
+          coordinator.read(
+              tables -> backups.findSameName(tables.requireFileSystem(request.getFindBackups())));
       case SET_BUCKET_KEYS -> jobs.setKeys(leaderTerm, request.getSetBucketKeys());
       case SET_READ_ONLY_KEYS -> jobs.setReadOnlyKeys(leaderTerm, request.getSetReadOnlyKeys());
       case SET_BUCKET ->

@@ -69,7 +69,11 @@ record HoldService(Coordinator coordinator) {
               || change.getLimitSeconds() < 0) {
             throw new ErrorCodeException(ErrorCode.BAD_REQUEST);
           }
-          CoordinatorChange.Builder entry = CoordinatorChange.newBuilder().setChangeHolds(change);
+          boolean recordsManual =
+              change.hasPublished() && FormatVersionGate.VERSION_8.isSupported(tables);
+          CoordinatorChange.Builder entry =
+              CoordinatorChange.newBuilder()
+                  .setChangeHolds(change.toBuilder().setRecordsManual(recordsManual));
           return coordinator.propose(
               term,
               FormatVersionGate.VERSION_7.raising(

@@ -81,6 +81,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
    *
    * @param fileSystems the active file systems, by ID
    * @param isInUse whether a file system has a session, as far as this server knows
+   * @param deletionStores like {@code stores}, but fails while nothing may be deleted
    * @param isLive queries the coordinator about a session; false must come from a query sent after
    *     the call
    * @param sessionRecovery whether all replicas understand {@code ExpireSession.keep_until}
@@ -95,6 +96,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
       IntPredicate isInUse,
       TransactionFinisher transactions,
       ObjectStoreProvider stores,
+      ObjectStoreProvider deletionStores,
       SliceCopier copier,
       GroupLeaderClient others,
       HoldReader holds,
@@ -113,7 +115,9 @@ public final class MaintenanceScheduler implements AutoCloseable {
     this.transactions = transactions;
     this.deletions =
         new DeletionScheduler(
-            () -> new GarbageCollector(stores, new CloneReferenceCheck(scheduler, others), holds),
+            () ->
+                new GarbageCollector(
+                    deletionStores, new CloneReferenceCheck(scheduler, others), holds),
             nanoTime,
             deletionThreads);
     this.recounts = new QuotaRecounter(others);

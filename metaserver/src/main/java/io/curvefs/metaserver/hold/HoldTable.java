@@ -44,7 +44,7 @@ public final class HoldTable {
           return CoordinatorOutcome.Kind.WRONG_STATE;
         }
       }
-      case PUBLISHED -> table.markPublished(change.getPublished(), time);
+      case PUBLISHED -> table.markPublished(change.getPublished(), time, change.getRecordsManual());
       case CANCEL ->
           table.removeIf(hold -> !hold.getComplete() && hold.getId() == change.getCancel());
       case RELEASE_UP_TO ->
@@ -67,7 +67,7 @@ public final class HoldTable {
             .setId(table.state.getGeneration())
             .setReferences(references)
             .build());
-    table.markPublished(table.state.getGeneration(), taken);
+    table.markPublished(table.state.getGeneration(), taken, true);
     rows.put(RowKeys.fileSystem(fileSystem.getId()), fileSystem.toBuilder().setHolds(table.state));
   }
 
@@ -101,12 +101,15 @@ public final class HoldTable {
   }
 
   /** The backup counts even if a short limit has already ended its hold. */
-  private void markPublished(long id, WallClock time) {
+  private void markPublished(long id, WallClock time, boolean recordsManual) {
     int at = indexOf(id);
     long begun = at < 0 ? time.millis() : state.getHolds(at).getPlacedMillis();
     state.setLastBackupMillis(Math.max(state.getLastBackupMillis(), begun));
     if (at >= 0) {
       ObjectHold published = state.getHolds(at);
+      if (recordsManual && published.getKind() == ObjectHold.Kind.MANUAL_BACKUP) {
+        state.setLastManualBackupMillis(Math.max(state.getLastManualBackupMillis(), begun));
+      }
       removeIf(hold -> replaces(published, hold));
     }
   }

@@ -28,6 +28,9 @@ public final class BackupMetrics {
               Long.valueOf(status.getIntervalSeconds()));
           values.put(
               new Series("curvefs.backup.failures", tags), Long.valueOf(status.getFailures()));
+          values.put(
+              new Series("curvefs.backup.later.history", tags),
+              status.getLaterBackup().isEmpty() ? 0L : 1L);
         });
     gauges.update(values);
   }

@@ -2,6 +2,8 @@ package io.curvefs.metaserver.server;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.metaserver.backup.BackupHistory;
+import io.curvefs.metaserver.backup.BucketBackups;
 import io.curvefs.metaserver.coordinator.CoordinatorBucketClient;
 import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
 import io.curvefs.metaserver.gc.ObjectStoreProvider;
@@ -38,6 +40,11 @@ final class BucketClientCache
   /** The {@link HostClock#nanoTime} before the last successful ownership check, by file system. */
   private final Map<Integer, Long> ownershipChecked = new ConcurrentHashMap<>();
 
+  private final Map<Integer, HistoryCheck> historyChecks = new ConcurrentHashMap<>();
+
+  /** The result of a search for backups after {@code knownUpTo}, which began at {@code nanos}. */
+  private record HistoryCheck(String knownUpTo, long nanos, boolean foundLater) {}
+
   BucketClientCache(ServerEnvironment environment, Supplier<String> clusterUuid) {
     this.factory = environment.objectStores();
     this.clock = environment.scheduler();
@@ -62,6 +69,31 @@ final class BucketClientCache
       ownershipChecked.put(fileSystem.getId(), now);
     }
     return of(fileSystem);
+  }
+
+  /**
+   * Like {@link #ofOwned}, but also fails while the bucket has a later history. A stale row can
+   * only make the cluster's own newest backup look like one, which delays the deletion until the
+   * row is current.
+   */
+  ObjectStore forDeletion(FileSystem fileSystem) throws IOException {
+    ObjectStore store = ofOwned(fileSystem);
+    long now = clock.nanoTime();
+    String knownUpTo = BackupHistory.knownUpTo(fileSystem);
+    HistoryCheck check = historyChecks.get(fileSystem.getId());
+    if (check == null
+        || !check.knownUpTo.equals(knownUpTo)
+        || now - check.nanos >= BucketOwnership.LEASE.toNanos()) {
+      BucketBackups bucket = new BucketBackups(store, fileSystem.getUuid());
+      check =
+          new HistoryCheck(
+              knownUpTo, now, BackupHistory.findLater(bucket, () -> fileSystem).isPresent());
+      historyChecks.put(fileSystem.getId(), check);
+    }
+    if (check.foundLater) {
+      throw new ErrorCodeException(ErrorCode.BUSY, "the bucket has a later history");
+    }
+    return store;
   }
 
   /**

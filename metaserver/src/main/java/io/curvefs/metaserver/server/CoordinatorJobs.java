@@ -46,14 +46,6 @@ final class CoordinatorJobs {
       ServerMetrics metrics) {
     Scheduler scheduler = environment.scheduler();
     LeaderClient leaders = groupPort.leaders();
-    BucketHeartbeatJob bucketHeartbeats =
-        resources.add(
-            new BucketHeartbeatJob(
-                coordinator,
-                groupPort,
-                buckets,
-                scheduler.newScheduledPool("bucket-heartbeat", 1),
-                resources.add(scheduler.newScheduledPool("bucket-heartbeat-call", 16))));
     CoordinatorJobRunner jobs =
         resources.add(
             new CoordinatorJobRunner(
@@ -112,6 +104,15 @@ final class CoordinatorJobs {
                 scheduler::nanoTime,
                 resources.add(scheduler.newCachedPool("bucket-backup")),
                 scheduler.newScheduledPool("backup-schedule", 1)));
+    BucketHeartbeatJob bucketHeartbeats =
+        resources.add(
+            new BucketHeartbeatJob(
+                coordinator,
+                groupPort,
+                buckets,
+                bucketBackups,
+                scheduler.newScheduledPool("bucket-heartbeat", 1),
+                resources.add(scheduler.newScheduledPool("bucket-heartbeat-call", 16))));
     service =
         new CoordinatorService(
             coordinator,

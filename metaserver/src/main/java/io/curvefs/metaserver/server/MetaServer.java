@@ -290,6 +290,7 @@ public final class MetaServer implements AutoCloseable {
                 map::isInUse,
                 finisher,
                 buckets::ofOwned,
+                buckets::forDeletion,
                 new SliceCopier(scheduler, resources.add(scheduler.newCachedPool("slice-copy"))),
                 groupPort,
                 HoldReader.of(leaders),

@@ -15,6 +15,7 @@ import io.curvefs.proto.BackupRow;
 import io.curvefs.proto.BackupRows;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.BucketOptions;
+import io.curvefs.proto.CompletedBackup;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
@@ -22,6 +23,7 @@ import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.SourceUsers;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
@@ -29,7 +31,9 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HexFormat;
+import java.util.Iterator;
 import java.util.List;
+import java.util.Optional;
 import java.util.Random;
 import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.Test;
@@ -141,14 +145,53 @@ class BucketBackupsTest {
   }
 
   @Test
-  void an_unconfirmed_backup_is_withdrawn_and_thinning_deletes_only_its_parts() throws IOException {
+  void the_parts_of_an_unconfirmed_backup_stay_while_its_manifest_can_arrive() throws IOException {
     put(PREFIX + "notes.txt", new byte[1]);
     store.loseReplyOfNth(Operation.PUT, 2, Kind.UNREACHABLE);
     assertThatThrownBy(() -> write(List.of())).isInstanceOf(IOException.class);
     assertThat(bucket.list()).isEmpty();
 
-    bucket.delete(BackupThinning.obsolete(bucket.listAll()));
-    assertThat(memory.keys()).containsExactly(PREFIX + "notes.txt");
+    Instant retry = TIME.plus(Duration.ofHours(5)); // the failed attempt may have run until then
+    thinAndAdd(retry);
+    thinAndAdd(retry.plus(Duration.ofMinutes(59)));
+    assertThat(memory.keys()).contains(PREFIX + "000000");
+
+    thinAndAdd(retry.plus(Duration.ofMinutes(61)));
+    assertThat(memory.keys())
+        .filteredOn(key -> key.startsWith(PREFIX))
+        .containsExactly(PREFIX + "notes.txt");
+  }
+
+  private static FileSystem.Builder createdAt(Instant time) {
+    return FileSystem.newBuilder().setCreated(WallClock.of(time));
+  }
+
+  private Optional<String> findLater(FileSystem.Builder first, FileSystem.Builder then)
+      throws IOException {
+    Iterator<FileSystem.Builder> rows = List.of(first).iterator();
+    return BackupHistory.findLater(bucket, () -> (rows.hasNext() ? rows.next() : then).build());
+  }
+
+  @Test
+  void only_a_complete_backup_that_the_row_does_not_know_is_a_later_history() throws IOException {
+    FileSystem.Builder restored = createdAt(TIME.minusSeconds(1));
+    put(PREFIX + "000000", new byte[1]);
+    assertThat(findLater(restored, restored)).isEmpty();
+    put(PREFIX + "manifest", new byte[1]);
+    assertThat(findLater(restored, restored)).contains(NAME);
+
+    FileSystem.Builder writing =
+        restored.clone().setBucketBackup(CompletedBackup.newBuilder().setStarted(NAME));
+    FileSystem.Builder ofOldRelease =
+        restored.clone().setBucketBackup(CompletedBackup.newBuilder().setName(NAME));
+    FileSystem.Builder loaded = createdAt(TIME.plusSeconds(1));
+    assertThat(findLater(writing, writing)).isEmpty();
+    assertThat(findLater(ofOldRelease, ofOldRelease)).isEmpty();
+    assertThat(findLater(loaded, loaded)).isEmpty();
+    assertThat(findLater(restored, writing)).as("written during the listing").isEmpty();
+
+    thinAndAdd(TIME.plusSeconds(5));
+    assertThat(findLater(restored, writing)).contains("20261228T211905.123Z");
   }
 
   @Test
@@ -232,8 +275,8 @@ class BucketBackupsTest {
 
   private void thinAndAdd(Instant time) throws IOException {
     List<BucketBackups.Listed> existing = bucket.listAll();
-    bucket.delete(BackupThinning.obsolete(existing));
-    put(bucket.manifestKey(BucketBackups.nextName(time, existing)), new byte[1]);
+    bucket.delete(BackupThinning.obsolete(existing, time));
+    put(bucket.manifestKey(BucketBackups.nextName(time, List.of())), new byte[1]);
   }
 
   @Test
@@ -257,9 +300,7 @@ class BucketBackupsTest {
   }
 
   @Test
-  void a_new_backup_sorts_last_although_the_clock_went_back() throws IOException {
-    thinAndAdd(TIME);
-    assertThat(BucketBackups.nextName(TIME.minusSeconds(9999), bucket.listAll()))
-        .isGreaterThan(NAME);
+  void a_new_backup_sorts_last_although_the_clock_went_back() {
+    assertThat(BucketBackups.nextName(TIME.minusSeconds(9999), List.of(NAME))).isGreaterThan(NAME);
   }
 }

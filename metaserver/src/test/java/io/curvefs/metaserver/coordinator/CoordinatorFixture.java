@@ -4,6 +4,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.proto.BackUpNowRequest;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CloseSessionRequest;
@@ -13,6 +14,7 @@ import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.DeleteFsRequest;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FoundBackup;
 import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.HeartbeatRequest;
@@ -211,7 +213,19 @@ abstract class CoordinatorFixture {
     backups =
         new BucketBackupJob(
             coordinator,
-            this::backUp,
+            new BucketBackupJob.Runner() {
+              @Override
+              public CompletedBackup backUp(
+                  FileSystem fileSystem, BackUpNowRequest request, LongConsumer rows)
+                  throws IOException {
+                return CoordinatorFixture.this.backUp(fileSystem, rows);
+              }
+
+              @Override
+              public List<FoundBackup> findSameName(FileSystem fileSystem) {
+                return List.of();
+              }
+            },
             statuses -> {},
             backupNanos::get,
             startedBackups::add,
