@@ -26,17 +26,12 @@ import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.InlineBlocks;
 import java.io.IOException;
 import java.io.InputStream;
-import java.io.OutputStream;
 import java.nio.ByteBuffer;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.zip.GZIPOutputStream;
 
-/** A backup from a bucket, verified and converted to a dump in a temporary directory. */
-record DownloadedBackup(FileSystem settings, DumpSnapshotRowStore rows, DumpFile dump) {
-  private static final int BUFFER_BYTES = 1 << 16;
+/** A backup from a bucket, verified and stored in a temporary directory. */
+record DownloadedBackup(FileSystem settings, DumpSnapshotRowStore rows, CheckedDump dump) {
   private static final int UPLOAD_THREADS = 64;
 
   /** Session ids that are left to the old cluster, whose mounts may have written no object yet. */
@@ -56,22 +51,17 @@ record DownloadedBackup(FileSystem settings, DumpSnapshotRowStore rows, DumpFile
     }
   }
 
-  /** Writes the downloaded rows as a dump. */
-  static DownloadedBackup convert(BackupManifest manifest, DumpSnapshotRowStore rows, Path file)
+  /** Walks the tree of the downloaded rows. */
+  static DownloadedBackup check(BackupManifest manifest, DumpSnapshotRowStore rows)
       throws IOException {
     FileSystem settings = manifest.getFileSystem();
     BackupHeader taken = manifest.getHeader();
     DumpHeader header =
         DumpHeader.of(settings, taken.getClusterUuid(), taken.getTime(), rows.nextSession());
-    try (OutputStream out = new GZIPOutputStream(Files.newOutputStream(file), BUFFER_BYTES);
-        TerminalProgressBar bar = TerminalProgressBar.ofSteps("convert", rows.inodes())) {
-      DumpWriter writer = new DumpWriter(out, header);
-      new TreeDumper(rows.resolveTransactions(), writer, bar).write();
-      writer.end();
-    }
-    try (ProgressLine progress = new ProgressLine()) {
-      DumpFile dump =
-          DumpFile.check("the backup", file, lines -> progress.showTask("check", lines, 0));
+    try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("check", rows.inodes())) {
+      CheckedDump dump =
+          CheckedDump.ofRows(
+              header, rows.resolveTransactions(), inodes -> bar.show(inodes, "inodes"));
       DownloadedBackup backup = new DownloadedBackup(settings, rows, dump);
       rows.forEach(RowKeys.inlineBlocks(settings.getId()), backup::markSupplied);
       return backup;

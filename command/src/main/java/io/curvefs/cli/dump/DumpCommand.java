@@ -164,7 +164,10 @@ public final class DumpCommand extends FileSystemArgumentCommand {
     DumpHeader header = header(snapshotHeader, rows);
     DumpWriter writer = new DumpWriter(out, header);
     try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("dump", rows.inodes())) {
-      new TreeDumper(rows.resolveTransactions(), writer, bar).write();
+      new TreeDumper(
+              rows.resolveTransactions(),
+              CheckedDump.counting(writer::add, inodes -> bar.show(inodes, "inodes")))
+          .write();
     }
     return new DumpSummary(header, writer.end(), rows.trashedInodes(), held);
   }

@@ -39,7 +39,8 @@ public record DumpHeader(
     sources = List.copyOf(sources);
   }
 
-  static DumpHeader of(FileSystem fileSystem, String cluster, Timestamp time, int nextSession) {
+  public static DumpHeader of(
+      FileSystem fileSystem, String cluster, Timestamp time, int nextSession) {
     UnownedBucketMarker parked = UnownedBucketMarker.of(fileSystem);
     ObjectStoreConfig store = fileSystem.getObjectStore();
     return new DumpHeader(

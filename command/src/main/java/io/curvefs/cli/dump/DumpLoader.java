@@ -1,5 +1,6 @@
 package io.curvefs.cli.dump;
 
+import io.curvefs.cli.fs.BucketBackupClient;
 import io.curvefs.cli.fs.ObjectOwnershipClient;
 import io.curvefs.cli.fs.SourceMovePlan;
 import io.curvefs.cli.inspect.SourceCommandLines;
@@ -103,7 +104,7 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
    * objects.
    */
   static List<String> findIncompleteFiles(
-      DumpFile dump, ObjectStore objects, ObjectStoreConfig store, boolean allowMissing)
+      CheckedDump dump, ObjectStore objects, ObjectStoreConfig store, boolean allowMissing)
       throws IOException {
     String uuid = dump.header().uuid();
     String marker = ObjectKeys.marker(uuid);
@@ -128,7 +129,7 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
             incompleteFiles.add(FileNameCodec.of(entry.path()));
           }
         },
-        lines -> {});
+        inodes -> {});
     if (!allowMissing) {
       throw new IOException(
           ("bucket %s is missing %d of %d objects, the first in %s: restore them, use"
@@ -153,7 +154,7 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
   }
 
   /** Creates the file system and all of its files. */
-  DetachedFileSystem createAndLoad(DumpFile dump, ObjectStoreConfig store, String cacheCluster)
+  DetachedFileSystem createAndLoad(CheckedDump dump, ObjectStoreConfig store, String cacheCluster)
       throws IOException {
     UnownedBucketMarker parked =
         new ObjectOwnershipClient(client, name)
@@ -180,8 +181,8 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
       for (DumpedSource source : dump.header().sources()) {
         SourceRegistryClient.restore(client, name, source.toSource());
       }
-      try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("load", dump.totals().lines())) {
-        DumpTreeImporter.load(dump, meta, lines -> bar.show(lines, "lines"));
+      try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("load", dump.totals().inodes())) {
+        DumpTreeImporter.load(dump, meta, inodes -> bar.show(inodes, "inodes"));
       }
       requireInodes(dump.totals().inodes());
       return new DetachedFileSystem(made, parked);
@@ -251,6 +252,22 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
       }
     }
     return withoutKeys;
+  }
+
+  /**
+   * Takes the first backup, which also shows that the metaservers can reach the bucket. A failure
+   * is a warning, because the file system is complete.
+   */
+  boolean backUp(DumpHeader header) {
+    try {
+      BucketBackupClient.keepThisState(client, name, header.time());
+      return true;
+    } catch (IOException e) {
+      System.err.printf(
+          "curvefs: warning: the first backup failed: %s; then run 'curvefs fs backup %s --keep-this-state'%n",
+          e.getMessage(), name);
+      return false;
+    }
   }
 
   /** A dump lacks the inherited keys, and no other credentials are meant for the old endpoint. */

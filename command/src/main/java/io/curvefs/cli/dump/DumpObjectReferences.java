@@ -9,18 +9,16 @@ import io.curvefs.proto.Extent;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
-import java.util.Arrays;
 import java.util.BitSet;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.function.LongConsumer;
-import java.util.stream.IntStream;
 import java.util.stream.LongStream;
 
 /**
  * The objects that a dump's files reference: which are shared, which are missing from the bucket,
- * and their highest IDs. Uses 8 bytes per object. Not thread-safe.
+ * and their highest IDs. Keeps less than a byte per object in memory. Not thread-safe.
  */
 public final class DumpObjectReferences {
   /** See {@link io.curvefs.id.SliceId}. */
@@ -29,32 +27,33 @@ public final class DumpObjectReferences {
   private static final int LOG_INDEX_BITS = 18;
   private static final int SECONDS_MASK = (1 << 30) - 1;
 
-  /** The sorted fingerprints of the referenced objects. */
-  private final long[] needed;
+  /** The fingerprints of the referenced objects. */
+  private final SortedLongSet needed;
 
-  /** The sorted IDs of the slices that more than one file references. */
-  private final long[] shared;
+  /** The IDs of the slices that more than one file references. */
+  private final SortedLongSet shared;
 
   /** The objects that the loader uploads itself. */
   private final BitSet supplied = new BitSet();
 
   private final BitSet found = new BitSet();
   private long foundCount;
-  private int sessionMax;
-  private int leaderSecondsMax;
+  private final HighestIds highest;
 
-  private DumpObjectReferences(long[] needed, long[] shared, int sessionMax) {
+  private DumpObjectReferences(SortedLongSet needed, SortedLongSet shared, HighestIds highest) {
     this.needed = needed;
     this.shared = shared;
-    this.sessionMax = sessionMax;
+    this.highest = highest;
   }
 
   /** Collects the objects from a dump's entries, which must arrive in order. */
   static final class ObjectCollector {
-    private final LongStream.Builder blocks = LongStream.builder();
+    private final SortedLongSet.Builder blocks = new SortedLongSet.Builder();
 
     /** Each slice ID, once per chunk that references it. */
-    private final LongStream.Builder slices = LongStream.builder();
+    private final SortedLongSet.Builder slices = new SortedLongSet.Builder();
+
+    private final HighestIds highest = new HighestIds();
 
     private final Set<Long> slicesOfChunk = new HashSet<>();
     private int chunk;
@@ -70,39 +69,16 @@ public final class DumpObjectReferences {
           }
           if (slicesOfChunk.add(piece.extent().getSlice())) {
             slices.add(piece.extent().getSlice());
+            highest.add(piece.extent().getSlice());
           }
-          forEachBlock(piece.extent(), blocks);
+          forEachBlock(piece.extent(), blocks::add);
         }
       }
     }
 
     DumpObjectReferences end(int nextSession) {
-      long[] all = sorted(slices);
-      long[] twice =
-          IntStream.range(1, all.length)
-              .filter(i -> all[i] == all[i - 1])
-              .mapToLong(i -> all[i])
-              .toArray();
-      DumpObjectReferences objects =
-          new DumpObjectReferences(distinct(sorted(blocks)), twice, nextSession - 1);
-      Arrays.stream(all).forEach(objects::updateHighestIds);
-      return objects;
-    }
-
-    private static long[] sorted(LongStream.Builder values) {
-      long[] all = values.build().toArray();
-      Arrays.sort(all);
-      return all;
-    }
-
-    private static long[] distinct(long[] sorted) {
-      int count = 0;
-      for (long value : sorted) {
-        if (count == 0 || sorted[count - 1] != value) {
-          sorted[count++] = value;
-        }
-      }
-      return count == sorted.length ? sorted : Arrays.copyOf(sorted, count);
+      highest.session = Math.max(highest.session, nextSession - 1);
+      return new DumpObjectReferences(blocks.build(1), slices.build(2), highest);
     }
   }
 
@@ -121,14 +97,20 @@ public final class DumpObjectReferences {
     return (mixed ^ (mixed >>> 31)) + ((long) index << Integer.SIZE) + length;
   }
 
-  private void updateHighestIds(long slice) {
-    if ((slice & BY_LEADER) == 0) {
-      sessionMax = Math.max(sessionMax, (int) (slice >>> Integer.SIZE));
-    } else {
-      int seconds = (int) (slice >>> LOG_INDEX_BITS) & SECONDS_MASK;
-      // Earlier releases wrote the cap while a clock was decades ahead. It is no longer generated.
-      if (seconds < WallClock.ID_SECONDS_MAX) {
-        leaderSecondsMax = Math.max(leaderSecondsMax, seconds);
+  private static final class HighestIds {
+    int session;
+    int leaderSeconds;
+
+    void add(long slice) {
+      if ((slice & BY_LEADER) == 0) {
+        session = Math.max(session, (int) (slice >>> Integer.SIZE));
+      } else {
+        int seconds = (int) (slice >>> LOG_INDEX_BITS) & SECONDS_MASK;
+        // Earlier releases wrote the cap while a clock was decades ahead. It is no longer
+        // generated.
+        if (seconds < WallClock.ID_SECONDS_MAX) {
+          leaderSeconds = Math.max(leaderSeconds, seconds);
+        }
       }
     }
   }
@@ -157,7 +139,7 @@ public final class DumpObjectReferences {
     if (block == null) {
       return;
     }
-    updateHighestIds(block.sliceId());
+    highest.add(block.sliceId());
     int at = indexOf(block);
     if (at >= 0 && item.bytes() == block.blockLength() && !found.get(at)) {
       found.set(at);
@@ -166,8 +148,7 @@ public final class DumpObjectReferences {
   }
 
   private int indexOf(DataObjectKey block) {
-    return Arrays.binarySearch(
-        needed, fingerprint(block.sliceId(), block.blockIndex(), block.blockLength()));
+    return needed.indexOf(fingerprint(block.sliceId(), block.blockIndex(), block.blockLength()));
   }
 
   /** Makes {@link #findIn} count an object as found. Ignores an unreferenced object. */
@@ -185,12 +166,12 @@ public final class DumpObjectReferences {
 
   /** Sets lower bounds for {@link #sessionMax} and {@link #leaderSecondsMax}. */
   void raiseHighestIds(int session, int leaderSeconds) {
-    sessionMax = Math.max(sessionMax, session);
-    leaderSecondsMax = Math.max(leaderSecondsMax, leaderSeconds);
+    highest.session = Math.max(highest.session, session);
+    highest.leaderSeconds = Math.max(highest.leaderSeconds, leaderSeconds);
   }
 
   public long count() {
-    return needed.length;
+    return needed.size();
   }
 
   /**
@@ -204,16 +185,17 @@ public final class DumpObjectReferences {
   public boolean lacks(DumpEntry.ExtentsEntry extents) {
     LongStream.Builder prints = LongStream.builder();
     extents.pieces().forEach(piece -> forEachBlock(piece.extent(), prints));
-    return prints
-        .build()
-        .mapToInt(print -> Arrays.binarySearch(needed, print))
-        .anyMatch(at -> at < 0 || !found.get(at));
+    return prints.build().mapToInt(needed::indexOf).anyMatch(at -> at < 0 || !found.get(at));
   }
 
   /** Returns whether another file also references a slice of these extents. */
   boolean areShared(DumpEntry.ExtentsEntry extents) {
-    return extents.pieces().stream()
-        .anyMatch(piece -> Arrays.binarySearch(shared, piece.extent().getSlice()) >= 0);
+    for (DumpEntry.ChunkExtent piece : extents.pieces()) {
+      if (shared.indexOf(piece.extent().getSlice()) >= 0) {
+        return true;
+      }
+    }
+    return false;
   }
 
   /**
@@ -221,7 +203,7 @@ public final class DumpObjectReferences {
    * slice IDs.
    */
   public int sessionMax() {
-    return sessionMax;
+    return highest.session;
   }
 
   /**
@@ -229,6 +211,6 @@ public final class DumpObjectReferences {
    * any of them; see {@link io.curvefs.runtime.time.WallClock#idSeconds}.
    */
   public int leaderSecondsMax() {
-    return leaderSecondsMax;
+    return highest.leaderSeconds;
   }
 }

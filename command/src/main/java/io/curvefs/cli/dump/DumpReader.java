@@ -42,7 +42,6 @@ public final class DumpReader {
   private int position;
   private int limit;
   private long lineNumber;
-  private boolean hasSnapshots;
 
   /** Whether the end of the input was reached, so the last line read had no line feed. */
   private boolean isExhausted;
@@ -146,8 +145,6 @@ public final class DumpReader {
       }
       DumpEntry entry = line.entry();
       order.add(entry);
-      hasSnapshots |=
-          entry instanceof DumpEntry.InodeEntry node && node.inode().getExtras().hasSnapshot();
       counter.add(text);
       counter.add(entry);
       return entry;
@@ -173,11 +170,6 @@ public final class DumpReader {
       throw damaged(new IllegalArgumentException("it follows the end marker"));
     }
     totals = found;
-  }
-
-  /** Whether any entry read so far is part of a snapshot. */
-  boolean hasSnapshots() {
-    return hasSnapshots;
   }
 
   /** Returns the totals. Available once {@link #next} has returned null. */

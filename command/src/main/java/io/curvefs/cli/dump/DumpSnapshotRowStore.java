@@ -27,7 +27,7 @@ import org.jspecify.annotations.Nullable;
  * One file system's rows from a {@code MetadataSnapshot}, merged from all Raft groups into a
  * temporary on-disk store, so that they need not fit in memory. Not thread-safe.
  */
-final class DumpSnapshotRowStore implements AutoCloseable {
+public final class DumpSnapshotRowStore implements AutoCloseable {
   private static final long MEMORY_BYTES = 64L << 20;
   private static final int ROWS_PER_SCAN = 256;
 
@@ -47,7 +47,7 @@ final class DumpSnapshotRowStore implements AutoCloseable {
   /**
    * @param directory an empty directory
    */
-  DumpSnapshotRowStore(int id, Path directory) throws IOException {
+  public DumpSnapshotRowStore(int id, Path directory) throws IOException {
     this.id = id;
     this.store = ReplicaRowStore.open(directory, resources, damage -> {});
   }
@@ -66,8 +66,8 @@ final class DumpSnapshotRowStore implements AutoCloseable {
         .toList();
   }
 
-  void add(List<BackupRow> rows) {
-    WriteSet changes = new WriteSet(store);
+  public void add(List<BackupRow> rows) {
+    List<RowView.Row> kept = new ArrayList<>(rows.size());
     byte[] partitions = RowKeys.partitions(id);
     byte[] parts = RowKeys.prepared();
     for (BackupRow row : rows) {
@@ -82,9 +82,9 @@ final class DumpSnapshotRowStore implements AutoCloseable {
         inodes += partition.getInodes();
         trashedInodes += partition.getTrashedInodes();
       }
-      changes.put(key, value);
+      kept.add(new RowView.Row(key, value));
     }
-    store.write(changes);
+    store.putAll(kept);
   }
 
   /**
@@ -92,7 +92,7 @@ final class DumpSnapshotRowStore implements AutoCloseable {
    * cross-group transaction that its home group had committed is applied, as the other groups were
    * about to do. An undecided one is discarded.
    */
-  NamespaceRows resolveTransactions() {
+  public NamespaceRows resolveTransactions() {
     for (RowView.Row row : prepared) {
       PreparedTransaction part = RowView.parse(row.value(), PreparedTransaction.parser());
       if (part.getFileSystem() == id && store.get(RowKeys.decision(part.getId())) != null) {
@@ -115,7 +115,7 @@ final class DumpSnapshotRowStore implements AutoCloseable {
   }
 
   /** Returns the next session id; no session of the cluster had this id or a higher one. */
-  int nextSession() {
+  public int nextSession() {
     Cluster cluster = store.get(RowKeys.cluster(), Cluster.parser());
     return cluster == null ? 0 : cluster.getNextSession();
   }

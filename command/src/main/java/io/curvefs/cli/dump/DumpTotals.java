@@ -7,7 +7,7 @@ import java.security.MessageDigest;
 import java.util.HexFormat;
 
 /**
- * The trailer of a dump.
+ * The trailer of a dump. For the rows of a backup, the lines and their digest are those of no text.
  *
  * @param lines the number of lines before the trailer
  * @param inodes inodes of all types, each counted once regardless of hard links

@@ -1,9 +1,12 @@
 package io.curvefs.cli.dump;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.BatchClient;
+import io.curvefs.client.meta.BatchWriter;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChunkExtents;
@@ -13,39 +16,34 @@ import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.Promise;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetRights;
 import io.curvefs.proto.SetXattr;
 import java.io.IOException;
-import java.io.InterruptedIOException;
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Deque;
-import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.Semaphore;
-import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Recreates a dump's tree in an empty file system, using the same requests as a mount. One thread
- * reads the dump and schedules steps. Each step runs once its dependencies have finished, and is
- * limited by the timeouts of its requests. An inode's permissions and times are set last, so that
- * nothing inherits or overwrites them.
+ * Recreates a dump's tree in an empty file system. The calling thread reads the dump, collects each
+ * directory's files in batches, and schedules {@link LoadSteps}. Threads and waits come from the
+ * client's scheduler.
+ *
+ * <p>Invariant: the last request that changes an inode sets its permissions and times, so nothing
+ * inherits or overwrites them. For most files that is the batch that creates them.
  */
 public final class DumpTreeImporter {
-  /** The number of requests in flight. A Raft group batches those that arrive together. */
-  private static final int THREADS = 96;
-
-  /** The maximum number of steps that are scheduled but not finished. */
-  private static final int STEPS_MAX = 2048;
-
   /** Disables caching, because the load never rereads metadata. */
   private static final MetaOptions UNCACHED =
       new MetaOptions(
@@ -54,236 +52,400 @@ public final class DumpTreeImporter {
           Duration.ZERO,
           Duration.ZERO,
           MetaOptions.DEFAULTS.operationMax(),
-          STEPS_MAX,
+          2048,
           false,
           null);
+
+  /** Of a request with few bytes, and of one with a line of extents or an extended attribute. */
+  private static final int SMALL_WEIGHT = 4;
+
+  private static final int LARGE_WEIGHT = 32;
+
+  /** The errors of a batch with an invalid entry. */
+  private static final Set<ErrorCode> INVALID_ENTRY =
+      Set.of(
+          ErrorCode.BAD_REQUEST,
+          ErrorCode.EINVAL,
+          ErrorCode.EACCES,
+          ErrorCode.ENOENT,
+          ErrorCode.ENAMETOOLONG,
+          ErrorCode.ERANGE,
+          ErrorCode.E2BIG,
+          ErrorCode.ENOSPC,
+          ErrorCode.EOPNOTSUPP);
 
   private static final CompletableFuture<?> NOTHING = CompletableFuture.completedFuture(null);
 
   private final NamespaceClient namespace;
   private final NamespaceClient snapshots;
   private final DumpObjectReferences objects;
-  private final ExecutorService threads;
-  private final Semaphore stepPermits = new Semaphore(STEPS_MAX);
-  private final AtomicReference<Throwable> failure = new AtomicReference<>();
+  private final LoadSteps steps;
+  private final boolean batchesSetChangeTimes;
 
-  /** The current inode, followed by its ancestors up to the root. */
-  private final Deque<PendingInode> inodeStack = new ArrayDeque<>();
+  /** The current directory, followed by its ancestors up to the root. */
+  private final Deque<PendingDirectory> directoryStack = new ArrayDeque<>();
 
-  /** Hard-linked inodes with links still to come, by their first path. */
-  private final Map<ByteString, PendingInode> linked = new HashMap<>();
+  /** Hard-linked files with links still to be scheduled, by their first path. */
+  private final Map<ByteString, PendingFile> linked = new LinkedHashMap<>();
+
+  /** The file whose extents and extended attributes are being read. */
+  private @Nullable PendingFile currentFile;
 
   /** An inode for which more steps may be scheduled. */
-  private static final class PendingInode {
-    final DumpEntry.InodeEntry node;
-    final CompletableFuture<InodeId> id = new CompletableFuture<>();
+  private static class PendingInode {
+    final ByteString path;
+    final Inode inode;
+
+    /** Null once the entry is in a batch. */
+    @Nullable DumpedInodeEntry entry;
 
     /** Completes when all steps scheduled so far that change the inode have finished. */
     CompletableFuture<?> steps = NOTHING;
 
-    int namesLeft;
-    boolean hasExtents;
-
-    /** Whether the last scheduled step leaves the final length and times in place. */
-    boolean hasFinalAttributes;
+    /** Set by the step that creates the inode, for the steps that depend on it. */
+    @Nullable InodeId id;
 
     PendingInode(DumpEntry.InodeEntry node) {
-      this.node = node;
-      this.namesLeft =
-          node.inode().getType() == FileType.DIRECTORY ? 0 : node.inode().getNlink() - 1;
+      path = node.path();
+      inode = node.inode();
+      entry = new DumpedInodeEntry(node);
     }
 
-    /** Returns the inode number. Only for steps that run after the creation. */
-    long inode() {
-      return id.join().value();
+    InodeId id() {
+      return Objects.requireNonNull(id);
     }
   }
 
-  @FunctionalInterface
-  private interface LoadStep {
-    void run() throws ErrorCodeException;
+  /** Any inode but a directory. */
+  private static final class PendingFile extends PendingInode {
+    /** The directory in whose next batch the file is; null once that is scheduled. */
+    @Nullable PendingDirectory waitingIn;
+
+    int linksLeft;
+
+    /** Whether the batch leaves attributes that {@link #finish} must set. */
+    boolean needsFinish;
+
+    PendingFile(DumpEntry.InodeEntry node) {
+      super(node);
+      linksLeft = inode.getNlink() - 1;
+      needsFinish = linksLeft > 0 || inode.getExtras().getPromisedCount() > 0;
+    }
   }
 
-  private DumpTreeImporter(MetaClient meta, DumpObjectReferences objects, ExecutorService threads) {
+  private record BatchedFile(PendingFile file, NewEntry entry) {}
+
+  private static final class PendingDirectory extends PendingInode {
+    /** Completes when entries can be created in the directory. */
+    CompletableFuture<?> created = NOTHING;
+
+    List<BatchedFile> batch = new ArrayList<>();
+    BatchWriter.Size size = new BatchWriter.Size();
+
+    /** Collected, because each link may need its target's batch to be sent before it is full. */
+    final List<DumpEntry.HardLinkEntry> links = new ArrayList<>();
+
+    PendingDirectory(DumpEntry.InodeEntry node) {
+      super(node);
+    }
+  }
+
+  private DumpTreeImporter(
+      MetaClient meta,
+      DumpObjectReferences objects,
+      LoadSteps steps,
+      boolean batchesSetChangeTimes) {
     this.namespace = new NamespaceClient(meta, UNCACHED);
     this.snapshots = namespace.forSnapshotJob();
     this.objects = objects;
-    this.threads = threads;
+    this.steps = steps;
+    this.batchesSetChangeTimes = batchesSetChangeTimes;
   }
 
   /**
    * Loads the tree. After a failure, any part of it may exist.
    *
-   * @param progress receives the number of lines read
+   * @param meta must support batches
+   * @param progress receives the number of inodes read
    */
-  public static void load(DumpFile dump, MetaClient meta, LongConsumer progress)
+  public static void load(CheckedDump dump, MetaClient meta, LongConsumer progress)
       throws IOException {
-    ExecutorService threads = Executors.newFixedThreadPool(THREADS);
-    try {
-      DumpTreeImporter load = new DumpTreeImporter(meta, dump.objects(), threads);
+    load(dump, meta, meta.supportsChangeTimesInBatches(), progress);
+  }
+
+  /**
+   * @param batchesSetChangeTimes if false, each file takes one more request for its ctime
+   */
+  static void load(
+      CheckedDump dump, MetaClient meta, boolean batchesSetChangeTimes, LongConsumer progress)
+      throws IOException {
+    try (LoadSteps steps = new LoadSteps(meta.scheduler())) {
+      DumpTreeImporter load =
+          new DumpTreeImporter(meta, dump.objects(), steps, batchesSetChangeTimes);
       dump.read(load::add, progress);
       load.end();
-    } finally {
-      threads.shutdownNow();
     }
   }
 
   private void add(DumpEntry entry) throws IOException {
-    if (entry instanceof DumpEntry.InodeEntry node) {
-      addNode(node);
-    } else if (entry instanceof DumpEntry.HardLinkEntry link) {
-      addLink(link);
-    } else if (entry instanceof DumpEntry.ExtentsEntry extents) {
-      PendingInode file = inodeStack.element();
-      file.hasExtents = true;
-      schedule(file, () -> commit(file, extents));
-      file.hasFinalAttributes = true;
+    if (entry instanceof DumpEntry.ExtentsEntry extents) {
+      addExtents(Objects.requireNonNull(currentFile, "only files have extents"), extents);
     } else if (entry instanceof DumpEntry.XattrEntry xattr) {
-      PendingInode node = inodeStack.element();
-      SetXattr.Builder set = SetXattr.newBuilder().setName(xattr.name()).setValue(xattr.value());
-      schedule(node, () -> clientFor(node.node).setXattr(set.setInode(node.inode())));
+      addXattr(currentFile != null ? currentFile : directoryStack.element(), xattr);
+    } else if (entry instanceof DumpEntry.HardLinkEntry link) {
+      PendingDirectory parent = moveTo(link);
+      parent.links.add(link);
+      if (parent.links.size() == BatchClient.ENTRIES) {
+        scheduleLinks(parent);
+      }
+    } else if (entry instanceof DumpEntry.InodeEntry node) {
+      if (node.inode().getType() == FileType.DIRECTORY) {
+        addDirectory(node);
+      } else {
+        addFile(node);
+      }
     }
   }
 
-  private void addNode(DumpEntry.InodeEntry node) throws IOException {
-    PendingInode made = new PendingInode(node);
-    if (inodeStack.isEmpty()) {
-      schedule(made, () -> created(made, InodeId.ROOT));
-    } else {
-      PendingInode parent = directoryOf(node);
-      made.steps = parent.id;
-      schedule(made, () -> created(made, create(parent.inode(), node)));
-      parent.steps = CompletableFuture.allOf(parent.steps, made.steps);
-    }
-    // If the creation failed, cancel the steps that depend on it.
-    made.steps.whenCompleteAsync((done, failed) -> made.id.cancel(false), threads);
-    inodeStack.push(made);
-  }
-
-  private void addLink(DumpEntry.HardLinkEntry link) throws IOException {
-    PendingInode parent = directoryOf(link);
-    PendingInode file =
-        Objects.requireNonNull(linked.remove(link.target()), "checked by the reader");
-    file.steps = CompletableFuture.allOf(file.steps, parent.id);
-    schedule(
-        file,
-        () ->
-            clientFor(file.node).mutator().link(file.id.join(), parent.id.join(), link.lastName()));
-    parent.steps = CompletableFuture.allOf(parent.steps, file.steps);
-    file.namesLeft--;
-    leave(file);
-  }
-
-  /** Returns the entry's parent directory, and finishes the inodes that the walk has left. */
-  private PendingInode directoryOf(DumpEntry entry) throws IOException {
+  /** Leaves the inodes that precede an entry, and returns its directory. */
+  private PendingDirectory moveTo(DumpEntry entry) throws IOException {
+    leaveFile();
     ByteString directory = entry.directory();
-    while (!inodeStack.element().node.path().equals(directory)) {
-      leave(inodeStack.pop());
+    while (!directoryStack.element().path.equals(directory)) {
+      leaveDirectory();
     }
-    return inodeStack.element();
+    return directoryStack.element();
   }
 
-  private void leave(PendingInode node) throws IOException {
-    if (node.namesLeft > 0) {
-      linked.put(node.node.path(), node);
-    } else if (!node.hasFinalAttributes || hasExtrasToSet(node.node.inode())) {
-      schedule(node, () -> finish(node));
+  private void addDirectory(DumpEntry.InodeEntry node) throws IOException {
+    PendingDirectory directory = new PendingDirectory(node);
+    if (directoryStack.isEmpty()) {
+      schedule(directory, SMALL_WEIGHT, () -> created(directory, InodeId.ROOT));
+    } else {
+      PendingDirectory parent = moveTo(node);
+      directory.steps = parent.created;
+      schedule(directory, SMALL_WEIGHT, () -> created(directory, makeDirectory(parent.id(), node)));
+      parent.steps = CompletableFuture.allOf(parent.steps, directory.steps);
+    }
+    directory.created = directory.steps;
+    directoryStack.push(directory);
+  }
+
+  private void addFile(DumpEntry.InodeEntry node) throws IOException {
+    PendingDirectory parent = moveTo(node);
+    if (parent.size.isFull()) {
+      scheduleBatch(parent, null);
+    }
+    PendingFile file = new PendingFile(node);
+    file.waitingIn = parent;
+    file.needsFinish |= !batchesSetChangeTimes;
+    if (file.linksLeft > 0) {
+      linked.put(file.path, file);
+    }
+    currentFile = file;
+  }
+
+  private void addExtents(PendingFile file, DumpEntry.ExtentsEntry extents) throws IOException {
+    boolean shared = objects.areShared(extents);
+    DumpedInodeEntry entry = entryWithRoom(file);
+    if (entry != null) {
+      entry.add(extents, shared);
+    } else {
+      schedule(file, LARGE_WEIGHT, () -> commit(file, extents, shared));
     }
   }
 
-  /** Ignores the import record and the snapshot mark, which commits and creates carry. */
-  private static boolean hasExtrasToSet(Inode inode) {
-    return inode.getExtras().toBuilder().clearImported().clearSnapshot().build().getSerializedSize()
-        > 0;
+  private void addXattr(PendingInode node, DumpEntry.XattrEntry xattr) throws IOException {
+    DumpedInodeEntry entry = entryWithRoom(node);
+    if (entry != null) {
+      entry.add(xattr);
+    } else {
+      SetXattr.Builder set = SetXattr.newBuilder().setName(xattr.name()).setValue(xattr.value());
+      schedule(node, LARGE_WEIGHT, () -> clientFor(node).setXattr(set.setInode(node.id().value())));
+    }
+  }
+
+  /** Returns null if the inode's entry is full, after scheduling the creation of the inode. */
+  private @Nullable DumpedInodeEntry entryWithRoom(PendingInode node) throws IOException {
+    if (node.entry != null && !node.entry.isFull()) {
+      return node.entry;
+    }
+    if (node instanceof PendingFile file && file.waitingIn != null) {
+      file.needsFinish = true;
+      addToBatch(file);
+      scheduleBatch(file.waitingIn, null);
+    }
+    return null;
+  }
+
+  private void addToBatch(PendingFile file) {
+    PendingDirectory parent = Objects.requireNonNull(file.waitingIn);
+    NewEntry entry = Objects.requireNonNull(file.entry).build(batchesSetChangeTimes);
+    file.entry = null;
+    parent.batch.add(new BatchedFile(file, entry));
+    parent.size.add(entry);
+  }
+
+  private void leaveFile() throws IOException {
+    PendingFile file = currentFile;
+    currentFile = null;
+    if (file != null && file.entry != null) {
+      addToBatch(file);
+    } else if (file != null) {
+      finishIfComplete(file);
+    }
+  }
+
+  private void leaveDirectory() throws IOException {
+    PendingDirectory directory = directoryStack.pop();
+    scheduleLinks(directory);
+    scheduleBatch(directory, Objects.requireNonNull(directory.entry).build(true));
+  }
+
+  /**
+   * Schedules the creation of the files that a directory has collected.
+   *
+   * @param attributes those of the directory, if this is its last change
+   */
+  private void scheduleBatch(PendingDirectory directory, @Nullable NewEntry attributes)
+      throws IOException {
+    List<BatchedFile> batch = directory.batch;
+    if (attributes != null) {
+      directory.size.add(attributes);
+    }
+    CompletableFuture<?> written =
+        steps.after(
+            attributes == null ? directory.created : directory.steps,
+            Math.max(SMALL_WEIGHT, directory.size.weight()),
+            directory.path,
+            () -> write(directory, batch, attributes));
+    directory.steps = CompletableFuture.allOf(directory.steps, written);
+    directory.batch = new ArrayList<>();
+    directory.size = new BatchWriter.Size();
+    for (BatchedFile one : batch) {
+      one.file.waitingIn = null;
+      one.file.steps = written;
+      if (one.file != currentFile) {
+        finishIfComplete(one.file);
+      }
+    }
+  }
+
+  private void scheduleLinks(PendingDirectory parent) throws IOException {
+    for (DumpEntry.HardLinkEntry link : parent.links) {
+      PendingFile file = Objects.requireNonNull(linked.get(link.target()), "checked by the reader");
+      if (file.waitingIn != null) {
+        scheduleBatch(file.waitingIn, null);
+      }
+      file.steps = CompletableFuture.allOf(file.steps, parent.created);
+      schedule(
+          file,
+          SMALL_WEIGHT,
+          () -> clientFor(file).mutator().link(file.id(), parent.id(), link.lastName()));
+      parent.steps = CompletableFuture.allOf(parent.steps, file.steps);
+      if (--file.linksLeft == 0) {
+        linked.remove(link.target());
+        finishIfComplete(file);
+      }
+    }
+    parent.links.clear();
+  }
+
+  private void finishIfComplete(PendingFile file) throws IOException {
+    if (file.needsFinish && file.linksLeft <= 0) {
+      schedule(file, SMALL_WEIGHT, () -> finish(file));
+    }
   }
 
   private void end() throws IOException {
-    while (!inodeStack.isEmpty()) {
-      leave(inodeStack.pop());
+    leaveFile();
+    while (!directoryStack.isEmpty()) {
+      leaveDirectory();
     }
-    for (PendingInode file : linked.values()) { // the dump has fewer links than its link count says
-      schedule(file, () -> finish(file));
+    for (PendingFile file : linked.values()) { // the dump has fewer links than its link count says
+      schedule(file, SMALL_WEIGHT, () -> finish(file));
     }
-    acquirePermits(STEPS_MAX);
+    steps.awaitAll();
   }
 
   /** Schedules a step after the inode's earlier steps. */
-  private void schedule(PendingInode node, LoadStep step) throws IOException {
-    acquirePermits(1);
-    node.hasFinalAttributes = false;
-    node.steps =
-        node.steps
-            .thenRunAsync(() -> run(node, step), threads)
-            .whenComplete(
-                (done, failed) -> {
-                  if (failed != null) {
-                    failure.compareAndSet(null, failed);
-                  }
-                  stepPermits.release();
-                });
+  private void schedule(PendingInode node, int weight, LoadSteps.Step step) throws IOException {
+    node.steps = steps.after(node.steps, weight, node.path, step);
   }
 
-  private void run(PendingInode node, LoadStep step) {
-    try {
-      if (failure.get() == null) {
-        step.run();
-      }
-    } catch (ErrorCodeException e) {
-      throw new CompletionException(
-          new IOException(
-              DumpTextCodec.of(node.node.path()) + " cannot be created: " + e.getMessage(), e));
-    }
+  private NamespaceClient clientFor(PendingInode node) {
+    return clientFor(node.inode);
   }
 
-  private void acquirePermits(int steps) throws IOException {
-    try {
-      stepPermits.acquire(steps);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw (IOException) new InterruptedIOException("interrupted").initCause(e);
-    }
-    Throwable failed = failure.get();
-    if (failed != null) {
-      throw failed.getCause() instanceof IOException known
-          ? new IOException(known.getMessage(), known)
-          : new IOException("a step has failed: " + failed, failed);
-    }
+  private NamespaceClient clientFor(Inode inode) {
+    return inode.getExtras().hasSnapshot() ? snapshots : namespace;
   }
 
-  private InodeId create(long parent, DumpEntry.InodeEntry node) throws ErrorCodeException {
+  /** Leaves the mode at 0, because subdirectories would inherit a set-group-ID bit. */
+  private InodeId makeDirectory(InodeId parent, DumpEntry.InodeEntry node)
+      throws ErrorCodeException {
     Inode inode = node.inode();
     Create.Builder create =
         Create.newBuilder()
-            .setParent(parent)
+            .setParent(parent.value())
             .setName(node.lastName())
-            .setType(inode.getType())
-            // Entries created in a set-group-ID directory would inherit its group.
-            .setMode(inode.getType() == FileType.DIRECTORY ? 0 : inode.getMode())
+            .setType(FileType.DIRECTORY)
             .setUid(inode.getUid())
-            .setGid(inode.getGid())
-            .setRdev(inode.getRdev())
-            .setSymlinkTarget(inode.getSymlinkTarget());
+            .setGid(inode.getGid());
     if (inode.getExtras().hasSnapshot()) {
-      create.setSnapshot(inode.getExtras().getSnapshot());
+      create.setSnapshot(DumpedInodeEntry.snapshotMark(inode));
     }
-    return clientFor(node).mutator().create(create).id();
+    return clientFor(inode).mutator().create(create).id();
   }
 
-  private NamespaceClient clientFor(DumpEntry.InodeEntry node) {
-    return node.inode().getExtras().hasSnapshot() ? snapshots : namespace;
-  }
-
-  /** Publishes the inode's ID, after setting its quota so that its children are charged to it. */
-  private void created(PendingInode node, InodeId id) throws ErrorCodeException {
-    InodeExtras extras = node.node.inode().getExtras();
+  /** Sets the quota before any entry is created, so that all entries are charged to it. */
+  private void created(PendingDirectory directory, InodeId id) throws ErrorCodeException {
+    InodeExtras extras = directory.inode.getExtras();
     if (extras.hasQuota()) {
       namespace.meta().quotas().set(id, extras.getQuota());
     }
-    node.id.complete(id);
+    directory.id = id;
   }
 
-  private void commit(PendingInode file, DumpEntry.ExtentsEntry extents) throws ErrorCodeException {
-    CommitExtents.Builder commit = commit(file).setShared(objects.areShared(extents));
+  private void write(
+      PendingDirectory directory, List<BatchedFile> batch, @Nullable NewEntry attributes)
+      throws IOException {
+    BatchWriter writer = new BatchWriter(directory.id(), clientFor(directory).batches()::create);
+    try {
+      writer.write(batch, BatchedFile::entry, attributes, (one, id) -> one.file.id = id);
+    } catch (ErrorCodeException e) {
+      if (INVALID_ENTRY.contains(e.errorCode())) {
+        findInvalidEntry(writer, batch);
+      }
+      throw e;
+    }
+  }
+
+  /** Sends the entries of a rejected batch one by one, to fail with the path of the invalid one. */
+  private static void findInvalidEntry(BatchWriter writer, List<BatchedFile> batch)
+      throws IOException {
+    for (BatchedFile one : batch) {
+      try {
+        if (one.file.id == null) {
+          writer.write(List.of(one), BatchedFile::entry, null, (same, id) -> one.file.id = id);
+        }
+      } catch (ErrorCodeException e) {
+        throw LoadSteps.cannotCreate(one.file.path, e);
+      }
+    }
+  }
+
+  /** Adds extents that did not fit in the file's batch. */
+  private void commit(PendingFile file, DumpEntry.ExtentsEntry extents, boolean shared)
+      throws ErrorCodeException {
+    CommitExtents.Builder commit =
+        CommitExtents.newBuilder()
+            .setInode(file.id().value())
+            .setLength(file.inode.getLength())
+            .setShared(shared);
+    if (file.inode.getExtras().hasImported()) { // a commit would mark the record as modified
+      commit.setImportRecord(file.inode.getExtras().getImported());
+    }
     ChunkExtents.Builder chunk = null;
     for (DumpEntry.ChunkExtent piece : extents.pieces()) {
       if (chunk == null || chunk.getIndex() != piece.chunk()) {
@@ -291,67 +453,32 @@ public final class DumpTreeImporter {
       }
       chunk.addExtents(piece.extent());
     }
-    clientFor(file.node).commit(commit, attributes(file).clearMtime().build());
-  }
-
-  private CommitExtents.Builder commit(PendingInode file) {
-    Inode inode = file.node.inode();
-    CommitExtents.Builder commit =
-        CommitExtents.newBuilder()
-            .setInode(file.inode())
-            .setLength(inode.getLength())
-            .setMtime(inode.getMtime())
-            .setChanged(inode.getCtime());
-    return keepsImportRecord(inode)
-        ? commit.setImportRecord(inode.getExtras().getImported())
-        : commit;
-  }
-
-  /** A dump without sources loads into older clusters too, which cannot store the record. */
-  private boolean keepsImportRecord(Inode inode) {
-    return inode.getExtras().hasImported() && namespace.meta().supportsImports();
-  }
-
-  private static SetAttributes.Builder attributes(PendingInode node) {
-    Inode inode = node.node.inode();
-    return SetAttributes.newBuilder()
-        .setInode(node.inode())
-        .setMode(inode.getMode())
-        .setAtime(inode.getAtime())
-        .setMtime(inode.getMtime());
+    clientFor(file).commit(commit);
   }
 
   /**
    * Sets the remaining attributes. The order matters: writing or preallocating clears file
    * capabilities.
    */
-  private void finish(PendingInode node) throws ErrorCodeException {
-    Inode inode = node.node.inode();
-    InodeExtras extras = inode.getExtras();
-    NamespaceClient client = clientFor(node.node);
-    if (!node.hasExtents && (inode.getLength() > 0 || keepsImportRecord(inode))) {
-      client.commit(commit(node));
-    }
-    for (FileSpan span : extras.getPromisedList()) {
+  private void finish(PendingFile file) throws ErrorCodeException {
+    Inode inode = file.inode;
+    long id = file.id().value();
+    NamespaceClient client = clientFor(file);
+    for (FileSpan span : inode.getExtras().getPromisedList()) {
       client.preallocate(
-          Promise.newBuilder()
-              .setInode(node.inode())
-              .setSpan(span)
-              .setKind(Promise.Kind.KEEP_LENGTH));
+          Promise.newBuilder().setInode(id).setSpan(span).setKind(Promise.Kind.KEEP_LENGTH));
     }
-    if (extras.getAcl().size() + extras.getDefaultAcl().size() + extras.getCapability().size()
-        > 0) {
-      client.setAcl(
-          SetRights.newBuilder()
-              .setInode(node.inode())
-              .setAcl(extras.getAcl())
-              .setDefaultAcl(extras.getDefaultAcl())
-              .setCapability(extras.getCapability()));
+    ByteString capability = inode.getExtras().getCapability();
+    if (!capability.isEmpty()) {
+      client.setAcl(SetRights.newBuilder().setInode(id).setCapability(capability));
     }
-    SetAttributes.Builder last = attributes(node);
-    if (node.node.path().equals(DumpEntry.ROOT)) {
-      last.setUid(inode.getUid()).setGid(inode.getGid());
-    }
-    client.setAttributes(last.build(), inode.getCtime());
+    client.setAttributes(
+        SetAttributes.newBuilder()
+            .setInode(id)
+            .setMode(inode.getMode())
+            .setAtime(inode.getAtime())
+            .setMtime(inode.getMtime())
+            .build(),
+        inode.getCtime());
   }
 }

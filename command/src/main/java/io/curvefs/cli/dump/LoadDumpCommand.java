@@ -92,7 +92,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
   public Integer call() throws IOException {
     try (ShutdownCloser cleanup = new ShutdownCloser();
         AdminClient client = connect()) {
-      DumpFile dump = check(cleanup);
+      CheckedDump dump = check(cleanup);
       DumpHeader header = dump.header();
       DumpHeader.DumpedBucket dumped = header.bucket();
       if (dumped == null) {
@@ -102,7 +102,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
                 .formatted(header.name()));
       }
       Routing cluster = ServerVersions.await(client, CommandTimeouts.SHORT_TIMEOUT);
-      if (!cluster.getOneHost() || (!header.sources().isEmpty() && !cluster.getImports())) {
+      if (!cluster.getBatches() || (!header.sources().isEmpty() && !cluster.getImports())) {
         throw ObjectOwnershipClient.tooOld(null);
       }
       DumpLoader loader = new DumpLoader(this, client, name);
@@ -129,6 +129,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
             DumpLoader.findIncompleteFiles(dump, objects, store, allowMissing);
         List<DumpedSource> withoutKeys =
             same != null ? List.of() : header.sourcesWithoutKeys(store);
+        boolean isBackedUp = false;
         if (!dryRun) {
           ObjectStoreConfig probed = UploadChecksumDetector.probedConfig(store, header.uuid());
           if (left != null && same == null) {
@@ -137,21 +138,27 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
           }
           DetachedFileSystem whole =
               same != null ? same : loader.createAndLoad(dump, probed, cacheCluster);
-          claim(
-              whole, notes, new BucketOwnership(objects, header.uuid(), cluster.getClusterUuid()));
+          BucketOwnership ownership =
+              new BucketOwnership(objects, header.uuid(), cluster.getClusterUuid());
+          boolean hasBackups = ownership.status() != BucketOwnership.Status.UNTRACKED;
+          claim(whole, notes, ownership, hasBackups);
           new ObjectOwnershipClient(client, name)
               .takeOwnership(whole.bucket(), whole.fileSystem(), probed);
           withoutKeys =
               loader.moveSources(header, probed, same == null ? null : same.fileSystem(), json);
+          // This cluster holds no objects for the backups that the bucket already has.
+          if (hasBackups || whole.fileSystem().getBackupIntervalSeconds() > 0) {
+            isBackedUp = loader.backUp(header);
+          }
         }
-        printReport(dump, withoutKeys, incompleteFiles, same != null);
+        printReport(dump, withoutKeys, incompleteFiles, same != null, isBackedUp);
       }
       return 0;
     }
   }
 
   /** Validates the dump. Input that cannot be read twice is spooled to a temporary file. */
-  private DumpFile check(ShutdownCloser cleanup) throws IOException {
+  private CheckedDump check(ShutdownCloser cleanup) throws IOException {
     boolean isStandardInput = file.toString().equals(DumpCommand.STANDARD_STREAM);
     Path readable = file;
     if (!isStandardInput && Files.isDirectory(file)) {
@@ -167,10 +174,10 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
       readable = kept;
     }
     try (ProgressLine progress = new ProgressLine()) {
-      return DumpFile.check(
+      return CheckedDump.ofFile(
           isStandardInput ? "standard input" : file.toString(),
           readable,
-          lines -> progress.show("checking the dump: " + lines + " lines"));
+          inodes -> progress.show("checking the dump: " + inodes + " inodes"));
     }
   }
 
@@ -213,9 +220,11 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
   }
 
   private void claim(
-      DetachedFileSystem whole, ObjectOwnershipClaims notes, BucketOwnership ownership)
+      DetachedFileSystem whole,
+      ObjectOwnershipClaims notes,
+      BucketOwnership ownership,
+      boolean isTracked)
       throws IOException {
-    boolean isTracked = ownership.status() != BucketOwnership.Status.UNTRACKED;
     if (takeOver) {
       notes.forceClaim(whole.bucket().token());
       if (isTracked) {
@@ -230,16 +239,18 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
   }
 
   private void printReport(
-      DumpFile dump,
+      CheckedDump dump,
       List<DumpedSource> withoutKeys,
       List<String> incompleteFiles,
-      boolean isTakenBack) {
+      boolean isTakenBack,
+      boolean isBackedUp) {
     LoadReport report = new LoadReport(name, dump, incompleteFiles, withoutKeys);
     if (json) {
       JsonOutput.print(
           report
               .addTo(DumpCommand.describe(file, name, dump.header(), dump.totals()))
               .with("taken_back", isTakenBack)
+              .with("backed_up", isBackedUp)
               .with("dry_run", dryRun));
       return;
     }

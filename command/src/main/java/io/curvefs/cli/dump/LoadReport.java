@@ -7,7 +7,7 @@ import java.util.List;
 
 /** What {@code load} and {@code recover} report about the new file system. */
 record LoadReport(
-    String name, DumpFile dump, List<String> incompleteFiles, List<DumpedSource> withoutKeys) {
+    String name, CheckedDump dump, List<String> incompleteFiles, List<DumpedSource> withoutKeys) {
   JsonObject addTo(JsonObject report) {
     return report
         .with("objects", dump.objects().count())

@@ -2,7 +2,6 @@ package io.curvefs.cli.dump;
 
 import io.curvefs.cli.dump.DumpLoader.DetachedFileSystem;
 import io.curvefs.cli.fs.BucketAccessOptions;
-import io.curvefs.cli.fs.BucketBackupClient;
 import io.curvefs.cli.fs.BucketRequestOptions;
 import io.curvefs.cli.fs.ObjectOwnershipClient;
 import io.curvefs.cli.support.AdminClient;
@@ -188,14 +187,14 @@ public final class RecoverCommand extends MetaServerRequestCommand {
                     manifest.getFileSystem().getId(),
                     Files.createDirectory(scratch.resolve("rows")))) {
           if (dryRun) {
-            DownloadedBackup backup = download(store, rows, scratch);
+            DownloadedBackup backup = download(store, rows);
             printReport(
                 backup,
                 findIncompleteFiles(backup, store),
                 backup.dump().header().sourcesWithoutKeys(config),
                 false);
           } else {
-            recover(store, rows, scratch);
+            recover(store, rows);
           }
         }
       } catch (RowStoreFailedException e) {
@@ -203,8 +202,7 @@ public final class RecoverCommand extends MetaServerRequestCommand {
       }
     }
 
-    private void recover(ObjectStore store, DumpSnapshotRowStore rows, Path scratch)
-        throws IOException {
+    private void recover(ObjectStore store, DumpSnapshotRowStore rows) throws IOException {
       try (AdminClient client = connect()) {
         Routing cluster = ServerVersions.await(client, CommandTimeouts.SHORT_TIMEOUT);
         requireHolds(cluster);
@@ -216,7 +214,7 @@ public final class RecoverCommand extends MetaServerRequestCommand {
         if (!force) {
           inUse.awaitTimeout();
         }
-        DownloadedBackup backup = download(store, rows, scratch);
+        DownloadedBackup backup = download(store, rows);
         List<String> incompleteFiles = findIncompleteFiles(backup, store);
         backup.skipLaterIds(WallClock.SYSTEM);
         if (left != null) {
@@ -238,11 +236,11 @@ public final class RecoverCommand extends MetaServerRequestCommand {
             .takeOwnership(loaded.bucket(), loaded.fileSystem(), config);
         List<DumpedSource> withoutKeys =
             loader.moveSources(backup.dump().header(), config, null, json);
-        printReport(backup, incompleteFiles, withoutKeys, backUp(client));
+        printReport(backup, incompleteFiles, withoutKeys, loader.backUp(backup.dump().header()));
       }
     }
 
-    private DownloadedBackup download(ObjectStore store, DumpSnapshotRowStore rows, Path scratch)
+    private DownloadedBackup download(ObjectStore store, DumpSnapshotRowStore rows)
         throws IOException {
       try {
         DownloadedBackup.download(
@@ -250,7 +248,7 @@ public final class RecoverCommand extends MetaServerRequestCommand {
       } catch (IOException e) {
         throw entry.unreadable(chosen, String.valueOf(e.getMessage()));
       }
-      return DownloadedBackup.convert(manifest, rows, scratch.resolve("dump.jsonl.gz"));
+      return DownloadedBackup.check(manifest, rows);
     }
 
     private List<String> findIncompleteFiles(DownloadedBackup backup, ObjectStore store)
@@ -258,25 +256,12 @@ public final class RecoverCommand extends MetaServerRequestCommand {
       return DumpLoader.findIncompleteFiles(backup.dump(), store, config, allowMissing);
     }
 
-    /** Takes the first backup, which also shows that the metaservers can reach the bucket. */
-    private boolean backUp(AdminClient client) {
-      try {
-        BucketBackupClient.keepThisState(client, name, manifest.getHeader().getTime());
-        return true;
-      } catch (IOException e) {
-        System.err.printf(
-            "curvefs: warning: the first backup failed: %s; then run 'curvefs fs backup %s --keep-this-state'%n",
-            e.getMessage(), name);
-        return false;
-      }
-    }
-
     private void printReport(
         DownloadedBackup backup,
         List<String> incompleteFiles,
         List<DumpedSource> withoutKeys,
         boolean isBackedUp) {
-      DumpFile dump = backup.dump();
+      CheckedDump dump = backup.dump();
       LoadReport report = new LoadReport(name, dump, incompleteFiles, withoutKeys);
       long trashed = backup.rows().trashedInodes();
       FileSystem settings = backup.settings();

@@ -1,10 +1,11 @@
 package io.curvefs.cli.dump;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.proto.Chunk;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
@@ -14,6 +15,7 @@ import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
@@ -22,29 +24,29 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Walks a file system's metadata from the root and writes every reachable inode to a dump. Not
- * thread-safe.
+ * Walks a file system's metadata from the root and passes on every reachable inode as the entries
+ * of a dump. Not thread-safe.
  */
 final class TreeDumper {
-  private static final int NAMES_PER_PAGE = 256;
+  private static final int NAMES_PER_PAGE = 1024;
   private static final int CHUNKS_PER_PAGE = 16;
+  private static final int XATTR_RANGES_MAX = 1 << 16;
 
   private final NamespaceRows rows;
-  private final DumpWriter writer;
-  private final TerminalProgressBar bar;
+  private final CheckedDump.EntryConsumer entries;
   private final Deque<DirectoryCursor> directoryStack = new ArrayDeque<>();
 
   /** Hard-linked inodes whose remaining links have not been visited yet. */
   private final Map<Long, PendingLinks> linked = new HashMap<>();
 
-  private long inodes;
+  /** Whether any of 256 adjacent inodes has xattrs, which saves most inodes a scan. */
+  private final Map<Long, Boolean> rangeHasXattrs = new HashMap<>();
 
   private record PendingLinks(ByteString firstPath, int namesLeft) {}
 
-  TreeDumper(NamespaceRows rows, DumpWriter writer, TerminalProgressBar bar) {
+  TreeDumper(NamespaceRows rows, CheckedDump.EntryConsumer entries) {
     this.rows = rows;
-    this.writer = writer;
-    this.bar = bar;
+    this.entries = entries;
   }
 
   void write() throws IOException {
@@ -80,24 +82,37 @@ final class TreeDumper {
     PendingLinks known = linked.remove(inode.getId());
     if (known != null) {
       trackLinks(inode, new PendingLinks(known.firstPath, known.namesLeft - 1));
-      writer.add(new DumpEntry.HardLinkEntry(path, known.firstPath));
+      entries.accept(new DumpEntry.HardLinkEntry(path, known.firstPath));
       return;
     }
     InodeId id = new InodeId(inode.getId());
-    writer.add(new DumpEntry.InodeEntry(path, inode));
+    entries.accept(new DumpEntry.InodeEntry(path, inode));
     if (inode.getType() == FileType.REGULAR) {
       writeExtents(path, inode);
     }
-    for (ByteString name : rows.xattrNames(id)) {
+    for (ByteString name : xattrNames(id)) {
       byte[] value = Objects.requireNonNull(rows.xattr(id, name));
-      writer.add(new DumpEntry.XattrEntry(path, name, ByteString.copyFrom(value)));
+      entries.accept(new DumpEntry.XattrEntry(path, name, ByteString.copyFrom(value)));
     }
     if (inode.getType() == FileType.DIRECTORY) {
       directoryStack.push(new DirectoryCursor(path, id));
     } else {
       trackLinks(inode, new PendingLinks(path, inode.getNlink() - 1));
     }
-    bar.show(++inodes, "inodes");
+  }
+
+  private List<ByteString> xattrNames(InodeId id) {
+    if (rangeHasXattrs.size() == XATTR_RANGES_MAX) {
+      rangeHasXattrs.clear();
+    }
+    boolean mayHaveAny =
+        rangeHasXattrs.computeIfAbsent(
+            id.value() >>> Byte.SIZE,
+            range -> {
+              byte[] prefix = RowKeys.xattrs(rows.fileSystem(), id.value());
+              return !rows.view().scan(Arrays.copyOf(prefix, prefix.length - 1), null, 1).isEmpty();
+            });
+    return mayHaveAny ? rows.xattrNames(id) : List.of();
   }
 
   private void trackLinks(Inode inode, PendingLinks names) {
@@ -112,11 +127,9 @@ final class TreeDumper {
    */
   private void writeExtents(ByteString path, Inode inode) throws IOException {
     List<DumpEntry.ChunkExtent> pieces = new ArrayList<>();
-    // ignore pending truncations, so that only the last page is short
-    Inode uncut = inode.toBuilder().clearCuts().build();
     int chunks = ChunkLayout.chunkCount(inode.getLength());
     for (int next = 0; next < chunks; ) {
-      List<NamespaceRows.IndexedChunk> page = rows.chunksFrom(uncut, next, CHUNKS_PER_PAGE);
+      List<NamespaceRows.IndexedChunk> page = chunkPage(inode, next);
       for (NamespaceRows.IndexedChunk row : page) {
         if (inode.getCutsCount() > 0 && rows.chunk(inode, row.index()) == null) {
           continue;
@@ -126,7 +139,7 @@ final class TreeDumper {
         for (Extent extent : VisibleExtents.of(row.chunk().getExtentsList()).extentsIn(0, end)) {
           pieces.add(new DumpEntry.ChunkExtent(row.index(), extent));
           if (pieces.size() == DumpEntry.ExtentsEntry.PIECES_MAX) {
-            writer.add(new DumpEntry.ExtentsEntry(path, pieces));
+            entries.accept(new DumpEntry.ExtentsEntry(path, pieces));
             pieces.clear();
           }
         }
@@ -134,8 +147,17 @@ final class TreeDumper {
       next = page.size() < CHUNKS_PER_PAGE ? chunks : page.get(page.size() - 1).index() + 1;
     }
     if (!pieces.isEmpty()) {
-      writer.add(new DumpEntry.ExtentsEntry(path, pieces));
+      entries.accept(new DumpEntry.ExtentsEntry(path, pieces));
     }
+  }
+
+  /** Only the last page is short, so a page may have chunks of pending truncations. */
+  private List<NamespaceRows.IndexedChunk> chunkPage(Inode inode, int first) {
+    if (inode.getLength() > ChunkLayout.CHUNK_BYTES) {
+      return rows.chunksFrom(inode.toBuilder().clearCuts().build(), first, CHUNKS_PER_PAGE);
+    }
+    Chunk only = rows.chunk(inode, 0); // a lookup costs a fraction of a scan
+    return only == null ? List.of() : List.of(new NamespaceRows.IndexedChunk(0, only));
   }
 
   /** A cursor over a directory whose entries have not all been written yet. */

@@ -388,7 +388,7 @@ class DumpFormatTest {
                 node("/c", file),
                 clone)));
 
-    DumpObjectReferences objects = DumpFile.check("it", dump, lines -> {}).objects();
+    DumpObjectReferences objects = CheckedDump.ofFile("it", dump, lines -> {}).objects();
 
     assertThat(List.of(alone, original, clone).stream().map(objects::areShared))
         .containsExactly(false, true, true);
@@ -400,7 +400,7 @@ class DumpFormatTest {
   @Test
   void a_dump_that_is_replaced_between_two_readings_is_refused() throws IOException {
     Path file = Files.write(directory.resolve("dump"), write(ENTRIES));
-    DumpFile dump = DumpFile.check("it", file, lines -> {});
+    CheckedDump dump = CheckedDump.ofFile("it", file, lines -> {});
     Files.write(file, write(List.of(ROOT)));
 
     assertThatThrownBy(() -> dump.read(entry -> {}, lines -> {})).hasMessageContaining("replaced");

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
-import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.proto.BackupRow;
@@ -192,7 +191,7 @@ class DumpSnapshotRowStoreTest {
                   0,
                   null,
                   List.of()));
-      new TreeDumper(cut.resolveTransactions(), writer, TerminalProgressBar.NONE).write();
+      new TreeDumper(cut.resolveTransactions(), writer::add).write();
       writer.end();
     }
     DumpReader reader = new DumpReader("it", new ByteArrayInputStream(bytes.toByteArray()));

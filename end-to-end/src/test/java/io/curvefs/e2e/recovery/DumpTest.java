@@ -139,6 +139,7 @@ class DumpTest {
     next.fs("set", "moved", "--trash", "off").ok();
     String sum = Shell.bash(after.root(), "md5sum < clones/original");
     Shell.bash(after.root(), "rm clones/{original,x/copy,y/copy}; echo new > clones/own");
+    next.fs("backup", "moved").ok(); // replaces the backup of the load, which holds the objects
     Await.until("the garbage's end", SOON, () -> !objects(old, dumped).containsAll(objects));
     after.dropCaches();
     assertThat(Shell.bash(after.root(), "md5sum < clones/z/copy")).isEqualTo(sum);
@@ -275,7 +276,7 @@ class DumpTest {
   void a_load_that_is_interrupted_or_killed_is_done_by_the_same_command() throws Exception {
     old.createFileSystem(Storage.BUCKET, "many");
     Mount mount = old.mount("many");
-    Shell.bash(mount.root(), "echo kept > a; touch f{1..5000}");
+    Shell.bash(mount.root(), "echo kept > a; mkdir d{1..5000}");
     mount.unmount();
     Path dump = directory.resolve("dump");
     JsonNode dumped = json(run(old, "dump", "many", dump, "--release", "--json"));

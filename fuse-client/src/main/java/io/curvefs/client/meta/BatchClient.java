@@ -70,6 +70,9 @@ public final class BatchClient implements TreeReader {
   public @Nullable InodeId create(CreateBatch batch) throws ErrorCodeException {
     InodeId parent = new InodeId(batch.getParent());
     MutateRequest.Builder request = MutateRequest.newBuilder().setCreateBatch(batch);
+    if (batch.getDirectory().hasCtime()) {
+      request.setTime(batch.getDirectory().getCtime());
+    }
     List<BatchRemover.NamedInode> replaced = replacedBy(batch);
     MutationSender.MutationResult changed = null;
     try {

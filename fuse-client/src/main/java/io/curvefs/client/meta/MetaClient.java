@@ -289,6 +289,11 @@ public final class MetaClient implements AutoCloseable {
     return routes.current().getBatches();
   }
 
+  /** Whether all metaservers honour {@code NewEntry.ctime}. */
+  public boolean supportsChangeTimesInBatches() {
+    return routes.current().getBatchCtimes();
+  }
+
   /** Whether all metaservers support imported files. */
   public boolean supportsImports() {
     return routes.current().getImports();

@@ -2,12 +2,11 @@ package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.meta.BatchClient;
+import io.curvefs.client.meta.BatchWriter;
 import io.curvefs.client.meta.ImportedDataReader;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeContents;
@@ -112,7 +111,8 @@ final class CloneBatch {
       link(link);
     }
     if (attributes != null && !directoryIsFinal) {
-      mode.destination().batches().create(newBatch().setDirectory(attributes).build());
+      new BatchWriter(directory.id(), mode.destination().batches()::create)
+          .setAttributes(attributes);
     }
   }
 
@@ -215,30 +215,19 @@ final class CloneBatch {
     return missing;
   }
 
-  private CreateBatch.Builder newBatch() {
-    return CreateBatch.newBuilder().setParent(directory.id().value());
-  }
-
   /** Creates the copies in as few requests as their size allows, and returns them. */
   private List<PlannedCopy> create(List<PlannedCopy> copies, @Nullable NewEntry attributes)
       throws ErrorCodeException {
-    for (int first = 0, end = 0; first < copies.size(); first = end) {
-      CreateBatch.Builder batch = newBatch();
-      for (int bytes = 0; end < copies.size() && bytes < BatchClient.BYTES; end++) {
-        NewEntry entry = LargeInodeCloner.initialEntry(copies.get(end).template);
-        bytes += entry.getSerializedSize();
-        batch.addEntries(entry);
-      }
-      if (attributes != null && end == copies.size() && links.isEmpty()) {
-        batch.setDirectory(attributes);
-      }
-      long id =
-          Objects.requireNonNull(mode.trees().create(mode.destination().batches(), batch.build()))
-              .value();
-      directoryIsFinal = batch.hasDirectory();
-      for (PlannedCopy copy : copies.subList(first, end)) {
-        copy.entry.copy = new InodeId(id++);
-      }
+    if (!copies.isEmpty()) {
+      NewEntry last = links.isEmpty() ? attributes : null;
+      new BatchWriter(
+              directory.id(), batch -> mode.trees().create(mode.destination().batches(), batch))
+          .write(
+              copies,
+              copy -> LargeInodeCloner.initialEntry(copy.template),
+              last,
+              (copy, id) -> copy.entry.copy = id);
+      directoryIsFinal = last != null;
     }
     return copies;
   }

@@ -5,14 +5,12 @@ import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.file.SliceUploader.SliceUpload;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.BatchClient;
+import io.curvefs.client.meta.BatchWriter;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.posix.Acl;
 import io.curvefs.proto.Chunk;
-import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
@@ -68,7 +66,7 @@ final class CopyBatcher {
     final long begun = System.nanoTime();
     final Map<ByteString, PendingEntry> entries = new LinkedHashMap<>();
     final CompletableFuture<Void> ended = new CompletableFuture<>();
-    int bytes;
+    final BatchWriter.Size size = new BatchWriter.Size();
 
     /** Whether a request that references the uploads may have been applied. */
     boolean mayBeApplied;
@@ -116,10 +114,10 @@ final class CopyBatcher {
     }
     PendingEntry pending = new PendingEntry(entry.build(), upload);
     batch.entries.put(name, pending);
-    batch.bytes += pending.entry().getSerializedSize();
+    batch.size.add(pending.entry());
     parent.inFlight.put(name, batch.ended);
     unsubmittedEntries++;
-    if (batch.entries.size() == BatchClient.ENTRIES || batch.bytes >= BatchClient.BYTES) {
+    if (batch.size.isFull()) {
       submit(parent);
     }
   }
@@ -229,14 +227,15 @@ final class CopyBatcher {
 
   /** Returns false if a name is taken. */
   private boolean create(Batch batch) throws ErrorCodeException {
-    CreateBatch.Builder request = CreateBatch.newBuilder().setParent(batch.parent.id.value());
-    batch.entries.values().forEach(pending -> request.addEntries(pending.entry()));
     batch.mayBeApplied = true;
     try {
-      long id = Objects.requireNonNull(copy.vfs.trees().create(request.build())).value();
-      for (NewEntry entry : request.getEntriesList()) {
-        copy.created(new InodeId(id++), entry.getInode());
-      }
+      // One request, because no entry is large and the batch was submitted as soon as it was full.
+      new BatchWriter(batch.parent.id, copy.vfs.trees()::create)
+          .write(
+              List.copyOf(batch.entries.values()),
+              PendingEntry::entry,
+              null,
+              (pending, id) -> copy.created(id, pending.entry().getInode()));
       return true;
     } catch (ErrorCodeException e) {
       batch.mayBeApplied = !REJECTIONS.contains(e.errorCode());

@@ -3,15 +3,14 @@ package io.curvefs.client.tree;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.BatchClient;
 import io.curvefs.client.meta.BatchRemover.NamedInode;
+import io.curvefs.client.meta.BatchWriter;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectVersion;
 import io.curvefs.posix.Acl;
-import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportEntry;
@@ -328,19 +327,9 @@ final class ImportBatch {
   private List<ImportEntry> apply(CopyDirectory directory, List<Change> changes)
       throws IOException {
     List<ImportEntry> rejected = new ArrayList<>();
-    int from = 0;
-    long bytes = 0;
-    for (int to = 1; to <= changes.size(); to++) {
-      bytes += ImportedFiles.storedBytes(changes.get(to - 1).file);
-      if (to == changes.size()
-          || to - from == BatchClient.ENTRIES
-          || bytes + ImportedFiles.storedBytes(changes.get(to).file) > BatchClient.BYTES) {
-        List<Change> batch = changes.subList(from, to);
-        if (!create(directory, batch)) {
-          batch.forEach(change -> rejected.add(change.entry));
-        }
-        from = to;
-        bytes = 0;
+    for (List<Change> batch : BatchWriter.split(changes, Change::file)) {
+      if (!create(directory, batch)) {
+        batch.forEach(change -> rejected.add(change.entry));
       }
     }
     return rejected;
@@ -349,7 +338,7 @@ final class ImportBatch {
   /** Returns false if nothing was created, and the objects must be compared again. */
   private boolean create(CopyDirectory directory, List<Change> batch) throws IOException {
     job.checkCancelled();
-    CreateBatch.Builder request = CreateBatch.newBuilder().setParent(directory.id.value());
+    List<Change> request = new ArrayList<>();
     List<NamedInode> replaced = new ArrayList<>();
     List<NamedInode> moved = new ArrayList<>();
     MetaClient meta = context.namespace.meta();
@@ -363,17 +352,21 @@ final class ImportBatch {
           file = file.toBuilder().clearReplaces().build();
         }
       }
-      request.addEntries(file);
+      request.add(new Change(change.entry, file, change.replaced));
     }
     try {
       if (!moved.isEmpty()) {
         context.namespace.remover().removeImported(directory.id, moved);
       }
-      long id = Objects.requireNonNull(context.trees.create(request.build())).value();
-      for (Change change : batch) {
-        context.listed.add(id++);
-        count(change);
-      }
+      new BatchWriter(directory.id, context.trees::create)
+          .write(
+              request,
+              Change::file,
+              null,
+              (change, id) -> {
+                context.listed.add(id.value());
+                count(change);
+              });
       return true;
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.EEXIST && e.errorCode() != ErrorCode.CHANGED) {

@@ -2,6 +2,7 @@ package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.BatchClient;
+import io.curvefs.client.meta.BatchWriter;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.tree.RollbackPlan.DirectoryChanges;
 import io.curvefs.client.tree.RollbackPlan.EntryChange;
@@ -10,7 +11,6 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;
-import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.PathChange;
@@ -148,13 +148,8 @@ final class StagedRollback {
             job.caller(),
             directory.current().getInode().getGid());
     template.countLosses(job);
-    namespace
-        .batches()
-        .create(
-            CreateBatch.newBuilder()
-                .setParent(id.value())
-                .setDirectory(template.entry().toBuilder().clearXattrs())
-                .build());
+    new BatchWriter(id, namespace.batches()::create)
+        .setAttributes(template.entry().toBuilder().clearXattrs().build());
     mount.vfs().trees().invalidateKernelAttributes(id);
     job.count(RestoreCounts.APPLIED, 1);
   }

@@ -237,6 +237,7 @@ record CoordinatorTables(RowView view) {
         .addAllMoves(runningMoves())
         .setFormatVersion(cluster.getFormatVersion())
         .setSessionRecovery(haveSessionRecovery())
+        .setBatchCtimes(serversWithout(ServerFeatures.FORMAT_8).isEmpty())
         .setMutationScopes(serversWithout(ServerFeatures.FLEET).isEmpty())
         .setKernelNames(serversWithout(ServerFeatures.KERNEL_NAMES).isEmpty())
         .setImports(serversWithout(ServerFeatures.IMPORTS).isEmpty())

@@ -51,6 +51,7 @@ record NewEntryEffects(
       created.add(
           inode(entry.getInode(), insert.getTreesList(), poolSet)
               .setId(id)
+              .setCtime(entry.hasCtime() ? entry.getCtime() : inodes.time())
               .setAllocated(allocated)
               .build());
     }
@@ -81,7 +82,6 @@ record NewEntryEffects(
             .setNlink(1)
             .setAtime(given.getAtime())
             .setMtime(given.getMtime())
-            .setCtime(inodes.time())
             .setRdev(given.getRdev())
             .setVersion(version)
             .setBorn(era);

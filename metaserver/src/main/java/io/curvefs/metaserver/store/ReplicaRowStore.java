@@ -295,6 +295,27 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     long bytes = writeThrough(changes);
     changes.forEach(
         (key, value) -> rowCache.add(this, key, value), key -> rowCache.add(this, key, null));
+    written(bytes);
+  }
+
+  /** Adds rows in bulk, bypassing the row cache. Only before the first {@link #write} or read. */
+  public void putAll(List<Row> rows) {
+    long bytes;
+    handleLock.readLock().lock();
+    try (WriteBatch batch = new WriteBatch()) {
+      for (Row row : rows) {
+        batch.put(row.key(), row.value());
+      }
+      bytes = writeBatch(batch);
+    } catch (RocksDBException e) {
+      throw new RowStoreFailedException(directory, e);
+    } finally {
+      handleLock.readLock().unlock();
+    }
+    written(bytes);
+  }
+
+  private void written(long bytes) {
     ReplicaRowStore largest = resources.flushPolicy().written(this, bytes);
     if (largest != null) {
       largest.flushIfOpen();
@@ -302,12 +323,16 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
   }
 
   /** Returns the approximate memory that the rows take until they are flushed. */
+  private long writeBatch(WriteBatch batch) throws RocksDBException {
+    db().write(writeOptions, batch);
+    return batch.getDataSize() + (long) batch.count() * FlushPolicy.ROW_OVERHEAD_BYTES;
+  }
+
   private long writeThrough(WriteSet changes) {
     handleLock.readLock().lock();
     try (WriteBatch batch = new WriteBatch()) {
       changes.forEach(batch::put, batch::delete);
-      db().write(writeOptions, batch);
-      return batch.getDataSize() + (long) batch.count() * FlushPolicy.ROW_OVERHEAD_BYTES;
+      return writeBatch(batch);
     } catch (RocksDBException e) {
       throw new RowStoreFailedException(directory, e);
     } finally {
