@@ -50,7 +50,7 @@ class Store:
             content = response.read()
         except (OSError, http.client.HTTPException) as error:
             raise BenchError(f"no store responds at {self.url}: {error}") from error
-        require(response.status == 200, f"the store at {self.url} returned status {response.status} for /{path}")
+        require(response.status in (200, 204), f"the store at {self.url} returned status {response.status} for /{path}")
         return content
 
     def control(self, action: str = "stats", /, **query: object) -> dict[str, float]:

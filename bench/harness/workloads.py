@@ -53,6 +53,11 @@ def fio(host: Host, *arguments: object) -> Json:
     return {"bytes": done["io_bytes"], "operations": done["total_ios"], "seconds": max(1, done["runtime"]) / 1000}
 
 
+def dataset_file_name(number: int) -> str:
+    """Names do not sort in the order of their creation, as in most datasets."""
+    return f"{number * 2654435761 % 2**32:08x}.jpg"
+
+
 def create_in_bulk(cluster: Cluster, directory: Path, paths: Iterable[str], size: int) -> None:
     """Creates equal files with 'curvefs copy'. Patches one tar header, because tarfile is slower than that command."""
     template, archive = tarfile.TarInfo(""), cluster.directory / "files.tar"

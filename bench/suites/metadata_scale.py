@@ -18,7 +18,7 @@ from harness.fixture import Fixture, charge
 from harness.host import progress, require
 from harness.options import Parser, at_least
 from harness.report import Json
-from harness.workloads import Item, Load, create_in_bulk, latencies_during
+from harness.workloads import Item, Load, create_in_bulk, dataset_file_name, latencies_during
 
 SMOKE = "--per-directory=5 --tree=300 --flat=100 --opens=100 --idle=0.2"
 DIRECTORIES_PER_UNIT = 10
@@ -45,11 +45,6 @@ def check_options(options: Namespace) -> str | None:
     return f"the sizes of --tree and --opens must be multiples of {step}" if uneven else None
 
 
-def file_name(number: int) -> str:
-    """Names do not sort in the order of their creation, as in most datasets."""
-    return f"{number * 2654435761 % 2**32:08x}.jpg"
-
-
 class Dataset:
     """One directory, or a tree HALF/UNIT/DIRECTORY/FILE in which one unit is written and the others are clones."""
 
@@ -57,7 +52,7 @@ class Dataset:
         self.bench, self.cluster, self.part, self.size = bench, cluster, part, size
         self.mount = cluster.mount()
         self.root = self.mount.root / "data"
-        names = [file_name(i) for i in range(bench.options.per_directory)]
+        names = [dataset_file_name(i) for i in range(bench.options.per_directory)]
         self.unit = [f"{directory}/{name}" for directory in range(DIRECTORIES_PER_UNIT) for name in names]
         self.units_per_half = size // 2 // len(self.unit)
 
@@ -65,7 +60,7 @@ class Dataset:
         """Returns the arguments of the clone that completes the dataset."""
         progress(f"{self.part}: building {self.size:,} files")
         if self.part == "flat":
-            create_in_bulk(self.cluster, self.root, map(file_name, range(self.size)), 0)
+            create_in_bulk(self.cluster, self.root, map(dataset_file_name, range(self.size)), 0)
             return self.root, self.root.with_name("clone")
         half, copy, units = self.root / "0", self.root / "copy", 1
         half.mkdir(parents=True)

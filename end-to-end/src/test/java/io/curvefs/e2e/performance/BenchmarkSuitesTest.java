@@ -138,6 +138,7 @@ class BenchmarkSuitesTest {
         "maintenance",
         "metadata-scale",
         "posix",
+        "recovery",
         "restarts",
         "shared-cache",
         "small-files --metaservers=3",
