@@ -27,7 +27,8 @@ import picocli.CommandLine.Option;
       ClusterEnableAuthCommand.class,
       ClusterRotateKeyCommand.class,
       ClusterRemoveCommand.class,
-      ClusterReplaceCommand.class
+      ClusterReplaceCommand.class,
+      ClusterRebuildCommand.class
     })
 public final class ClusterCommand extends MetaServerRequestCommand {
   @Option(names = "--json", description = "Print JSON.")

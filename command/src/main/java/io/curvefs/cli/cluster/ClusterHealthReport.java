@@ -85,12 +85,20 @@ final class ClusterHealthReport {
   /** Servers that an earlier line already advises starting. */
   private final Set<MetaserverStatus> named = new HashSet<>();
 
+  /** Whether some group has a running replica, but too few for a quorum. */
+  private boolean hasLostMajority;
+
   ClusterHealthReport(ReportedClusterStatus view, Instant now) {
     this.view = view;
     if (view.problem() != null) {
       checkCoordinatorDown(view.problem());
     }
     checkLeaders();
+    if (hasLostMajority) {
+      notes.add(
+          "if a majority of the metaservers has lost its disks for good, run 'curvefs cluster rebuild' on a survivor;"
+              + " see docs/operating/recover.md");
+    }
     checkConnectivity();
     checkDisks(ServerHealthState.FULL, "full, so nothing new can be created");
     checkDownServers();
@@ -123,6 +131,12 @@ final class ClusterHealthReport {
   private void checkCoordinatorDown(String problem) {
     List<MetaserverStatus> down = servers(ServerHealthState.DOWN);
     named.addAll(down);
+    // A server with a new disk responds, but has no replica.
+    long survivors =
+        view.servers().stream()
+            .filter(server -> server.isResponding() && server.groups() > 0)
+            .count();
+    hasLostMajority = survivors > 0 && view.servers().size() - survivors >= Math.min(2, survivors);
     if (down.isEmpty()) {
       problems.add(problem);
     } else if (down.size() == view.servers().size()) {
@@ -219,6 +233,7 @@ final class ClusterHealthReport {
       return "an election is in progress, try again in a few seconds";
     }
     named.addAll(down);
+    hasLostMajority |= down.size() < members;
     return missing == down.size()
         ? "start " + names(down, "and")
         : missing == 1
@@ -405,7 +420,7 @@ final class ClusterHealthReport {
   }
 
   /** Formats server names, for example {@code servers 1, 2 and 3} or {@code server 1, 2 or 3}. */
-  private static String list(Collection<?> servers, String last) {
+  static String list(Collection<?> servers, String last) {
     List<String> texts = servers.stream().map(String::valueOf).toList();
     int most = texts.size() - 1;
     return most == 0

@@ -25,6 +25,9 @@ import org.junit.jupiter.api.Test;
 /** What is said of clusters with groups 1 and 2 on servers 1, 2 and 3. */
 class ClusterHealthReportTest {
   private static final double GIB = 1L << 30;
+  private static final String REBUILD =
+      "if a majority of the metaservers has lost its disks for good, run 'curvefs cluster rebuild' on a survivor;"
+          + " see docs/operating/recover.md";
   private static final long MINUTE = 60_000;
   private static final PeerConnectivity CONNECTED = new PeerConnectivity(Set.of(), Set.of(), false);
 
@@ -256,7 +259,8 @@ class ClusterHealthReportTest {
         .containsExactly(
             "group 1 has no leader, its files are unavailable: an election is in progress, try again in a few"
                 + " seconds",
-            "group 2 has no leader, its files are unavailable: start server 3, 4 or 5");
+            "group 2 has no leader, its files are unavailable: start server 3, 4 or 5",
+            REBUILD);
 
     balance.setReplicas(0);
     balance.addGroups(GroupBalance.newBuilder().setGroup(1).setLeader(2));
@@ -264,7 +268,7 @@ class ClusterHealthReportTest {
     assertThat(lines())
         .as("as servers reported a moment ago")
         .containsExactly(
-            "group 2 has no leader, its files are unavailable: start server 3, 4 or 5");
+            "group 2 has no leader, its files are unavailable: start server 3, 4 or 5", REBUILD);
 
     servers.remove(5);
     assertThat(lines()).first().asString().endsWith("start server 6 for the first time");
@@ -282,7 +286,11 @@ class ClusterHealthReportTest {
     down(2, 0, ServerBalance.newBuilder());
     up(3);
     assertThat(lines("no leader"))
-        .containsExactly("no quorum, so nothing can be read or written: start servers 1 and 2");
+        .containsExactly(
+            "no quorum, so nothing can be read or written: start servers 1 and 2", REBUILD);
+    servers.set(0, server(1, true, 0, 0, 70 * GIB));
+    servers.set(1, server(2, true, 0, 0, 70 * GIB));
+    assertThat(lines("no leader")).as("with new disks").containsExactly("no leader", REBUILD);
     servers.subList(0, 2).clear();
     assertThat(lines("no leader")).containsExactly("no leader");
   }

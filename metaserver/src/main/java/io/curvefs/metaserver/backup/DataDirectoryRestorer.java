@@ -24,6 +24,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Properties;
@@ -60,6 +61,11 @@ public final class DataDirectoryRestorer {
   private static final String CLUSTER = "cluster.uuid";
   private static final String TERM = "term";
 
+  /** Present only after a rebuild, whose {@link #FORMAT} earlier builds reject. */
+  private static final String RAFT_TAG = "raft.tag";
+
+  private static final String FORMAT_REBUILT = "rebuilt-1";
+
   /** Present in a new ext4 file system. */
   private static final String LOST_AND_FOUND = "lost+found";
 
@@ -87,17 +93,80 @@ public final class DataDirectoryRestorer {
       properties.setProperty(FORMAT, Integer.toString(BackupFormat.versionFor(backup.header())));
       properties.setProperty(CLUSTER, backup.header().getClusterUuid());
       properties.setProperty(TERM, Long.toString(backup.header().getTerm()));
-      try (Writer writer = Files.newBufferedWriter(partial.resolve(PROPERTIES))) {
-        properties.store(writer, "What a metaserver begins from at its next start");
-      }
-      LocalFiles.force(partial.resolve(PROPERTIES));
-      LocalFiles.publish(partial, root.resolve(RESTORED));
+      publish(partial, root, properties);
       done = true;
     } finally {
       if (!done) {
         LocalFiles.deleteTree(partial);
       }
     }
+  }
+
+  private static void publish(Path rows, Path root, Properties properties) throws IOException {
+    try (Writer writer = Files.newBufferedWriter(rows.resolve(PROPERTIES))) {
+      properties.store(writer, "What a metaserver begins from at its next start");
+    }
+    LocalFiles.force(rows.resolve(PROPERTIES));
+    LocalFiles.publish(rows, root.resolve(RESTORED));
+  }
+
+  /** Changes the rows of all groups as a backup at this time and its restore would. */
+  public static void restoreInPlace(Map<Integer, ReplicaRowStore> stores, WallClock now) {
+    for (ReplicaRowStore store : stores.values()) {
+      WriteSet changes = new WriteSet(store);
+      for (byte[] table : RestoreRowTransformer.TABLES) {
+        store.forEachRow(
+            table,
+            row -> {
+              changes.delete(row.key());
+              Row restored = RestoreRowTransformer.transform(row, now);
+              if (restored != null) {
+                changes.put(restored.key(), restored.value());
+              }
+            });
+      }
+      store.write(changes);
+    }
+    completeHolds(stores, now);
+  }
+
+  private static void completeHolds(Map<Integer, ReplicaRowStore> stores, WallClock taken) {
+    ReplicaRowStore coordinator = stores.get(RaftGroupId.COORDINATOR.value());
+    if (coordinator != null) {
+      WriteSet holds = new WriteSet(coordinator);
+      RestoredHolds.complete(stores, taken, holds);
+      coordinator.write(holds);
+    }
+  }
+
+  /**
+   * Makes rebuilt groups the state from which the server starts next, as their only member.
+   *
+   * @param rows a directory in {@code root} that has each group's closed store under its number
+   */
+  public static void publishRebuilt(Path rows, Path root, String cluster, long term, String raftTag)
+      throws IOException {
+    Properties properties = new Properties();
+    properties.setProperty(FORMAT, FORMAT_REBUILT);
+    properties.setProperty(CLUSTER, cluster);
+    properties.setProperty(TERM, Long.toString(term));
+    properties.setProperty(RAFT_TAG, raftTag);
+    publish(rows, root, properties);
+  }
+
+  /** Returns the new Raft tag, if the directory was rebuilt and the server has not run since. */
+  public static Optional<String> rebuiltTag(Path root) throws IOException {
+    return isRestored(root)
+        ? Optional.ofNullable(properties(root).getProperty(RAFT_TAG))
+        : Optional.empty();
+  }
+
+  private static Properties properties(Path root) throws IOException {
+    Properties properties = new Properties();
+    try (Reader reader = Files.newBufferedReader(root.resolve(RESTORED).resolve(PROPERTIES))) {
+      properties.load(reader);
+    }
+    return properties;
   }
 
   private static void requireEmpty(Path root) throws IOException {
@@ -125,12 +194,7 @@ public final class DataDirectoryRestorer {
               backup.header()::getTime);
           progress.accept(backup.position());
         }
-        ReplicaRowStore coordinator = stores.get(RaftGroupId.COORDINATOR.value());
-        if (coordinator != null) {
-          WriteSet holds = new WriteSet(coordinator);
-          RestoredHolds.complete(stores, backup.header()::getTime, holds);
-          coordinator.write(holds);
-        }
+        completeHolds(stores, backup.header()::getTime);
         stores.values().forEach(ReplicaRowStore::flush);
       } finally {
         stores.values().forEach(ReplicaRowStore::close);
@@ -156,7 +220,7 @@ public final class DataDirectoryRestorer {
    * since. If interrupted, starts over at the next start.
    *
    * @param groups maps each group to its directory
-   * @param servers the Raft addresses of all metaservers, by id
+   * @param servers the Raft addresses of the groups' members, by id
    * @return the cluster's UUID, or null if the directory was not restored
    */
   public static @Nullable String adopt(
@@ -173,11 +237,9 @@ public final class DataDirectoryRestorer {
     if (!Files.exists(restored)) {
       return null;
     }
-    Properties properties = new Properties();
-    try (Reader reader = Files.newBufferedReader(restored.resolve(PROPERTIES))) {
-      properties.load(reader);
-    }
-    if (!KNOWN_FORMATS.contains(properties.getProperty(FORMAT, ""))) {
+    Properties properties = properties(root);
+    boolean isRebuilt = FORMAT_REBUILT.equals(properties.getProperty(FORMAT));
+    if (!isRebuilt && !KNOWN_FORMATS.contains(properties.getProperty(FORMAT, ""))) {
       throw new IOException(restored + " was written by a newer curvefs: start that version");
     }
     long term = Long.parseLong(properties.getProperty(TERM));
@@ -186,7 +248,9 @@ public final class DataDirectoryRestorer {
       for (Path rows : LocalFiles.list(restored).stream().filter(Files::isDirectory).toList()) {
         RaftGroupId group = new RaftGroupId(Integer.parseInt(rows.getFileName().toString()));
         try (ReplicaRowStore store = ReplicaRowStore.open(rows, resources, damage -> {})) {
-          setMembers(store, servers);
+          if (!isRebuilt) {
+            setMembers(store, servers);
+          }
           InitialSnapshotWriter.write(groups.apply(group), store, term, members);
         }
       }

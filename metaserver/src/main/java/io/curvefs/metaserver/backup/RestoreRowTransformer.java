@@ -5,6 +5,8 @@ import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Cluster;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.runtime.time.WallClock;
+import java.util.List;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Transforms the rows of a backup for a restored cluster. Has no side effects. */
@@ -21,6 +23,12 @@ final class RestoreRowTransformer {
   private static final byte REPLICA_MOVE = RowKeys.replicaMoves()[0];
   private static final byte FILE_LOCKS = RowKeys.fileLocks()[0];
   private static final byte LIVE_SESSION = RowKeys.liveSessions()[0];
+
+  /** The prefixes of all rows that {@link #transform} changes. */
+  static final List<byte[]> TABLES =
+      Stream.of(CLUSTER, SERVER, REPLICA_MOVE, FILE_LOCKS, LIVE_SESSION)
+          .map(table -> new byte[] {table})
+          .toList();
 
   private RestoreRowTransformer() {}
 

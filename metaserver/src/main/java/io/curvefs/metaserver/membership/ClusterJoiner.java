@@ -6,6 +6,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.ServerFeatures;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.RaftNames;
+import io.curvefs.metaserver.node.RaftTags;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.HelloReply;
@@ -97,18 +98,31 @@ public record ClusterJoiner(
 
   /**
    * Logs a Raft tag mismatch. It does not prevent startup, because either server may be the
-   * misconfigured one.
+   * misconfigured one, unless the cause is a rebuild.
    */
-  private void compareTags(ServerInfo other, HelloReply reply) {
+  private void compareTags(ServerInfo other, HelloReply reply) throws IOException {
     if (!directory.clusterUuid().isEmpty()
         && directory.clusterUuid().equals(reply.getClusterUuid())
         && !reply.getRaftTag().isEmpty()
         && !reply.getRaftTag().equals(directory.raftTag())) {
+      requireSameRebuild(other, reply);
       log.error(
           "metaserver {} was first started with different --peers than this one, so they"
               + " share no Raft group. On the misconfigured server, move the data directory"
               + " aside and restart it",
           other.getId());
+    }
+  }
+
+  /** Servers from before and after a rebuild would be two clusters that own the same objects. */
+  private void requireSameRebuild(ServerInfo other, HelloReply reply) throws IOException {
+    long ours = RaftTags.generation(directory.raftTag());
+    long theirs = RaftTags.generation(reply.getRaftTag());
+    if (ours != theirs) {
+      throw new IOException(
+          ("the cluster was rebuilt without the data of metaserver %d: stop that server, move its"
+                  + " data directory aside, and start it with an empty one")
+              .formatted(ours < theirs ? self.get().getId() : other.getId()));
     }
   }
 

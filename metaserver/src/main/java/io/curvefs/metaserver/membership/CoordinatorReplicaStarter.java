@@ -41,6 +41,7 @@ public final class CoordinatorReplicaStarter {
   private Handshake handshake;
   private String loggedReason = "";
   private Deadline reminder;
+  private boolean hasWaited;
 
   /**
    * Creates the starter.
@@ -77,7 +78,8 @@ public final class CoordinatorReplicaStarter {
               .formatted(handshake.unresponsive()));
       return false;
     }
-    if (!joiner.others().mayRejoin(RaftGroupId.COORDINATOR)) {
+    // The second handshake detects a rebuild that has ended the wait.
+    if (!joiner.others().mayRejoin(RaftGroupId.COORDINATOR) || (hasWaited && !refreshHandshake())) {
       return false;
     }
     groups.ensure(RaftGroupId.COORDINATOR, List.of()); // its leader supplies the members
@@ -90,10 +92,11 @@ public final class CoordinatorReplicaStarter {
    * @param fatal stops the process
    */
   public void retry(ScheduledExecutorService thread, Runnable onStarted, Consumer<String> fatal) {
+    hasWaited = true;
     thread.schedule(
         () -> {
           try {
-            if (refreshHandshake() && tryStart()) {
+            if ((handshake.isFormed() || refreshHandshake()) && tryStart()) {
               log.info("the wait for the other metaservers is over");
               onStarted.run();
             } else {
@@ -111,9 +114,6 @@ public final class CoordinatorReplicaStarter {
 
   /** Returns false if a response contradicts this server's configuration. */
   private boolean refreshHandshake() throws IOException {
-    if (handshake.isFormed()) {
-      return true;
-    }
     try {
       handshake = joiner.handshake();
     } catch (IOException e) { // not fatal, because the other server may be the misconfigured one
@@ -122,8 +122,8 @@ public final class CoordinatorReplicaStarter {
     }
     if (!raftTag.equals(directory.raftTag()) || !raftName.equals(directory.raftName())) {
       throw new IOException(
-          "this metaserver has found its cluster, which was formed at other addresses than those"
-              + " in --peers: start it again with the same options to rejoin");
+          "this metaserver has found its cluster, which was rebuilt, or formed at other addresses"
+              + " than those in --peers: start it again with the same options to rejoin");
     }
     return true;
   }

@@ -146,10 +146,9 @@ public final class EmptyReplicaGuard {
     if (waiting.add(group)) {
       log.warn(
           "no data of group {} on this server's disk: it rejoins once the other members have a"
-              + " leader, so make sure that they all run. Only if a majority of the members lost their disks,"
-              + " create the directory {} by hand; data that only those members had is then lost",
-          group,
-          directory.group(group));
+              + " leader, so make sure that they all run. If a majority of the members lost their disks,"
+              + " run 'curvefs cluster rebuild' on a surviving metaserver; see docs/operating/recover.md",
+          group);
     }
   }
 }

@@ -46,7 +46,7 @@ public final class DataDirectory implements AutoCloseable {
   /** The names that a server or a restore creates in the directory. */
   private static final Pattern OWN_ENTRY =
       Pattern.compile(
-          "lock|identity\\.properties(\\.new)?|admin\\.token|groups|unused-groups-\\d+|restored(\\.part|\\.done)?");
+          "lock|identity\\.properties(\\.new)?|admin\\.token|groups|unused-groups-\\d+|rebuilding|restored(\\.part|\\.done)?");
 
   /** Suffix of a group directory that is being deleted. */
   private static final String DELETING_SUFFIX = ".gone";
@@ -110,14 +110,12 @@ public final class DataDirectory implements AutoCloseable {
     Path root = config.dataDirectory();
     Files.createDirectories(root, LocalFiles.OWNER_ONLY_DIRECTORY);
     FileChannel lockFile =
-        FileChannel.open(root.resolve("lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
-    try {
-      if (!LocalFiles.tryLock(lockFile)) {
-        throw new IOException(
+        lock(
+            root,
             "another metaserver is running on "
                 + root
                 + ": stop it, or use a different --data-dir");
-      }
+    try {
       makeContentsPrivate(root);
       Properties identity = read(root);
       String id = config.id().toString();
@@ -154,6 +152,41 @@ public final class DataDirectory implements AutoCloseable {
       DataDirectory directory = new DataDirectory(root, lockFile, identity);
       directory.save();
       return directory;
+    } catch (IOException e) {
+      lockFile.close();
+      throw e;
+    }
+  }
+
+  /**
+   * Locks and opens the directory of a stopped server of a cluster, without changing it.
+   *
+   * @throws IOException with a one-line message that names the directory and the fix
+   */
+  public static DataDirectory openStopped(Path root) throws IOException {
+    if (!read(root).keySet().containsAll(List.of(CLUSTER, RAFT_NAME))) {
+      throw new IOException(
+          root
+              + " holds no cluster data that this user can read: name the data directory of a"
+              + " surviving metaserver, as the user that runs it");
+    }
+    FileChannel lockFile = lock(root, "a metaserver is running on " + root + ": stop it first");
+    try {
+      return new DataDirectory(root, lockFile, read(root));
+    } catch (IOException e) {
+      lockFile.close();
+      throw e;
+    }
+  }
+
+  private static FileChannel lock(Path root, String inUseMessage) throws IOException {
+    FileChannel lockFile =
+        FileChannel.open(root.resolve("lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+    try {
+      if (!LocalFiles.tryLock(lockFile)) {
+        throw new IOException(inUseMessage);
+      }
+      return lockFile;
     } catch (IOException e) {
       lockFile.close();
       throw e;
@@ -276,6 +309,18 @@ public final class DataDirectory implements AutoCloseable {
    */
   private static void setAside(Path root, Properties identity, MetaServerConfig config)
       throws IOException {
+    moveGroupsAside(root);
+    log.warn(
+        "{} was initialized as server {} of {} but has no file system; reinitializing it"
+            + " as server {} of {}",
+        root,
+        identity.getProperty(ID),
+        identity.getProperty(PEERS, "a cluster that it has not joined"),
+        config.id(),
+        config.join().isEmpty() ? text(config.peers()) : "the cluster of " + config.join());
+  }
+
+  private static void moveGroupsAside(Path root) throws IOException {
     Path groups = root.resolve(GROUPS);
     if (Files.exists(groups)) {
       Path aside =
@@ -286,14 +331,17 @@ public final class DataDirectory implements AutoCloseable {
               .orElseThrow();
       Files.move(groups, aside);
     }
-    log.warn(
-        "{} was initialized as server {} of {} but has no file system; reinitializing it"
-            + " as server {} of {}",
-        root,
-        identity.getProperty(ID),
-        identity.getProperty(PEERS, "a cluster that it has not joined"),
-        config.id(),
-        config.join().isEmpty() ? text(config.peers()) : "the cluster of " + config.join());
+  }
+
+  /** Moves the replicas from before a rebuild aside, and takes the new Raft tag. Idempotent. */
+  public synchronized void beginRebuilt(String raftTag) throws IOException {
+    if (!raftTag.equals(raftTag())) {
+      moveGroupsAside(root);
+      LocalFiles.createPrivateDirectory(root.resolve(GROUPS));
+      LocalFiles.force(root);
+      adopt(raftTag, raftName());
+      LocalFiles.force(root);
+    }
   }
 
   private static void requireId(Path root, Properties identity, ServerId id) throws IOException {
@@ -333,6 +381,25 @@ public final class DataDirectory implements AutoCloseable {
     }
     LocalFiles.force(next);
     Files.move(next, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
+  }
+
+  public Path root() {
+    return root;
+  }
+
+  public synchronized ServerId serverId() {
+    return new ServerId(Integer.parseInt(identity.getProperty(ID)));
+  }
+
+  /** Returns the ids of the cluster's initial servers, or none if this server joined later. */
+  public synchronized List<Integer> founders() {
+    String peers = identity.getProperty(PEERS, "");
+    return peers.isEmpty()
+        ? List.of()
+        : MetaServerConfig.parsePeers(peers).keySet().stream()
+            .map(ServerId::value)
+            .sorted()
+            .toList();
   }
 
   /** Returns the cluster's UUID, which is empty until the server has joined. */
@@ -442,9 +509,13 @@ public final class DataDirectory implements AutoCloseable {
     }
   }
 
-  /** Whether this server has hosted the group before. */
+  /**
+   * Whether this server has hosted the group before. An empty directory does not count, because
+   * empty replicas that vote can elect each other and replace the group's data with nothing.
+   */
   public boolean has(RaftGroupId group) {
-    return Files.exists(group(group));
+    String[] entries = group(group).toFile().list();
+    return entries == null ? Files.exists(group(group)) : entries.length > 0;
   }
 
   /** Deletes the directory of a group that this server no longer hosts. */
@@ -469,6 +540,7 @@ public final class DataDirectory implements AutoCloseable {
         .map(path -> path.getFileName().toString())
         .filter(name -> name.matches("\\d+"))
         .map(name -> new RaftGroupId(Integer.parseInt(name)))
+        .filter(this::has)
         .toList();
   }
 

@@ -39,7 +39,7 @@ public final class JRaftHost implements RaftHost {
 
   static final String SNAPSHOT = "snapshot";
 
-  private static final String LOG = "log";
+  static final String LOG = "log";
 
   /** Marker file of a replica that was created without members, so that only its log lists them. */
   private static final String JOINING = "joining";
@@ -50,7 +50,7 @@ public final class JRaftHost implements RaftHost {
    */
   private static final String MEMBERS = "members";
 
-  private static final String STATE = "state";
+  static final String STATE = "state";
 
   /**
    * Long enough for an 80 GB snapshot at 1 MiB/s, because a transfer that keeps timing out would

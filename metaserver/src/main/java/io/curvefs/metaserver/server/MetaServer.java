@@ -421,22 +421,31 @@ public final class MetaServer implements AutoCloseable {
     log.warn("{}. Three would survive the loss of one", why);
   }
 
-  /** Initializes the server from a backup if the directory was restored since the last start. */
+  /** Initializes the server from a backup or a rebuild, if there was one since the last start. */
   private void beginFromBackup(DataDirectory directory, ClusterKeyStore keys) throws IOException {
     TreeMap<Integer, HostPort> servers = new TreeMap<>();
-    config
-        .peers()
-        .forEach((id, address) -> servers.put(id.value(), RaftNames.ofInitialServer(address)));
+    Optional<String> rebuilt = DataDirectoryRestorer.rebuiltTag(config.dataDirectory());
+    if (rebuilt.isPresent()) {
+      directory.beginRebuilt(rebuilt.get());
+      servers.put(config.id().value(), directory.raftName());
+    } else {
+      config
+          .peers()
+          .forEach((id, address) -> servers.put(id.value(), RaftNames.ofInitialServer(address)));
+    }
     String cluster = DataDirectoryRestorer.adopt(config.dataDirectory(), directory::group, servers);
     if (cluster != null) {
       Optional<KeyMaterial> key = DataDirectoryRestorer.key(config.dataDirectory());
-      if (key.isPresent()) {
+      if (key.isPresent() && rebuilt.isEmpty()) { // a survivor has its own key
         keys.store(ClusterKeyStore.enforcedKey(key.get()));
       }
       directory.joined(cluster);
       directory.markUsed();
       DataDirectoryRestorer.finishAdoption(config.dataDirectory());
-      log.info("this metaserver is starting from a backup of cluster {}", cluster);
+      log.info(
+          "this metaserver is starting from a {} of cluster {}",
+          rebuilt.isPresent() ? "rebuild" : "backup",
+          cluster);
     }
   }
 

@@ -38,7 +38,7 @@ public final class SharedSliceIndex {
   }
 
   /** Adds the index rows of a chunk that had none. */
-  static void add(WriteSet rows, int fileSystem, long inode, ChunkOrBuilder chunk) {
+  public static void add(WriteSet rows, int fileSystem, long inode, ChunkOrBuilder chunk) {
     for (Slice slice : slicesOf(chunk)) {
       rows.put(RowKeys.sharedSlice(fileSystem, slice.getId(), inode), slice.toByteArray());
     }

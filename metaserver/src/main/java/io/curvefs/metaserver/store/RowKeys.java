@@ -86,6 +86,11 @@ public final class RowKeys {
     return key(DENTRY, fileSystem, parent, name.length).put(name).array();
   }
 
+  /** Prefix of the dentries of a file system. */
+  public static byte[] dentries(int fileSystem) {
+    return table(DENTRY, fileSystem);
+  }
+
   /** Prefix of the dentries of a directory. */
   public static byte[] dentries(int fileSystem, long parent) {
     return key(DENTRY, fileSystem, parent, 0).array();
@@ -221,6 +226,11 @@ public final class RowKeys {
   /** Prefix of the files that refer to a slice. */
   public static byte[] sharedSlice(int fileSystem, long slice) {
     return key(SHARED_SLICE, fileSystem, slice, 0).array();
+  }
+
+  /** Prefix of the shared slices of a file system. */
+  public static byte[] sharedSlices(int fileSystem) {
+    return table(SHARED_SLICE, fileSystem);
   }
 
   public static boolean isSharedSlice(byte[] key) {

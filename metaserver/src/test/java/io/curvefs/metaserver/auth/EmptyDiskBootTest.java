@@ -2,15 +2,21 @@ package io.curvefs.metaserver.auth;
 
 import static io.curvefs.metaserver.auth.AuthenticatedServers.await;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.metaserver.node.DataDirectory;
+import io.curvefs.metaserver.rebuild.ClusterRebuild;
+import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -32,22 +38,54 @@ class EmptyDiskBootTest {
   }
 
   @Test
-  void two_empty_servers_form_no_second_cluster_and_rejoin_when_the_admin_allows_it()
-      throws Exception {
+  void two_empty_servers_form_no_second_cluster_and_rejoin_after_a_rebuild() throws Exception {
     formCluster(true);
     stopAllAndLoseDisks(1, 2);
+    Files.createDirectories(servers.data(1).resolve("groups/0"));
+    Files.createDirectories(servers.data(2).resolve("groups/0"));
 
     start(1, 2, 3);
     assertThat(hello(1).getReplicasList()).isEmpty();
     assertThat(hello(2).getReplicasList()).isEmpty();
 
-    Files.createDirectories(servers.data(1).resolve("groups/0"));
+    servers.stop(1);
+    servers.stop(2);
+    servers.stop(3);
+    try (DataDirectory survivor = DataDirectory.openStopped(servers.data(3));
+        ClusterRebuild rebuild = new ClusterRebuild(survivor, WallClock.SYSTEM)) {
+      assertThat(rebuild.prepare(List.of(), rows -> {}).rejoiningServers()).containsExactly(1, 2);
+      rebuild.commit();
+    }
+    start(3, 1);
     await(() -> hello(1).getClusterUuid().equals(cluster));
-    await(() -> hello(2).getClusterUuid().equals(cluster));
-    assertThat(hello(1).getReplicasList()).as("the data group still waits").hasSize(1);
+    await(() -> hello(3).getReplicasList().stream().filter(GroupLoad::getLeader).count() == 2);
 
-    Files.createDirectories(servers.data(1).resolve("groups/1"));
-    awaitDataGroup(1, 2);
+    servers.stop(1);
+    Files.move(servers.data(1), directory.resolve("new-1"));
+    Files.move(directory.resolve("lost-1"), servers.data(1));
+    assertThatThrownBy(() -> start(1))
+        .hasMessageContaining("rebuilt without the data of metaserver 1");
+  }
+
+  @Test
+  void a_rebuild_takes_the_replicas_that_its_server_lacks_from_other_survivors() throws Exception {
+    formCluster(true);
+    stopAllAndLoseDisks(1);
+    Files.move(servers.data(3).resolve("groups/1"), directory.resolve("moved"));
+
+    try (DataDirectory survivor = DataDirectory.openStopped(servers.data(3));
+        DataDirectory other = DataDirectory.openStopped(servers.data(2))) {
+      try (ClusterRebuild rebuild = new ClusterRebuild(survivor, WallClock.SYSTEM)) {
+        assertThatThrownBy(() -> rebuild.prepare(List.of(), rows -> {}))
+            .hasMessageContainingAll("groups [1]", "--from");
+      }
+      try (ClusterRebuild rebuild = new ClusterRebuild(survivor, WallClock.SYSTEM)) {
+        assertThat(rebuild.prepare(List.of(other), rows -> {}).groups().get(1).server())
+            .isEqualTo(2);
+      }
+    }
+    assertThat(servers.data(3).resolve("rebuilding")).doesNotExist();
+    assertThat(servers.data(3).resolve("restored")).doesNotExist();
   }
 
   @Test

@@ -30,7 +30,7 @@ import org.slf4j.LoggerFactory;
 
 class EmptyReplicaGuardTest {
   @Test
-  void only_a_member_that_lost_its_data_is_told_how_to_recover_by_hand(@TempDir Path root)
+  void only_a_member_that_lost_its_data_is_told_how_to_recover(@TempDir Path root)
       throws Exception {
     HostPort own = new HostPort("127.0.0.1", FreePorts.pair());
     List<HostPort> stopped = List.of(new HostPort("127.0.0.1", FreePorts.pair()));
@@ -72,12 +72,12 @@ class EmptyReplicaGuardTest {
           .satisfies(
               line -> {
                 assertThat(line.getLevel()).isEqualTo(Level.INFO);
-                assertThat(line.getFormattedMessage()).doesNotContain("by hand", root.toString());
+                assertThat(line.getFormattedMessage()).doesNotContain("cluster rebuild");
               });
 
       assertThat(rejoining.mayStart(new RaftGroupId(1), stopped)).isFalse();
       assertThat(lines.list).hasSize(2);
-      assertThat(lines.list.get(1).getFormattedMessage()).contains("by hand", root.toString());
+      assertThat(lines.list.get(1).getFormattedMessage()).contains("curvefs cluster rebuild");
     } finally {
       timer.shutdownNow();
       log.detachAppender(lines);

@@ -233,7 +233,7 @@ class MetaServerTest {
     assertThatThrownBy(() -> start(two)).hasMessageContaining("Use one, or three");
     try (DataDirectory data = DataDirectory.open(two, Scheduler.SYSTEM.random())) {
       data.joined("some");
-      Files.createDirectories(data.group(new RaftGroupId(0)));
+      Files.createDirectories(data.group(new RaftGroupId(0)).resolve("state"));
     }
     start(two).close();
   }

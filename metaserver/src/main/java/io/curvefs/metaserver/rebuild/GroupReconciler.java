@@ -1,0 +1,141 @@
+package io.curvefs.metaserver.rebuild;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.rebuild.RebuildReport.FileSystemRepairs;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.Cluster;
+import io.curvefs.proto.CreatePartition;
+import io.curvefs.proto.DropFileSystem;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FinishTransaction;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.Outcome;
+import io.curvefs.proto.PreparedTransaction;
+import io.curvefs.proto.TransactionId;
+import io.curvefs.runtime.time.WallClock;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.SortedSet;
+import java.util.TreeSet;
+import java.util.function.LongConsumer;
+
+/**
+ * Turns replicas that lag by different amounts into a state that a cluster could have had at one
+ * instant. Each replica is consistent in itself, so only what spans groups needs a repair.
+ *
+ * @param coordinator the rows of group 0, which receive its changes
+ * @param groups the data groups, by id
+ */
+record GroupReconciler(WriteSet coordinator, Map<Integer, RebuiltGroup> groups, WallClock clock) {
+  /** Session ids follow the clock, but a burst of mounts may have run ahead of it. */
+  private static final int SESSIONS_SKIPPED = 1 << 16;
+
+  /** Holds compare log indexes, which must not fall below those that lost replicas reached. */
+  private static final long ENTRIES_SKIPPED = 1 << 24;
+
+  /** Finishes transactions, and moves the counters past the ids that lost replicas assigned. */
+  void finishTransactionsAndSkipIds() {
+    Cluster.Builder cluster = cluster();
+    int session =
+        Math.max(cluster.getNextSession(), clock.idSeconds() + cluster.getSessionIdOffset());
+    for (RebuiltGroup group : groups.values()) {
+      group.skipEntries(ENTRIES_SKIPPED);
+      group.rows().forEachRow(RowKeys.prepared(), row -> finish(group, row));
+      Row newest = group.rows().lower(RowKeys.sessions(), RowKeys.session(Integer.MAX_VALUE));
+      session = Math.max(session, newest == null ? 0 : RowKeys.numberOf(newest.key()));
+    }
+    coordinator.put(RowKeys.cluster(), cluster.setNextSession(session + SESSIONS_SKIPPED));
+  }
+
+  private Cluster.Builder cluster() {
+    return Objects.requireNonNull(coordinator.get(RowKeys.cluster(), Cluster.parser())).toBuilder();
+  }
+
+  /** A home that has already forgotten its decision leaves half a change for the repairs. */
+  private void finish(RebuiltGroup group, Row prepared) {
+    TransactionId id = prepared.parse(PreparedTransaction.parser()).getId();
+    RebuiltGroup home = groups.get(id.getHomeGroup());
+    boolean commit = home != null && home.rows().get(RowKeys.decision(id)) != null;
+    group.apply(
+        LogEntry.newBuilder()
+            .setFinish(FinishTransaction.newBuilder().setId(id).setCommit(commit)));
+  }
+
+  /**
+   * Drops the rows of file systems that the coordinator does not know, and returns their number.
+   */
+  int dropUnknownFileSystems() {
+    SortedSet<Integer> unknown = new TreeSet<>();
+    for (RebuiltGroup group : groups.values()) {
+      group
+          .rows()
+          .forEachRow(RowKeys.partitions(), row -> unknown.add(RowKeys.fileSystemOf(row.key())));
+    }
+    unknown.removeIf(id -> coordinator.get(RowKeys.fileSystem(id)) != null);
+    for (int id : unknown) {
+      groups.values().forEach(group -> drop(group, id));
+      Cluster.Builder cluster = cluster();
+      coordinator.put(
+          RowKeys.cluster(),
+          cluster.setNextFileSystem(Math.max(cluster.getNextFileSystem(), id + 1)));
+    }
+    return unknown.size();
+  }
+
+  private static void drop(RebuiltGroup group, int fileSystem) {
+    ByteString after = ByteString.EMPTY;
+    Outcome outcome;
+    do {
+      DropFileSystem.Builder step =
+          DropFileSystem.newBuilder().setFileSystem(fileSystem).setAfter(after);
+      outcome = group.apply(LogEntry.newBuilder().setDropFileSystem(step));
+      after = outcome.getDropped();
+    } while (outcome.getKind() == Outcome.Kind.MORE);
+  }
+
+  /**
+   * Repairs the active file systems. The coordinator finishes creating or deleting the others.
+   *
+   * @param progress receives the number of rows read so far in the current file system
+   */
+  List<FileSystemRepairs> repairFileSystems(ScratchRows scratch, LongConsumer progress)
+      throws IOException {
+    List<FileSystem> all = new ArrayList<>();
+    coordinator.forEachRow(RowKeys.fileSystems(), row -> all.add(row.parse(FileSystem.parser())));
+    List<FileSystemRepairs> repairs = new ArrayList<>();
+    for (FileSystem fileSystem : all) {
+      if (fileSystem.getState() == FileSystem.State.ACTIVE) {
+        matchPartitions(fileSystem);
+        repairs.add(new NamespaceRepair(fileSystem, groups, scratch, clock, progress).run());
+        new SharedObjectRepair(fileSystem.getId(), groups.values(), scratch).run();
+      }
+    }
+    return repairs;
+  }
+
+  private void matchPartitions(FileSystem fileSystem) throws IOException {
+    int count = fileSystem.getPartitionGroupsCount();
+    for (RebuiltGroup group : groups.values()) {
+      for (int index = 0; index < count; index++) {
+        if (fileSystem.getPartitionGroups(index) == group.id()) {
+          CreatePartition.Builder create =
+              CreatePartition.newBuilder().setFileSystem(fileSystem.getId()).setPartition(index);
+          group.apply(LogEntry.newBuilder().setCreatePartition(create));
+        }
+      }
+      byte[] lastKnown = RowKeys.inode(fileSystem.getId(), (long) count << InodeId.PARTITION_SHIFT);
+      if (!group.rows().scan(RowKeys.inodes(fileSystem.getId()), lastKnown, 1).isEmpty()) {
+        throw new IOException(
+            ("the replica of group 0 is older than partitions of '%s' in group %d: add a newer"
+                    + " replica with --from, or recover from a backup")
+                .formatted(fileSystem.getName(), group.id()));
+      }
+    }
+  }
+}

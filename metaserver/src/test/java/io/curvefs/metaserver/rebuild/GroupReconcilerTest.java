@@ -1,0 +1,379 @@
+package io.curvefs.metaserver.rebuild;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.protobuf.ByteString;
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.rebuild.RebuildReport.FileSystemRepairs;
+import io.curvefs.metaserver.state.SharedSliceIndex;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.metaserver.testing.Invariants;
+import io.curvefs.metaserver.testing.MemoryRows;
+import io.curvefs.proto.AdmitSession;
+import io.curvefs.proto.AskShared;
+import io.curvefs.proto.ChangeLinks;
+import io.curvefs.proto.ChunkExtents;
+import io.curvefs.proto.Cluster;
+import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.CreatePartition;
+import io.curvefs.proto.Decision;
+import io.curvefs.proto.Effect;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.FinishTransaction;
+import io.curvefs.proto.ForgetTransactions;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InsertDentry;
+import io.curvefs.proto.InsertInode;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.Mutation;
+import io.curvefs.proto.PrepareTransaction;
+import io.curvefs.proto.RemoveDentry;
+import io.curvefs.proto.Reparent;
+import io.curvefs.proto.Slice;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.proto.TransactionId;
+import io.curvefs.runtime.time.WallClock;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Random;
+import java.util.TreeMap;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/** Records a history of three groups, and reconciles replicas that stopped at different points. */
+class GroupReconcilerTest {
+  private static final int FS = 1;
+  private static final long ROOT = InodeId.ROOT.value();
+  private static final WallClock CLOCK =
+      () -> Timestamp.newBuilder().setSeconds(WallClock.SECONDS_TO_2026 + 1000).build();
+
+  private record Write(int group, WriteSet rows) {}
+
+  private record Name(long parent, String name, long child, FileType type) {}
+
+  private record Step(long inode, Effect.Builder effect) {}
+
+  private final List<Write> history = new ArrayList<>();
+  private final Map<Integer, RebuiltGroup> live = new TreeMap<>();
+  private final Map<Integer, RebuiltGroup> survivor = new TreeMap<>();
+  private final List<Name> names = new ArrayList<>();
+  private WriteSet coordinator = new WriteSet(new MemoryRows());
+  private int counter = 1;
+
+  @BeforeEach
+  void createFileSystem() {
+    for (int id = 1; id <= 3; id++) {
+      int group = id;
+      MemoryRows rows = new MemoryRows();
+      live.put(
+          group,
+          new RebuiltGroup(
+              group,
+              rows,
+              changes -> {
+                rows.write(changes);
+                history.add(new Write(group, changes));
+              },
+              CLOCK));
+      createPartition(FS, group);
+    }
+  }
+
+  @Test
+  void replicas_that_lag_by_any_amounts_become_a_tree_that_keeps_every_inode() throws IOException {
+    Random random = new Random(1);
+    for (int i = 0; i < 80; i++) {
+      changeRandomly(random);
+    }
+    long removed = 0;
+    long found = 0;
+    for (int trial = 0; trial < 100; trial++) {
+      int end = history.size();
+      survive(random.nextInt(end), random.nextInt(end), random.nextInt(end));
+      GroupReconciler reconciler = new GroupReconciler(coordinator, survivor, CLOCK);
+      reconciler.finishTransactionsAndSkipIds();
+      List<Long> before = inodes();
+
+      FileSystemRepairs repairs = repair(reconciler);
+
+      Invariants.check(FS, survivor.values().stream().map(RebuiltGroup::rows).toList());
+      assertThat(inodes()).containsAll(before);
+      removed += repairs.removedNames();
+      found += repairs.foundInodes();
+    }
+    assertThat(removed).isPositive();
+    assertThat(found).isPositive();
+  }
+
+  @Test
+  void replicas_that_stopped_together_need_no_repair_even_within_a_transaction()
+      throws IOException {
+    int first = history.size();
+    Name directory = create(ROOT, 2, FileType.DIRECTORY);
+    move(create(ROOT, 3, FileType.DIRECTORY), directory.child);
+    for (int cut = first; cut <= history.size(); cut++) {
+      survive(cut, cut, cut);
+      assertThat(reconcile()).isEqualTo(new FileSystemRepairs("fs", false, 0, List.of(), 0, ""));
+    }
+  }
+
+  @Test
+  void a_lost_directory_is_reported_and_its_subdirectory_is_found() throws IOException {
+    int before = history.size();
+    Name lost = create(ROOT, 2, FileType.DIRECTORY);
+    create(lost.child, 3, FileType.DIRECTORY);
+    survive(history.size(), before, history.size());
+
+    FileSystemRepairs repairs = reconcile();
+
+    assertThat(repairs.removedPaths()).containsExactly("/" + lost.name);
+    assertThat(repairs.foundInodes()).isOne();
+    assertThat(repairs.foundDirectory()).startsWith("/lost+found.");
+  }
+
+  @Test
+  void directories_that_became_each_others_parents_are_reachable_again() throws IOException {
+    Name first = create(ROOT, 2, FileType.DIRECTORY);
+    Name second = create(ROOT, 3, FileType.DIRECTORY);
+    Name inside = move(first, second.child);
+    int early = history.size();
+    Name back = move(inside, ROOT);
+    move(second, first.child);
+    transact(remove(back), insert(new Name(ROOT, "kept", first.child, first.type)));
+    move(new Name(ROOT, "kept", first.child, first.type), create(ROOT, 3, first.type).child);
+    survive(history.size(), history.size(), early);
+
+    assertThat(reconcile().foundInodes()).isOne();
+  }
+
+  @Test
+  void a_source_that_missed_its_clone_is_marked_as_shared() throws IOException {
+    long source = create(ROOT, 1, FileType.REGULAR).child;
+    long clone = create(create(ROOT, 2, FileType.DIRECTORY).child, 2, FileType.REGULAR).child;
+    commit(source, false);
+    commit(clone, true);
+    survive(history.size(), history.size(), history.size());
+    AskShared question =
+        AskShared.newBuilder()
+            .setFileSystem(FS)
+            .addSlices(Slice.newBuilder().setId(7).setLength(10).setBlocks(1))
+            .build();
+    assertThat(SharedSliceIndex.findReferenced(rows(1), question).getUsedList()).isEmpty();
+
+    reconcile();
+
+    assertThat(SharedSliceIndex.findReferenced(rows(1), question).getUsedList()).hasSize(1);
+  }
+
+  @Test
+  void ids_that_only_data_groups_know_are_not_assigned_again() {
+    createPartition(5, 2);
+    group(3)
+        .apply(
+            LogEntry.newBuilder().setAdmitSession(AdmitSession.newBuilder().setSession(900_000)));
+    survive(history.size(), history.size(), history.size());
+    GroupReconciler reconciler = new GroupReconciler(coordinator, survivor, CLOCK);
+
+    reconciler.finishTransactionsAndSkipIds();
+    assertThat(reconciler.dropUnknownFileSystems()).isOne();
+
+    Cluster cluster = Objects.requireNonNull(coordinator.get(RowKeys.cluster(), Cluster.parser()));
+    assertThat(cluster.getNextSession()).isGreaterThan(900_000);
+    assertThat(cluster.getNextFileSystem()).isEqualTo(6);
+    assertThat(rows(2).scan(RowKeys.partitions(5), null, 1)).isEmpty();
+  }
+
+  /** Builds the replicas of groups 1 to 3 from the history up to the given positions. */
+  private void survive(int... cuts) {
+    for (int group = 1; group <= 3; group++) {
+      MemoryRows rows = new MemoryRows();
+      for (Write write : history.subList(0, cuts[group - 1])) {
+        if (write.group == group) {
+          rows.write(write.rows);
+        }
+      }
+      survivor.put(group, new RebuiltGroup(group, rows, rows::write, CLOCK));
+    }
+    coordinator = new WriteSet(new MemoryRows());
+    coordinator.put(RowKeys.cluster(), Cluster.newBuilder().setNextFileSystem(2));
+    coordinator.put(
+        RowKeys.fileSystem(FS),
+        FileSystem.newBuilder()
+            .setId(FS)
+            .setName("fs")
+            .setState(FileSystem.State.ACTIVE)
+            .addAllPartitionGroups(List.of(1, 2, 3)));
+  }
+
+  private FileSystemRepairs reconcile() throws IOException {
+    GroupReconciler reconciler = new GroupReconciler(coordinator, survivor, CLOCK);
+    reconciler.finishTransactionsAndSkipIds();
+    FileSystemRepairs repairs = repair(reconciler);
+    Invariants.check(FS, survivor.values().stream().map(RebuiltGroup::rows).toList());
+    return repairs;
+  }
+
+  private static FileSystemRepairs repair(GroupReconciler reconciler) throws IOException {
+    MemoryRows scratch = new MemoryRows();
+    return reconciler
+        .repairFileSystems(new ScratchRows(scratch, scratch::write), rows -> {})
+        .get(0);
+  }
+
+  private RowView rows(int group) {
+    return Objects.requireNonNull(survivor.get(group)).rows();
+  }
+
+  private List<Long> inodes() {
+    List<Long> ids = new ArrayList<>();
+    for (int group = 1; group <= 3; group++) {
+      rows(group).forEachRow(RowKeys.inodes(FS), row -> ids.add(RowKeys.inodeOf(row.key())));
+    }
+    return ids;
+  }
+
+  private RebuiltGroup group(int id) {
+    return Objects.requireNonNull(live.get(id));
+  }
+
+  private static int groupOf(long inode) {
+    return new InodeId(inode).partition() + 1;
+  }
+
+  private void createPartition(int fileSystem, int group) {
+    CreatePartition.Builder create =
+        CreatePartition.newBuilder().setFileSystem(fileSystem).setPartition(group - 1);
+    group(group).apply(LogEntry.newBuilder().setCreatePartition(create));
+  }
+
+  private void changeRandomly(Random random) {
+    List<Long> directories = new ArrayList<>(List.of(ROOT));
+    names.stream().filter(n -> n.type == FileType.DIRECTORY).forEach(n -> directories.add(n.child));
+    long parent = directories.get(random.nextInt(directories.size()));
+    int choice = random.nextInt(names.isEmpty() ? 2 : 6);
+    if (choice == 0) {
+      create(parent, 1 + random.nextInt(3), FileType.DIRECTORY);
+      return;
+    }
+    if (choice == 1) {
+      create(parent, groupOf(parent), FileType.REGULAR);
+      return;
+    }
+    Name name = names.get(random.nextInt(names.size()));
+    if (choice == 2 && name.type == FileType.REGULAR) {
+      transact(insert(new Name(parent, "n" + counter++, name.child, name.type)), links(name, 1));
+    } else if (choice == 3 && name.type == FileType.REGULAR) {
+      transact(remove(name), links(name, -1));
+    } else if (!isWithin(parent, name.child)) {
+      move(name, parent);
+    }
+  }
+
+  private boolean isWithin(long directory, long top) {
+    return directory == top
+        || names.stream().anyMatch(name -> name.child == directory && isWithin(name.parent, top));
+  }
+
+  @CanIgnoreReturnValue
+  private Name create(long parent, int group, FileType type) {
+    long id = ((long) (group - 1) << InodeId.PARTITION_SHIFT) + ++counter;
+    Inode.Builder inode = Inode.newBuilder().setId(id).setType(type).setNlink(1);
+    if (type == FileType.DIRECTORY) {
+      inode.setNlink(2).setParent(parent);
+    }
+    Name name = new Name(parent, "n" + counter++, id, type);
+    transact(
+        insert(name),
+        new Step(id, Effect.newBuilder().setInsertInode(InsertInode.newBuilder().setInode(inode))));
+    return name;
+  }
+
+  @CanIgnoreReturnValue
+  private Name move(Name from, long parent) {
+    Name to = new Name(parent, "n" + counter++, from.child, from.type);
+    Reparent.Builder reparent =
+        Reparent.newBuilder().setInode(from.child).setOldParent(from.parent).setParent(parent);
+    transact(
+        remove(from),
+        insert(to),
+        from.type == FileType.DIRECTORY
+            ? new Step(from.child, Effect.newBuilder().setReparent(reparent))
+            : links(from, 0));
+    return to;
+  }
+
+  private void commit(long inode, boolean shared) {
+    Extent.Builder extent = Extent.newBuilder().setSlice(7).setLength(10).setSliceLength(10);
+    CommitExtents.Builder commit =
+        CommitExtents.newBuilder()
+            .setInode(inode)
+            .setLength(10)
+            .setShared(shared)
+            .addChunks(ChunkExtents.newBuilder().addExtents(extent));
+    group(groupOf(inode)).apply(FS, Effect.newBuilder().setCommitExtents(commit));
+  }
+
+  private Step insert(Name name) {
+    names.add(name);
+    InsertDentry.Builder insert =
+        InsertDentry.newBuilder()
+            .setParent(name.parent)
+            .setName(ByteString.copyFromUtf8(name.name))
+            .setChild(name.child)
+            .setType(name.type);
+    return new Step(name.parent, Effect.newBuilder().setInsertDentry(insert));
+  }
+
+  private Step remove(Name name) {
+    names.remove(name);
+    RemoveDentry.Builder remove =
+        RemoveDentry.newBuilder()
+            .setParent(name.parent)
+            .setName(ByteString.copyFromUtf8(name.name))
+            .setChild(name.child)
+            .setType(name.type);
+    return new Step(name.parent, Effect.newBuilder().setRemoveDentry(remove));
+  }
+
+  private static Step links(Name name, int delta) {
+    ChangeLinks.Builder change = ChangeLinks.newBuilder().setInode(name.child).setDelta(delta);
+    return new Step(name.child, Effect.newBuilder().setChangeLinks(change));
+  }
+
+  /** Runs a two-phase commit whose home is the group of the first step. */
+  private void transact(Step... steps) {
+    int home = groupOf(steps[0].inode);
+    TransactionId id = TransactionId.newBuilder().setHomeGroup(home).setNumber(counter++).build();
+    Map<Integer, List<Effect>> effects = new TreeMap<>();
+    for (Step step : steps) {
+      effects.computeIfAbsent(groupOf(step.inode), g -> new ArrayList<>()).add(step.effect.build());
+    }
+    Mutation.Builder decide =
+        Mutation.newBuilder()
+            .setFileSystem(FS)
+            .addAllEffects(effects.remove(home))
+            .setDecision(Decision.newBuilder().setId(id).addAllParticipants(effects.keySet()));
+    effects.forEach(
+        (group, some) ->
+            group(group)
+                .apply(
+                    LogEntry.newBuilder()
+                        .setPrepare(
+                            PrepareTransaction.newBuilder()
+                                .setId(id)
+                                .setFileSystem(FS)
+                                .addAllEffects(some))));
+    group(home).apply(LogEntry.newBuilder().setMutation(decide));
+    FinishTransaction.Builder finish = FinishTransaction.newBuilder().setId(id).setCommit(true);
+    effects.keySet().forEach(group -> group(group).apply(LogEntry.newBuilder().setFinish(finish)));
+    group(home).apply(LogEntry.newBuilder().setForget(ForgetTransactions.newBuilder().addIds(id)));
+  }
+}
