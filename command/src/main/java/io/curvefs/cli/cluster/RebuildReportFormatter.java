@@ -22,7 +22,7 @@ record RebuildReportFormatter(RebuildReport report) {
           group.server(),
           last == null ? "unknown" : TimeFormat.LOCAL.format(TimeFormat.instant(last)));
     }
-    List<String> lines = new ArrayList<>(List.of(groups.toString(), ""));
+    List<String> lines = new ArrayList<>(List.of(groups.toString()));
     lines.add("Later changes that only the lost metaservers had will be lost.");
     lines.add("Group 0 has the file systems' settings, the tokens and their revocations.");
     report.fileSystems().forEach(repairs -> describe(repairs, lines));

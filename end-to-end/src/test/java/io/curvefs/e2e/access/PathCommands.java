@@ -116,7 +116,7 @@ final class PathCommands {
           fs create, fs list, fs info, fs set, fs delete, fs backup, fs release-held,
           volume list, volume add, volume expand, volume set, volume usage, volume defrag,
           trash empty, quota set, quota list, quota remove, quota check, source list, source set, source remove,
-          cluster, cluster enable-auth, cluster replace, cluster remove, cluster rotate-key,
+          cluster, cluster enable-auth, cluster rebuild, cluster replace, cluster remove, cluster rotate-key,
           cluster token create, cluster token list, cluster token revoke,
           balance status, balance plan, balance run, balance history, balance pause, balance resume,
           balance lead, balance move, balance config,

@@ -150,6 +150,32 @@ class ChartTasksTest {
   }
 
   @Test
+  void a_paused_pod_rebuilds_the_cluster_after_two_lost_disks() throws IOException {
+    api.put(ADMIN_SECRET, "{}");
+    api.put(TOKEN_SECRET, "{}");
+    startMetaservers(1, 2, 3);
+    runSetup("rebuilt", Cluster.BUCKET).ok();
+    awaitReady();
+    for (String pod : List.of("server-1", "server-2")) {
+      Await.until(pod + "'s token", TIMEOUT, () -> api.get(ADMIN_SECRET).contains(pod));
+    }
+    stopContainers();
+    Shell.bash(directory, "rm -r server-1 server-2; touch server-3/data.paused");
+    startMetaservers(1, 2, 3);
+    Await.until(
+        "the pause",
+        TIMEOUT,
+        () -> Files.readString(directory.resolve("server-3.log")).contains("does not start while"));
+
+    Path data = directory.resolve("server-3/data");
+    Shell.run(Checkout.CURVEFS, "cluster", "rebuild", "--data-dir", data, "--yes").ok();
+    Files.delete(directory.resolve("server-3/data.paused"));
+
+    awaitReady();
+    assertThat(runSetup("rebuilt", Cluster.BUCKET).ok().err()).contains("exists");
+  }
+
+  @Test
   void the_uninstall_check_names_the_pods_that_need_the_driver() {
     Object[] check = task("check", "require-unused", "ours").toArray();
     api.put("persistentvolumes", "{\"items\": []}");

@@ -71,6 +71,11 @@ public final class JRaftHost implements RaftHost {
   private static final long RELEASE_PAUSE_NANOS = 1_000_000;
 
   static {
+    configureLibraries();
+  }
+
+  /** Must precede the first use of JRaft in a process. */
+  static void configureLibraries() {
     // Bolt's own logging fails with current logback versions. JRaft logs the relevant events
     // through SLF4J.
     System.setProperty("sofa.middleware.log.disable", "true");

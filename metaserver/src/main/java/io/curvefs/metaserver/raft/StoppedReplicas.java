@@ -33,6 +33,7 @@ public final class StoppedReplicas implements AutoCloseable {
 
   /** Opens the directory of the shared Raft logs. */
   public static StoppedReplicas open(Path logs) throws IOException {
+    JRaftHost.configureLibraries();
     return new StoppedReplicas(SharedRaftLogStore.open(logs));
   }
 
@@ -93,7 +94,7 @@ public final class StoppedReplicas implements AutoCloseable {
       long first = Math.max(head == null ? 1 : head.first(), logEnd - ENTRIES_SEARCHED_MAX);
       for (long index = logEnd; index >= first; index--) {
         LogEntry change = change(index);
-        if (change != null && change.hasTime()) {
+        if (change != null && change.getTime().getSeconds() > 0) {
           return change.getTime();
         }
       }
