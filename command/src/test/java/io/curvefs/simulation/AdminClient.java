@@ -15,14 +15,24 @@ import java.time.Duration;
 public final class AdminClient {
   private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
+  private final SimulatedCluster cluster;
+  private final SimulatedProcess process;
   private final RpcTransport transport;
   private final LeaderClient leaders;
 
   public AdminClient(SimulatedCluster cluster, SimulatedProcess process) {
+    this.cluster = cluster;
+    this.process = process;
     transport = cluster.network().of(process).connect(1, ClientCredentials.none());
     leaders =
         new LeaderClient(
             transport, group -> cluster.addresses(), process.newScheduledPool("admin", 1));
+  }
+
+  /** Returns a new client of the kind that the commands use. The caller closes it. */
+  public io.curvefs.cli.support.AdminClient forCommands() {
+    return new io.curvefs.cli.support.AdminClient(
+        cluster.addresses(), ClientCredentials.none(), cluster.network().of(process));
   }
 
   public RpcTransport transport() {

@@ -36,7 +36,7 @@ public final class DataMount {
 
   private final Vfs vfs;
 
-  DataMount(SimulatedMount mount) {
+  public DataMount(SimulatedMount mount) {
     SimulatedProcess process = mount.process();
     BucketBlockLoader loader = new BucketBlockLoader(mount.namespace(), mount.store(), process);
     KernelCacheTracker kernelCache = new KernelCacheTracker(10_000);

@@ -24,7 +24,7 @@ import java.util.stream.Stream;
  * Injects faults for a while, and then repairs everything. Each seed enables a random subset of the
  * faults (swarm testing), because some faults hide the effects of others.
  */
-final class FaultInjector {
+public final class FaultInjector {
   /** The kinds of faults. Each occurrence is counted as {@code fault.NAME}. */
   enum Fault {
     LEADER_CHANGE,
@@ -53,7 +53,7 @@ final class FaultInjector {
   private static final int ADDED_SERVERS_MAX = 2;
 
   private final SimulatedCluster cluster;
-  private final List<SimulatedHost> hosts;
+  private final List<? extends Machine> hosts;
   private final AdminClient admin;
   private final Simulation simulation;
   private final SimulatedRaft raft;
@@ -62,7 +62,7 @@ final class FaultInjector {
   private int addedServers;
   private boolean isStopped;
 
-  FaultInjector(SimulatedCluster cluster, List<SimulatedHost> hosts, AdminClient admin) {
+  public FaultInjector(SimulatedCluster cluster, List<? extends Machine> hosts, AdminClient admin) {
     this.cluster = cluster;
     this.hosts = hosts;
     this.admin = admin;
@@ -71,7 +71,7 @@ final class FaultInjector {
   }
 
   /** Runs in the driver. */
-  void run(Duration duration) {
+  public void run(Duration duration) {
     // Consecutive seeds start with different faults, so that a short series has them all.
     Fault first = Fault.values()[Math.floorMod(simulation.seed(), Fault.values().length)];
     List<Fault> enabled =

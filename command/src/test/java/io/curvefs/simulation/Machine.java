@@ -15,7 +15,7 @@ public abstract class Machine {
   private Duration wallClockOffset = Duration.ZERO;
   private SimulatedProcess process;
 
-  Machine(Simulation simulation, String name) {
+  protected Machine(Simulation simulation, String name) {
     this.simulation = simulation;
     this.name = name;
     driftPpm = simulation.random().nextInt(-DRIFT_PPM_MAX, DRIFT_PPM_MAX + 1);
@@ -24,7 +24,7 @@ public abstract class Machine {
   }
 
   /** Runs in each new process. */
-  abstract void boot(SimulatedProcess started) throws Exception;
+  protected abstract void boot(SimulatedProcess started) throws Exception;
 
   public String name() {
     return name;
@@ -52,6 +52,14 @@ public abstract class Machine {
     SimulatedProcess crashed = process;
     simulation.driver().after(downtime).execute(() -> restart(crashed));
     crashed.kill();
+  }
+
+  /** Kills the process, and cancels any restart. */
+  public void stop() {
+    simulation.trace(() -> name + " stops");
+    process.kill();
+    process = simulation.newProcess(name);
+    process.kill();
   }
 
   /**

@@ -38,7 +38,7 @@ public final class Scenario {
   private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
   /** Covers the late messages, the sessions and the leases that the faults have left behind. */
-  private static final Duration RECOVERY_TIME = Duration.ofSeconds(25);
+  public static final Duration RECOVERY_TIME = Duration.ofSeconds(25);
 
   /** Longer than the faults and the recovery, and much shorter than the default. */
   private static final Duration ORPHAN_RETENTION = Duration.ofMinutes(2);
@@ -140,8 +140,13 @@ public final class Scenario {
     return observer.namespace().mutator().create(create).id();
   }
 
-  /** Polls a condition. It is a violation if it stays false for {@link #LIVENESS_BOUND}. */
   public void await(String expectation, Callable<Boolean> condition) throws Exception {
+    await(simulation, expectation, condition);
+  }
+
+  /** Polls a condition. It is a violation if it stays false for {@link #LIVENESS_BOUND}. */
+  public static void await(Simulation simulation, String expectation, Callable<Boolean> condition)
+      throws Exception {
     long deadline = simulation.nanos() + LIVENESS_BOUND.toNanos();
     while (!condition.call()) {
       if (simulation.nanos() > deadline) {
@@ -149,7 +154,7 @@ public final class Scenario {
             "expected within %s: %s\n%s"
                 .formatted(LIVENESS_BOUND, expectation, simulation.describeBlockedTasks()));
       }
-      driver.pause(POLL_INTERVAL);
+      simulation.driver().pause(POLL_INTERVAL);
     }
   }
 

@@ -1,6 +1,8 @@
 package io.curvefs.simulation;
 
 import io.curvefs.runtime.simulation.Simulation;
+import io.curvefs.simulation.recovery.RecoveryScenario;
+import io.curvefs.simulation.recovery.RecoveryScenario.Procedure;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.nio.file.Files;
@@ -25,6 +27,9 @@ record SeedRun(
     @Nullable AssertionError violation) {
   static final String SEED_PROPERTY = "curvefs.simulation.seed";
 
+  /** The multiples of this odd number run the procedures of {@link RecoveryScenario} in turn. */
+  static final int RECOVERY_SEED_STEP = 7;
+
   /** Ends a run in which the driver itself waits for ever. */
   private static final Duration SIMULATED_MAX = Duration.ofHours(3);
 
@@ -40,7 +45,7 @@ record SeedRun(
           .execute(() -> simulation.fail("no end in sight\n" + simulation.describeBlockedTasks()));
       AssertionError violation = null;
       try {
-        simulation.run(() -> new Scenario(simulation).run(Workloads::choose));
+        simulation.run(() -> runScenario(simulation));
       } catch (AssertionError e) {
         violation = e;
       }
@@ -51,6 +56,17 @@ record SeedRun(
           Duration.ofNanos(simulation.nanos()),
           new TreeMap<>(simulation.counters()),
           violation);
+    }
+  }
+
+  private static void runScenario(Simulation simulation) throws Exception {
+    String listed = System.getProperty(Workloads.PROPERTY, "");
+    long seed = simulation.seed();
+    if (listed.equals("recovery") || (listed.isEmpty() && seed % RECOVERY_SEED_STEP == 0)) {
+      Procedure[] procedures = Procedure.values();
+      new RecoveryScenario(simulation).run(procedures[Math.floorMod(seed, procedures.length)]);
+    } else {
+      new Scenario(simulation).run(Workloads::choose);
     }
   }
 

@@ -36,7 +36,7 @@ public final class SimulatedHost extends Machine {
   }
 
   @Override
-  void boot(SimulatedProcess started) throws ErrorCodeException {
+  protected void boot(SimulatedProcess started) throws ErrorCodeException {
     started.onKill(() -> mount = null);
     boolean mustSucceed = scenario.isHealthy();
     try {

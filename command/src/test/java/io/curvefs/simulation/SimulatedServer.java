@@ -30,7 +30,7 @@ public final class SimulatedServer extends Machine {
   }
 
   @Override
-  void boot(SimulatedProcess started) throws IOException {
+  protected void boot(SimulatedProcess started) throws IOException {
     started.onKill(() -> server = null);
     // A killed process's file lock lasts in this JVM, so the new one locks a new file.
     Files.deleteIfExists(config.dataDirectory().resolve("lock"));

@@ -3,6 +3,7 @@ package io.curvefs.simulation;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.simulation.FaultInjector.Fault;
+import io.curvefs.simulation.recovery.RecoveryScenario.Procedure;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
@@ -20,8 +21,13 @@ class SimulationTest {
     for (long seed = 1; seed <= FIXED_SEEDS; seed++) {
       series.run(seed);
     }
+    series.run(3L * SeedRun.RECOVERY_SEED_STEP);
+    series.run(4L * SeedRun.RECOVERY_SEED_STEP);
     series.finish();
 
+    for (Procedure procedure : Procedure.values()) {
+      assertThat(series.counters()).containsKey("recovery." + procedure);
+    }
     for (Fault fault : Fault.values()) {
       assertThat(series.counters()).containsKey("fault." + fault);
     }

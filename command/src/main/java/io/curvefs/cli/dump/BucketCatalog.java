@@ -14,6 +14,7 @@ import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.proto.BackupManifest;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -56,6 +57,13 @@ record BucketCatalog(S3Prefix url, List<Entry> entries) {
               () ->
                   new IOException(
                       "'%s' has no backup '%s'%s".formatted(name, wanted, suggest(backups))));
+    }
+
+    BackupManifest manifestOf(Backup backup) throws IOException {
+      if (backup.manifest == null) {
+        throw unreadable(backup, backup.error);
+      }
+      return backup.manifest;
     }
 
     /** Returns the error for an unreadable backup, which names the older ones. */
@@ -105,10 +113,11 @@ record BucketCatalog(S3Prefix url, List<Entry> entries) {
   }
 
   /** Searches the whole bucket, or the one file system whose UUID is the URL's prefix. */
-  static BucketCatalog read(ObjectStore store, S3Prefix url) throws IOException {
+  static BucketCatalog read(Scheduler scheduler, ObjectStore store, S3Prefix url)
+      throws IOException {
     List<Entry> entries = new ArrayList<>();
     try (ProgressLine progress = new ProgressLine();
-        ObjectStoreCallPool threads = new ObjectStoreCallPool(16)) {
+        ObjectStoreCallPool threads = new ObjectStoreCallPool(scheduler, 16)) {
       for (String uuid :
           url.prefix().isEmpty()
               ? findUuids(store, progress)

@@ -1,16 +1,15 @@
 package io.curvefs.cli.dump;
 
-import io.curvefs.cli.support.InterruptibleRunner;
+import io.curvefs.cli.support.AdminClient;
 import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.BucketOwnership.ClusterHeartbeat;
 import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.ObjectKeys;
-import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.runtime.rpc.Deadline;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 
 /**
  * Decides from heartbeats whether another cluster still uses a file system. It compares only times
@@ -27,7 +26,7 @@ record BucketInUseCheck(BucketOwnership ownership, List<ClusterHeartbeat> initia
   }
 
   /** Waits until the last heartbeat has timed out, and fails if a new one arrives. */
-  void awaitTimeout() throws IOException {
+  void awaitTimeout(AdminClient client) throws IOException {
     if (initial.isEmpty()) {
       return;
     }
@@ -39,7 +38,7 @@ record BucketInUseCheck(BucketOwnership ownership, List<ClusterHeartbeat> initia
     }
     Instant now =
         BucketProbe.storeTime(
-            ownership.store(), ObjectKeys.prefix(ownership.fsUuid()), Scheduler.SYSTEM.random());
+            ownership.store(), ObjectKeys.prefix(ownership.fsUuid()), client.scheduler().random());
     long age = Math.max(0, Duration.between(last.time(), now).toSeconds());
     long left = TIMEOUT.toSeconds() - age;
     if (left > 0) {
@@ -47,9 +46,9 @@ record BucketInUseCheck(BucketOwnership ownership, List<ClusterHeartbeat> initia
           "cluster %s used the bucket %d s ago; waiting up to %d s to see whether it has stopped%n",
           last.cluster(), age, left);
     }
-    long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(left);
-    while (System.nanoTime() - end < 0) {
-      InterruptibleRunner.sleepUntil(System.nanoTime() + POLL_INTERVAL.toNanos());
+    Deadline end = Deadline.in(client.scheduler(), Duration.ofSeconds(Math.max(0, left)));
+    while (!end.hasPassed()) {
+      client.pause(POLL_INTERVAL);
       requireNoNewHeartbeat();
     }
   }

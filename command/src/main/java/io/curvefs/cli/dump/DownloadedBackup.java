@@ -80,8 +80,8 @@ record DownloadedBackup(FileSystem settings, DumpSnapshotRowStore rows, CheckedD
   }
 
   /** Uploads the referenced inline blocks, which the old cluster may never have uploaded. */
-  void uploadInlineBlocks(ObjectStore store) throws IOException {
-    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(UPLOAD_THREADS);
+  void uploadInlineBlocks(Scheduler scheduler, ObjectStore store) throws IOException {
+    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(scheduler, UPLOAD_THREADS);
         ProgressLine progress = new ProgressLine()) {
       AtomicLong done = new AtomicLong();
       ObjectStoreCallPool.OrderedPipeline<Long> uploads =
@@ -133,7 +133,7 @@ record DownloadedBackup(FileSystem settings, DumpSnapshotRowStore rows, CheckedD
     }
     try (BackupHolds hold =
         BackupHolds.begin(
-            Scheduler.SYSTEM,
+            client.scheduler(),
             request -> client.callCoordinator(request, CommandTimeouts.LONG),
             ObjectHold.Kind.AUTOMATIC_BACKUP,
             List.of(recovered))) {

@@ -25,6 +25,7 @@ import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
@@ -37,14 +38,23 @@ import org.jspecify.annotations.Nullable;
  * The steps that {@code load} and {@code recover} share. They create a file system that does not
  * own its objects yet ({@link UnownedBucketMarker}), so a failure cannot delete any of them.
  *
- * @param command opens the session
  * @param name the name of the new file system
  */
-record DumpLoader(MetaServerRequestCommand command, AdminClient client, String name) {
+record DumpLoader(SessionOpener sessions, AdminClient client, String name) {
   /** The name under which the load's session appears in the list of mounts. */
   static final String SESSION = "curvefs load";
 
   static final int INCOMPLETE_FILES_LISTED_MAX = 1000;
+
+  DumpLoader(MetaServerRequestCommand command, AdminClient client, String name) {
+    this(() -> command.connect(name, SESSION), client, name);
+  }
+
+  /** Opens a session in the new file system. */
+  @FunctionalInterface
+  interface SessionOpener {
+    MetaClient open() throws IOException;
+  }
 
   /** A file system in this cluster that has the dump's UUID and does not own its objects. */
   record DetachedFileSystem(FileSystem fileSystem, UnownedBucketMarker bucket) {}
@@ -104,7 +114,11 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
    * objects.
    */
   static List<String> findIncompleteFiles(
-      CheckedDump dump, ObjectStore objects, ObjectStoreConfig store, boolean allowMissing)
+      Scheduler scheduler,
+      CheckedDump dump,
+      ObjectStore objects,
+      ObjectStoreConfig store,
+      boolean allowMissing)
       throws IOException {
     String uuid = dump.header().uuid();
     String marker = ObjectKeys.marker(uuid);
@@ -115,7 +129,7 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
     }
     DumpObjectReferences needed = dump.objects();
     try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("find", needed.count())) {
-      needed.findIn(objects, uuid, found -> bar.show(found, "objects"));
+      needed.findIn(scheduler, objects, uuid, found -> bar.show(found, "objects"));
     }
     if (needed.missing() == 0) {
       return List.of();
@@ -169,7 +183,7 @@ record DumpLoader(MetaServerRequestCommand command, AdminClient client, String n
                     .setTrashSeconds(dump.header().trashSeconds()));
     // also closed on Ctrl-C, so the next load need not wait for it to expire
     try (ShutdownCloser session = new ShutdownCloser()) {
-      MetaClient meta = session.add(command.connect(name, SESSION));
+      MetaClient meta = session.add(sessions.open());
       FileSystem made = meta.fileSystem();
       if (!parked.equals(UnownedBucketMarker.of(made))) {
         throw new IOException("another load ran at the same time");

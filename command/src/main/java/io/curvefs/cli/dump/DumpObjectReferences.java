@@ -6,6 +6,7 @@ import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.Extent;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.io.IOException;
@@ -121,11 +122,13 @@ public final class DumpObjectReferences {
    *
    * @param progress receives the number of referenced objects found
    */
-  public void findIn(ObjectStore store, String uuid, LongConsumer progress) throws IOException {
+  public void findIn(Scheduler scheduler, ObjectStore store, String uuid, LongConsumer progress)
+      throws IOException {
     found.clear();
     found.or(supplied);
     foundCount = found.cardinality();
     BucketBatchLister.forEachPage(
+        scheduler,
         store,
         uuid,
         page -> {

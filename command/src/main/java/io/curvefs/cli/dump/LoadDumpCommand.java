@@ -126,7 +126,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
           notes.requireUnclaimed(left == null ? null : left.bucket().token());
         }
         List<String> incompleteFiles =
-            DumpLoader.findIncompleteFiles(dump, objects, store, allowMissing);
+            DumpLoader.findIncompleteFiles(client.scheduler(), dump, objects, store, allowMissing);
         List<DumpedSource> withoutKeys =
             same != null ? List.of() : header.sourcesWithoutKeys(store);
         boolean isBackedUp = false;

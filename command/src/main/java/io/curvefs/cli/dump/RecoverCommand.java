@@ -1,23 +1,15 @@
 package io.curvefs.cli.dump;
 
-import io.curvefs.cli.dump.DumpLoader.DetachedFileSystem;
 import io.curvefs.cli.fs.BucketAccessOptions;
 import io.curvefs.cli.fs.BucketRequestOptions;
-import io.curvefs.cli.fs.ObjectOwnershipClient;
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CommandTimeouts;
-import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
-import io.curvefs.cli.support.ServerVersions;
 import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.localcluster.DirectoryTrees;
 import io.curvefs.localcluster.ShutdownCloser;
-import io.curvefs.metaserver.backup.BucketBackups;
-import io.curvefs.metaserver.coordinator.ServerFeatures;
 import io.curvefs.metaserver.store.RowStoreFailedException;
-import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Location;
@@ -30,24 +22,17 @@ import io.curvefs.proto.BackupManifest;
 import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
-import io.curvefs.proto.Routing;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.List;
-import java.util.Optional;
-import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/**
- * Rebuilds a file system from a backup in its bucket. The old cluster is revoked only after the
- * backup has passed all checks, and the new one owns the objects only once it holds the backup's.
- */
+/** Lists the backups in a bucket, or runs a {@link BucketRecovery} and reports on it. */
 @Command(
     name = "recover",
     description = {
@@ -131,7 +116,7 @@ public final class RecoverCommand extends MetaServerRequestCommand {
         access.probe(place, headers.appliedTo(BucketOptions.getDefaultInstance()));
     BucketCatalog catalog;
     try (ObjectStore store = S3ObjectStore.open(location, S3ConnectionLimits.DEFAULTS)) {
-      catalog = BucketCatalog.read(store, place);
+      catalog = BucketCatalog.read(Scheduler.SYSTEM, store, place);
     }
     if (fileSystem != null) {
       new Recovery(catalog.find(fileSystem), location).run();
@@ -141,16 +126,6 @@ public final class RecoverCommand extends MetaServerRequestCommand {
       System.out.println(catalog.toText());
     }
     return 0;
-  }
-
-  /** Rejects older metaservers before the load, which may take hours. */
-  private static void requireHolds(Routing cluster) throws IOException {
-    Set<Integer> missing = ServerVersions.without(cluster, ServerFeatures.FORMAT_7);
-    if (!missing.isEmpty()) {
-      throw new IOException(
-          "recovery needs all metaservers to run this version: start or upgrade those with the ids "
-              + missing);
-    }
   }
 
   /** The recovery of one file system from one backup. */
@@ -165,9 +140,7 @@ public final class RecoverCommand extends MetaServerRequestCommand {
     Recovery(BucketCatalog.Entry entry, S3Location location) throws IOException {
       this.entry = entry;
       this.chosen = entry.backup(backupName);
-      this.manifest =
-          Optional.ofNullable(chosen.manifest())
-              .orElseThrow(() -> entry.unreadable(chosen, chosen.error()));
+      this.manifest = entry.manifestOf(chosen);
       this.name = newName == null ? entry.name() : newName;
       ObjectStoreConfig given =
           S3RequestOptions.withOptions(
@@ -186,15 +159,16 @@ public final class RecoverCommand extends MetaServerRequestCommand {
                 new DumpSnapshotRowStore(
                     manifest.getFileSystem().getId(),
                     Files.createDirectory(scratch.resolve("rows")))) {
+          BucketRecovery.Options options =
+              new BucketRecovery.Options(cacheCluster, force, allowMissing, json);
+          BucketRecovery recovery =
+              new BucketRecovery(Scheduler.SYSTEM, store, config, entry, chosen, rows, options);
           if (dryRun) {
-            DownloadedBackup backup = download(store, rows);
-            printReport(
-                backup,
-                findIncompleteFiles(backup, store),
-                backup.dump().header().sourcesWithoutKeys(config),
-                false);
+            printReport(recovery.dryRun());
           } else {
-            recover(store, rows);
+            try (AdminClient client = connect()) {
+              printReport(recovery.run(new DumpLoader(RecoverCommand.this, client, name)));
+            }
           }
         }
       } catch (RowStoreFailedException e) {
@@ -202,67 +176,11 @@ public final class RecoverCommand extends MetaServerRequestCommand {
       }
     }
 
-    private void recover(ObjectStore store, DumpSnapshotRowStore rows) throws IOException {
-      try (AdminClient client = connect()) {
-        Routing cluster = ServerVersions.await(client, CommandTimeouts.SHORT_TIMEOUT);
-        requireHolds(cluster);
-        DumpLoader loader = new DumpLoader(RecoverCommand.this, client, name);
-        DetachedFileSystem left = loader.findLeftover(entry.uuid(), null);
-        BucketOwnership ownership =
-            new BucketOwnership(store, entry.uuid(), cluster.getClusterUuid());
-        BucketInUseCheck inUse = BucketInUseCheck.begin(ownership);
-        if (!force) {
-          inUse.awaitTimeout();
-        }
-        DownloadedBackup backup = download(store, rows);
-        List<String> incompleteFiles = findIncompleteFiles(backup, store);
-        backup.skipLaterIds(WallClock.SYSTEM);
-        if (left != null) {
-          loader.discard(left, json);
-        }
-        DetachedFileSystem loaded = loader.createAndLoad(backup.dump(), config, cacheCluster);
-        backup.holdObjects(client, loaded.fileSystem());
-
-        if (!force) {
-          inUse.requireNoNewHeartbeat();
-        }
-        if (ownership.takeOver() && force) { // the old cluster may have deleted objects meanwhile
-          InterruptibleRunner.sleepUntil(System.nanoTime() + BucketOwnership.LEASE.toNanos());
-          incompleteFiles = findIncompleteFiles(backup, store);
-        }
-        backup.uploadInlineBlocks(store);
-        ownership.renew();
-        new ObjectOwnershipClient(client, name)
-            .takeOwnership(loaded.bucket(), loaded.fileSystem(), config);
-        List<DumpedSource> withoutKeys =
-            loader.moveSources(backup.dump().header(), config, null, json);
-        printReport(backup, incompleteFiles, withoutKeys, loader.backUp(backup.dump().header()));
-      }
-    }
-
-    private DownloadedBackup download(ObjectStore store, DumpSnapshotRowStore rows)
-        throws IOException {
-      try {
-        DownloadedBackup.download(
-            new BucketBackups(store, entry.uuid()), chosen.listed(), manifest.getRows(), rows);
-      } catch (IOException e) {
-        throw entry.unreadable(chosen, String.valueOf(e.getMessage()));
-      }
-      return DownloadedBackup.check(manifest, rows);
-    }
-
-    private List<String> findIncompleteFiles(DownloadedBackup backup, ObjectStore store)
-        throws IOException {
-      return DumpLoader.findIncompleteFiles(backup.dump(), store, config, allowMissing);
-    }
-
-    private void printReport(
-        DownloadedBackup backup,
-        List<String> incompleteFiles,
-        List<DumpedSource> withoutKeys,
-        boolean isBackedUp) {
+    private void printReport(BucketRecovery.Result result) {
+      DownloadedBackup backup = result.backup();
       CheckedDump dump = backup.dump();
-      LoadReport report = new LoadReport(name, dump, incompleteFiles, withoutKeys);
+      LoadReport report =
+          new LoadReport(name, dump, result.incompleteFiles(), result.withoutKeys());
       long trashed = backup.rows().trashedInodes();
       FileSystem settings = backup.settings();
       if (json) {
@@ -272,7 +190,7 @@ public final class RecoverCommand extends MetaServerRequestCommand {
                 .addTo(DumpCommand.addTotals(described, name, dump.header(), dump.totals()))
                 .with("trashed_inodes", trashed)
                 .with("had_read_only_keys", settings.hasReadOnlyKeys())
-                .with("backed_up", isBackedUp)
+                .with("backed_up", result.isBackedUp())
                 .with("dry_run", dryRun));
         return;
       }

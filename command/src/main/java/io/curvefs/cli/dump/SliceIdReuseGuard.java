@@ -2,7 +2,6 @@ package io.curvefs.cli.dump;
 
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
-import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.proto.CloseSessionRequest;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
@@ -10,8 +9,8 @@ import io.curvefs.proto.OpenSessionRequest;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
+import java.time.Duration;
 import java.time.Instant;
-import java.util.concurrent.TimeUnit;
 
 /**
  * Ensures that the cluster never reuses a slice ID of a loaded file system, which would overwrite
@@ -49,7 +48,7 @@ final class SliceIdReuseGuard {
       if (lateSeconds > WAIT_SECONDS_MAX) {
         throw futureIdError(objects.leaderSecondsMax());
       }
-      InterruptibleRunner.sleepUntil(System.nanoTime() + TimeUnit.SECONDS.toNanos(lateSeconds));
+      client.pause(Duration.ofSeconds(lateSeconds));
     }
     for (int id = useSession(client, fileSystem, objects.sessionMax());
         id < objects.sessionMax();

@@ -5,7 +5,6 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.BackupStatusReport;
 import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.DurationFormat;
-import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.proto.BackUpNowReply;
 import io.curvefs.proto.BackUpNowRequest;
@@ -63,7 +62,7 @@ public final class BucketBackupClient {
             reply.getRows() == 0
                 ? "backup: waiting for the bucket or for another backup"
                 : "backup: " + reply.getRows() + " rows");
-        InterruptibleRunner.sleepUntil(System.nanoTime() + POLL_INTERVAL.toNanos());
+        client.pause(POLL_INTERVAL);
       }
     }
   }

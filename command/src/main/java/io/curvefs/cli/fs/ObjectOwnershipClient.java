@@ -2,7 +2,6 @@ package io.curvefs.cli.fs;
 
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
-import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
@@ -13,7 +12,6 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.SetBucketRequest;
-import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
@@ -47,7 +45,7 @@ public final class ObjectOwnershipClient {
         UnownedBucketMarker.withNewToken(
             UnownedBucketMarker.Reason.RELEASED,
             fileSystem.getObjectStore().getBucket(),
-            Scheduler.SYSTEM.random());
+            client.scheduler().random());
     sendDetach(
         CoordinateRequest.newBuilder()
             .setSetBucket(
@@ -64,7 +62,7 @@ public final class ObjectOwnershipClient {
         UnownedBucketMarker.withNewToken(
             UnownedBucketMarker.Reason.LOADING,
             request.getObjectStore().getBucket(),
-            Scheduler.SYSTEM.random());
+            client.scheduler().random());
     request.setName(name).getObjectStoreBuilder().setBucket(parked.text());
     sendDetach(CoordinateRequest.newBuilder().setCreateFs(request), parked);
     FsCreateCommand.warnAboutIgnoredSettings(client, request.build());
@@ -137,11 +135,11 @@ public final class ObjectOwnershipClient {
    * is gone.
    */
   public void discard(UnownedBucketMarker parked, FileSystem fileSystem) throws IOException {
-    long begun = System.nanoTime();
+    long begun = client.scheduler().nanoTime();
     for (FileSystemStatus left = find(fileSystem.getId());
         left != null;
         left = find(fileSystem.getId())) {
-      Duration waited = Duration.ofNanos(System.nanoTime() - begun);
+      Duration waited = Duration.ofNanos(client.scheduler().nanoTime() - begun);
       if (left.getSessionsCount() > 0) {
         if (waited.compareTo(SESSION_END_MAX) > 0) {
           throw new IOException(
@@ -157,7 +155,7 @@ public final class ObjectOwnershipClient {
                 + name
                 + "' is still being deleted: try again when 'curvefs fs list' no longer shows it");
       }
-      InterruptibleRunner.sleepUntil(System.nanoTime() + POLL_INTERVAL.toNanos());
+      client.pause(POLL_INTERVAL);
     }
   }
 

@@ -5,6 +5,7 @@ import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -117,9 +118,12 @@ public final class BucketBatchLister {
 
   /** Passes all objects to the calling thread, page by page, from many directories at a time. */
   public static void forEachPage(
-      ObjectStore store, String fsUuid, Consumer<List<ObjectListPage.ListedObject>> pages)
+      Scheduler scheduler,
+      ObjectStore store,
+      String fsUuid,
+      Consumer<List<ObjectListPage.ListedObject>> pages)
       throws IOException {
-    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(DIRECTORIES_AHEAD)) {
+    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(scheduler, DIRECTORIES_AHEAD)) {
       BucketBatchLister lister =
           new BucketBatchLister(store, fsUuid, threads, PAGE, TaskProgressListener.NONE);
       while (lister.hasNext()) {

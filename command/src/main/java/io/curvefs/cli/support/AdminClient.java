@@ -21,10 +21,13 @@ import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
-import io.curvefs.runtime.rpc.RpcClient;
+import io.curvefs.runtime.rpc.Network;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.rpc.RpcTransport;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
+import java.io.InterruptedIOException;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -32,7 +35,6 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 
 /**
@@ -45,8 +47,8 @@ public final class AdminClient implements AutoCloseable {
   private static final RaftGroupId COORDINATOR = new RaftGroupId(0);
 
   private final ClientCredentials credentials;
-  private final RpcClient rpc;
-  private final ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
+  private final RpcTransport rpc;
+  private final ScheduledExecutorService timer;
   private final List<HostPort> servers;
   private final LeaderClient leaders;
   private volatile Routing routing = Routing.getDefaultInstance();
@@ -57,8 +59,13 @@ public final class AdminClient implements AutoCloseable {
   }
 
   public AdminClient(List<HostPort> servers, ClientCredentials credentials) {
+    this(servers, credentials, Network.TCP);
+  }
+
+  public AdminClient(List<HostPort> servers, ClientCredentials credentials, Network network) {
     this.credentials = credentials;
-    this.rpc = new RpcClient(1, credentials);
+    this.rpc = network.connect(1, credentials);
+    this.timer = rpc.scheduler().newScheduledPool("admin-timer", 1);
     this.servers = servers;
     this.leaders = new LeaderClient(rpc, this::members, timer);
   }
@@ -86,6 +93,7 @@ public final class AdminClient implements AutoCloseable {
       throws IOException {
     try {
       return await(
+          scheduler(),
           call(COORDINATOR, RpcMethod.COORDINATE, request.build(), CoordinateReply.class, timeout));
     } catch (ErrorCodeException e) {
       throw KnownClusters.ofThisUser().explain(e, servers);
@@ -154,12 +162,25 @@ public final class AdminClient implements AutoCloseable {
     }
     Map<Integer, ReadReply> responses = new LinkedHashMap<>();
     for (Map.Entry<Integer, CompletableFuture<ReadReply>> each : pending.entrySet()) {
-      responses.put(each.getKey(), await(each.getValue()));
+      responses.put(each.getKey(), await(scheduler(), each.getValue()));
     }
     return responses;
   }
 
-  public RpcClient rpc() {
+  /** Returns the source of time and threads for the code that uses this client. */
+  public Scheduler scheduler() {
+    return rpc.scheduler();
+  }
+
+  /** Waits between two requests. */
+  public void pause(Duration duration) throws IOException {
+    scheduler().pause(duration);
+    if (Thread.currentThread().isInterrupted()) {
+      throw new InterruptedIOException("interrupted");
+    }
+  }
+
+  public RpcTransport rpc() {
     return rpc;
   }
 
@@ -176,7 +197,7 @@ public final class AdminClient implements AutoCloseable {
 
   private <T extends MessageLite> CompletableFuture<T> call(
       RaftGroupId group, RpcMethod method, MessageLite request, Class<T> reply, Duration timeout) {
-    return leaders.call(group, method, request, reply, Deadline.in(timeout));
+    return leaders.call(group, method, request, reply, Deadline.in(scheduler(), timeout));
   }
 
   /**
@@ -185,8 +206,12 @@ public final class AdminClient implements AutoCloseable {
    * @throws ErrorCodeException if the request was rejected
    */
   public static <T> T await(CompletableFuture<T> answer) throws IOException {
+    return await(Scheduler.SYSTEM, answer);
+  }
+
+  private static <T> T await(Scheduler scheduler, CompletableFuture<T> answer) throws IOException {
     try {
-      return answer.join();
+      return scheduler.join(answer);
     } catch (CompletionException e) {
       if (RpcErrors.unwrap(e) instanceof ErrorCodeException refused) {
         throw refused;

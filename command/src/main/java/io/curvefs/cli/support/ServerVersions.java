@@ -26,11 +26,11 @@ public final class ServerVersions {
   @CanIgnoreReturnValue
   public static Routing await(AdminClient client, Duration timeout) throws IOException {
     Routing cluster = client.route("", timeout);
-    Deadline deadline = Deadline.in(WAIT_MAX);
+    Deadline deadline = Deadline.in(client.scheduler(), WAIT_MAX);
     try (ProgressLine progress = new ProgressLine()) {
       while (!without(cluster, 0).isEmpty() && !deadline.hasPassed()) {
         progress.show("waiting for the first heartbeat of the metaservers " + without(cluster, 0));
-        InterruptibleRunner.sleepUntil(System.nanoTime() + POLL_INTERVAL.toNanos());
+        client.pause(POLL_INTERVAL);
         cluster = client.route("", timeout);
       }
     }

@@ -9,6 +9,7 @@ import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.objectstore.testing.MemoryS3Server;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -31,7 +32,8 @@ class BucketCatalogTest {
         s3.bucket("data").put(ObjectKeys.marker(uuid), "{\"format\": 1, \"name\": \"train\"}");
       }
 
-      BucketCatalog catalog = BucketCatalog.read(store, S3Prefix.parse("s3://data"));
+      BucketCatalog catalog =
+          BucketCatalog.read(Scheduler.SYSTEM, store, S3Prefix.parse("s3://data"));
 
       assertThat(catalog.entries())
           .extracting(BucketCatalog.Entry::uuid)
@@ -42,7 +44,9 @@ class BucketCatalogTest {
                   request.key().isEmpty() && request.query().getOrDefault("prefix", "").isEmpty())
           .hasSize(4);
       assertThatThrownBy(() -> catalog.find("train")).hasMessageContainingAll(FIRST, SECOND);
-      assertThat(BucketCatalog.read(store, S3Prefix.parse("s3://data/" + SECOND)).find("train"))
+      assertThat(
+              BucketCatalog.read(Scheduler.SYSTEM, store, S3Prefix.parse("s3://data/" + SECOND))
+                  .find("train"))
           .isEqualTo(catalog.find(SECOND));
     }
   }

@@ -20,6 +20,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.TransactionId;
+import io.curvefs.simulation.NoRows;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedBucket;
 import io.curvefs.simulation.StoredFile;
@@ -27,13 +28,11 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 import java.util.HashSet;
-import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Reads directories and small files from the rows of all groups and from the bucket, without any
@@ -144,22 +143,5 @@ final class StoredTree {
     StoredFile file = StoredFile.find(rowsOf(id).view(), fileSystem, id).orElseThrow();
     assertThat(file.missingObjects(bucket)).as("the missing objects of %s", subject).isEmpty();
     return new String(file.read(bucket, 0, (int) file.length()), StandardCharsets.US_ASCII);
-  }
-
-  private static final class NoRows implements RowView {
-    @Override
-    public byte @Nullable [] get(byte[] key) {
-      return null;
-    }
-
-    @Override
-    public List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit) {
-      return List.of();
-    }
-
-    @Override
-    public @Nullable Row lower(byte[] prefix, byte[] key) {
-      return null;
-    }
   }
 }

@@ -12,16 +12,25 @@ import org.jspecify.annotations.Nullable;
 final class CommittedLog {
   private final RaftGroupId group;
 
+  /** The state before the first entry, which is empty unless the group was restored. */
+  private final Checkpoint base;
+
   /** Null stands for an entry of Raft itself: a new term or a change of the members. */
   private final List<@Nullable LogEntry> entries = new ArrayList<>();
 
   /** The hash of the rows at each index where some replica has ended a batch. */
   private final Map<Long, Long> rowHashes = new HashMap<>();
 
-  private Checkpoint newest = Checkpoint.EMPTY;
+  private Checkpoint newest;
 
-  CommittedLog(RaftGroupId group) {
+  CommittedLog(RaftGroupId group, Checkpoint base) {
     this.group = group;
+    this.base = base;
+    this.newest = base;
+  }
+
+  Checkpoint base() {
+    return base;
   }
 
   /** Returns the rows of the replica that has applied the most. */
@@ -30,7 +39,7 @@ final class CommittedLog {
   }
 
   long lastIndex() {
-    return entries.size();
+    return base.index() + entries.size();
   }
 
   void append(@Nullable LogEntry entry) {
@@ -38,7 +47,7 @@ final class CommittedLog {
   }
 
   @Nullable LogEntry get(long index) {
-    return entries.get(Math.toIntExact(index - 1));
+    return entries.get(Math.toIntExact(index - base.index() - 1));
   }
 
   /** Checks that every replica that reaches this index has the same rows there. */

@@ -109,6 +109,9 @@ final class ReplicaStateMachine<O> {
       return;
     }
     CommittedLog log = group.log();
+    if (store.checkpoint().index() < log.base().index()) {
+      store.restore(log.base());
+    }
     long first = store.checkpoint().index() + 1;
     if (first > last) {
       return;

@@ -28,7 +28,7 @@ final class SimulatedGroup {
   /** The latest replica that each server has started. */
   private final Map<HostPort, SimulatedReplica<?>> replicas = new LinkedHashMap<>();
 
-  private final CommittedLog log;
+  private CommittedLog log;
   private List<HostPort> members = List.of();
   private long term;
 
@@ -41,7 +41,7 @@ final class SimulatedGroup {
     this.raft = raft;
     this.id = id;
     this.electionTimeout = electionTimeout;
-    this.log = new CommittedLog(id);
+    this.log = new CommittedLog(id, Checkpoint.EMPTY);
   }
 
   RaftGroupId id() {
@@ -60,10 +60,12 @@ final class SimulatedGroup {
     return electionTimeout;
   }
 
-  /** Sets the first members, unless another replica has done so. */
-  void initialize(List<HostPort> firstMembers) {
+  /** Sets the first members and rows, unless another replica has done so. */
+  void initialize(List<HostPort> firstMembers, Checkpoint base, long firstTerm) {
     if (members.isEmpty() && !firstMembers.isEmpty()) {
       members = List.copyOf(firstMembers);
+      log = new CommittedLog(id, base);
+      term = firstTerm;
       postponeElection();
     }
   }

@@ -12,6 +12,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 
 /**
  * The host of one simulated process. A replica's simulated disk lasts as long as its real
@@ -34,8 +35,15 @@ record SimulatedRaftHost(
     Path state = directory.resolve("state");
     ReplicaDisk disk = disks.get(directory);
     if (disk == null || !Files.exists(state)) {
-      group.initialize(initialMembers);
-      disk = new ReplicaDisk();
+      Optional<RestoredGroup> restored = RestoredGroup.read(directory);
+      if (restored.isPresent()) {
+        // InitialSnapshotWriter also derives the first term from the time.
+        long term = restored.get().term() + process.now().getSeconds();
+        group.initialize(restored.get().members(), restored.get().rows(), term);
+      } else {
+        group.initialize(initialMembers, Checkpoint.EMPTY, 0);
+      }
+      disk = new ReplicaDisk(restored.map(RestoredGroup::rows).orElse(Checkpoint.EMPTY));
       disks.put(directory, disk);
       Files.createDirectories(state);
     }
