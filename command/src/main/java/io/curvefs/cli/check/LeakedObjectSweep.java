@@ -5,8 +5,7 @@ import io.curvefs.cli.inspect.ListedObjects;
 import io.curvefs.cli.inspect.ObjectStoreCallPool;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
 import io.curvefs.client.inspect.TaskProgressListener;
-import io.curvefs.metaserver.backup.BackupHistory;
-import io.curvefs.metaserver.backup.BucketBackups;
+import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.JournalClaimMarker;
@@ -202,9 +201,7 @@ public final class LeakedObjectSweep {
   /** The objects of a later history look like leaked ones. */
   private void requireNoLaterHistory() throws IOException {
     Optional<String> later =
-        BackupHistory.findLater(
-            new BucketBackups(store, fileSystem.getUuid()),
-            () -> reads.reader().latestRouting().getFileSystem());
+        BackupHistory.findLater(store, () -> reads.reader().latestRouting().getFileSystem());
     if (later.isPresent()) {
       throw new IOException(BackupHistory.explain(fileSystem, later.get()));
     }

@@ -1,7 +1,7 @@
 package io.curvefs.cli.support;
 
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.metaserver.backup.BackupHistory;
+import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.proto.BackupStatus;
 import io.curvefs.proto.CompletedBackup;
 import io.curvefs.proto.FileSystem;

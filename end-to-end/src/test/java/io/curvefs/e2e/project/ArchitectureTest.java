@@ -525,7 +525,7 @@ class ArchitectureTest {
       onlyCalledBy(
           ObjectStore.class,
           "list",
-          "ObjectStore|BucketBatchLister|LeakedObjectSweep|BackupSearch|BucketBackups|BucketClientCache|BucketContentCheck");
+          "ObjectStore|BucketBatchLister|LeakedObjectSweep|BackupSearch|BackupHistory|BucketClientCache|BucketContentCheck");
 
   @ArchTest
   static final ArchRule packagesFormNoCycle =

@@ -3,7 +3,7 @@ package io.curvefs.metaserver.coordinator;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.metaserver.backup.BackupHistory;
+import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.proto.BackUpNowReply;
 import io.curvefs.proto.BackUpNowRequest;
 import io.curvefs.proto.BackupStatus;

@@ -1,11 +1,10 @@
 package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.backup.BackupHistory;
-import io.curvefs.metaserver.backup.BucketBackups;
 import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.gc.ObjectStoreProvider;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
+import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.BucketOwnership.Status;
 import io.curvefs.proto.CloseSession;
@@ -127,9 +126,9 @@ public final class BucketHeartbeatJob extends PeriodicCoordinatorJob {
         return Optional.of(status);
       }
       ownership.writeHeartbeat();
-      BucketBackups bucket = new BucketBackups(ownership.store(), fileSystem.getUuid());
       backups.reportLaterBackup(
-          fileSystem, BackupHistory.findLater(bucket, () -> currentRow(fileSystem)).orElse(""));
+          fileSystem,
+          BackupHistory.findLater(ownership.store(), () -> currentRow(fileSystem)).orElse(""));
       return Optional.of(Status.OWNER);
     } catch (IOException | RuntimeException e) {
       log.warn(

@@ -2,11 +2,10 @@ package io.curvefs.metaserver.server;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.metaserver.backup.BackupHistory;
-import io.curvefs.metaserver.backup.BucketBackups;
 import io.curvefs.metaserver.coordinator.CoordinatorBucketClient;
 import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
 import io.curvefs.metaserver.gc.ObjectStoreProvider;
+import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
@@ -84,10 +83,9 @@ final class BucketClientCache
     if (check == null
         || !check.knownUpTo.equals(knownUpTo)
         || now - check.nanos >= BucketOwnership.LEASE.toNanos()) {
-      BucketBackups bucket = new BucketBackups(store, fileSystem.getUuid());
       check =
           new HistoryCheck(
-              knownUpTo, now, BackupHistory.findLater(bucket, () -> fileSystem).isPresent());
+              knownUpTo, now, BackupHistory.findLater(store, () -> fileSystem).isPresent());
       historyChecks.put(fileSystem.getId(), check);
     }
     if (check.foundLater) {

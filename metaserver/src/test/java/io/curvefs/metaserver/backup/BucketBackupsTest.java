@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.fault.FaultyObjectStore;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
@@ -163,13 +164,13 @@ class BucketBackupsTest {
   }
 
   private static FileSystem.Builder createdAt(Instant time) {
-    return FileSystem.newBuilder().setCreated(WallClock.of(time));
+    return FileSystem.newBuilder().setUuid(FS_UUID).setCreated(WallClock.of(time));
   }
 
   private Optional<String> findLater(FileSystem.Builder first, FileSystem.Builder then)
       throws IOException {
     Iterator<FileSystem.Builder> rows = List.of(first).iterator();
-    return BackupHistory.findLater(bucket, () -> (rows.hasNext() ? rows.next() : then).build());
+    return BackupHistory.findLater(store, () -> (rows.hasNext() ? rows.next() : then).build());
   }
 
   @Test

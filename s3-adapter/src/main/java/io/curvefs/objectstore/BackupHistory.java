@@ -1,4 +1,4 @@
-package io.curvefs.metaserver.backup;
+package io.curvefs.objectstore;
 
 import io.curvefs.proto.CompletedBackup;
 import io.curvefs.proto.FileSystem;
@@ -18,6 +18,8 @@ import java.util.Optional;
  * recorded one was therefore taken from a state that the row's state does not include.
  */
 public final class BackupHistory {
+  private static final int PAGE_KEYS = 1000;
+
   private BackupHistory() {}
 
   /** Reads a file system's row. The result must not be older than that of an earlier call. */
@@ -33,7 +35,7 @@ public final class BackupHistory {
   public static String knownUpTo(FileSystem fileSystem) {
     CompletedBackup last = fileSystem.getBucketBackup();
     String recorded = Collections.max(List.of(last.getName(), last.getStarted()));
-    return recorded.isEmpty() ? BucketBackups.nameAt(instant(fileSystem.getCreated())) : recorded;
+    return recorded.isEmpty() ? BackupKeys.nameAt(instant(fileSystem.getCreated())) : recorded;
   }
 
   public static boolean isLater(String backup, FileSystem fileSystem) {
@@ -44,11 +46,10 @@ public final class BackupHistory {
    * Returns the first complete backup of a later history. The row is read again after the listing,
    * because the cluster itself may have written a backup meanwhile.
    */
-  public static Optional<String> findLater(BucketBackups bucket, RowSource rows)
-      throws IOException {
+  public static Optional<String> findLater(ObjectStore store, RowSource rows) throws IOException {
     FileSystem fileSystem = rows.read();
     while (true) {
-      Optional<String> found = bucket.firstAfter(knownUpTo(fileSystem));
+      Optional<String> found = firstUnknown(store, fileSystem);
       if (found.isEmpty()) {
         return found;
       }
@@ -57,6 +58,23 @@ public final class BackupHistory {
         return found;
       }
     }
+  }
+
+  private static Optional<String> firstUnknown(ObjectStore store, FileSystem fileSystem)
+      throws IOException {
+    BackupKeys keys = new BackupKeys(fileSystem.getUuid());
+    String after = keys.manifest(knownUpTo(fileSystem));
+    while (after != null) {
+      ObjectListPage page = store.list(keys.prefix(), after, PAGE_KEYS);
+      for (ObjectListPage.ListedObject object : page.objects()) {
+        Optional<String> name = keys.nameIn(object.key());
+        if (name.isPresent() && object.key().equals(keys.manifest(name.get()))) {
+          return name;
+        }
+      }
+      after = page.next();
+    }
+    return Optional.empty();
   }
 
   /** Returns the latest time to which a state that was rolled back is known to extend. */
