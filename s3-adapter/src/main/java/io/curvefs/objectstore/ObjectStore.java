@@ -102,7 +102,7 @@ public interface ObjectStore extends AutoCloseable {
   /**
    * Deletes objects; a missing object counts as deleted. Blocks the calling thread. After a
    * failure, any subset may have been deleted, and the call can be retried. The store's timeout
-   * applies to each batch of 1,000 keys.
+   * applies to each batch of up to 1,000 keys. Deletion slows down while the store throttles.
    */
   void delete(Collection<String> keys) throws ObjectStoreException;
 

@@ -1,6 +1,7 @@
 package io.curvefs.objectstore.s3;
 
 import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.s3.S3ClientProvider.EndpointClients;
 import java.io.IOException;
 import java.time.Duration;
@@ -8,14 +9,17 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Queue;
+import java.util.Set;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import org.apache.hc.core5.http.HttpStatus;
+import software.amazon.awssdk.awscore.exception.AwsErrorDetails;
 import software.amazon.awssdk.awscore.exception.AwsServiceException;
 import software.amazon.awssdk.services.s3.model.Delete;
 import software.amazon.awssdk.services.s3.model.ObjectIdentifier;
@@ -24,16 +28,29 @@ import software.amazon.awssdk.services.s3.model.S3Error;
 /**
  * Deletes up to 1,000 objects per request, with several requests in flight. Keys that fail in a
  * batch, and all keys on a store that does not support batch deletes, are deleted individually and
- * in parallel, each with its own retries and a specific error.
+ * in parallel, each with its own retries and a specific error. Every attempt, including a retry,
+ * stays within the {@link DeletionLimiter}.
  */
 final class BatchDeleter {
 
   private static final int BATCH_KEYS_MAX = 1000;
-  private static final int PARALLEL_BATCHES_MAX = 16;
+  private static final int PARALLEL_BATCHES_MAX = DeletionLimiter.KEYS_MAX / BATCH_KEYS_MAX;
 
   /** 10,000 single deletes a second at 30 ms need 300 in flight. */
   private static final int PARALLEL_DELETES_MAX = 384;
 
+  /** The codes with which a store throttles single keys of a batch. */
+  private static final Set<String> THROTTLING_CODES =
+      Set.of(
+          "SlowDown",
+          "SlowDownWrite",
+          "ServiceUnavailable",
+          "TooManyRequests",
+          "RequestLimitExceeded",
+          "Throttling");
+
+  private final DeletionLimiter limiter;
+  private final ObjectStoreMetrics metrics;
   private final S3ClientProvider clients;
   private final S3CallExecutor calls;
   private final ExecutorService threads;
@@ -46,7 +63,11 @@ final class BatchDeleter {
       S3ClientProvider clients,
       S3CallExecutor calls,
       ExecutorService threads,
-      S3ConnectionLimits limits) {
+      S3ConnectionLimits limits,
+      DeletionLimiter limiter,
+      ObjectStoreMetrics metrics) {
+    this.limiter = limiter;
+    this.metrics = metrics;
     this.clients = clients;
     this.calls = calls;
     this.threads = threads;
@@ -69,16 +90,16 @@ final class BatchDeleter {
         batches,
         Math.min(PARALLEL_BATCHES_MAX, parallelDeletes),
         batch -> {
-          Optional<List<String>> left =
-              rejected.get()
-                  ? Optional.empty()
-                  : calls.run(
-                      "deleting " + batch.size() + " objects",
-                      timeLeft -> tryBatch(batch, timeLeft));
-          undeleted.addAll(left.orElse(batch));
-          if (left.isEmpty()) {
-            rejected.set(true);
+          List<String> left = new ArrayList<>(batch);
+          while (!left.isEmpty() && !rejected.get()) {
+            if (!run(
+                "deleting " + left.size() + " objects",
+                left.size(),
+                (count, timeLeft) -> tryBatch(left.subList(0, count), undeleted, timeLeft))) {
+              rejected.set(true);
+            }
           }
+          undeleted.addAll(left);
         });
     deleteEach(undeleted);
     // set only now: successful single deletes show that the store rejects batches as such
@@ -89,7 +110,35 @@ final class BatchDeleter {
     inParallel(
         keys,
         parallelDeletes,
-        key -> calls.run("deleting '" + key + "'", timeLeft -> tryOne(key, timeLeft)));
+        key -> run("deleting '" + key + "'", 1, (count, timeLeft) -> tryOne(key, timeLeft)));
+  }
+
+  /** One attempt to delete this many keys. */
+  @FunctionalInterface
+  private interface Attempt {
+    boolean run(int keys, Duration timeLeft) throws IOException;
+  }
+
+  /** Runs a call with retries. Each attempt gets as many of the keys as the limit then allows. */
+  private boolean run(String operation, int keysMax, Attempt attempt) throws ObjectStoreException {
+    return calls.run(
+        operation,
+        timeLeft -> {
+          long begun = System.nanoTime();
+          int keys = limiter.acquire(keysMax, timeLeft);
+          try {
+            long nanosLeft = timeLeft.toNanos() - (System.nanoTime() - begun);
+            return attempt.run(
+                keys, Duration.ofMillis(Math.max(1, TimeUnit.NANOSECONDS.toMillis(nanosLeft))));
+          } catch (AwsServiceException e) {
+            if (S3FailureClassifier.isThrottling(e)) {
+              limiter.throttled();
+            }
+            throw e;
+          } finally {
+            limiter.release(keys);
+          }
+        });
   }
 
   /** Deletes one key or one batch. */
@@ -173,16 +222,19 @@ final class BatchDeleter {
   }
 
   /**
-   * Returns the keys that were not deleted, or an empty Optional if the store does not support
-   * batch deletes.
+   * Sends one batch. Afterwards {@code keys} has only those that were throttled.
+   *
+   * @param failed receives the keys with other errors
+   * @return false if the store does not support batch deletes
    */
-  private Optional<List<String>> tryBatch(List<String> keys, Duration timeLeft) {
+  private boolean tryBatch(List<String> keys, Collection<String> failed, Duration timeLeft) {
     List<ObjectIdentifier> objects =
         keys.stream().map(key -> ObjectIdentifier.builder().key(key).build()).toList();
     Delete batch = Delete.builder().objects(objects).quiet(true).build();
     EndpointClients now = clients.current();
+    List<S3Error> errors;
     try {
-      List<S3Error> errors =
+      errors =
           now.sdk()
               .get()
               .deleteObjects(
@@ -191,16 +243,36 @@ final class BatchDeleter {
                           .delete(batch)
                           .overrideConfiguration(o -> o.apiCallTimeout(timeLeft)))
               .errors();
-      return Optional.of(
-          errors.stream()
-              .filter(error -> !"NoSuchKey".equals(error.code()))
-              .map(S3Error::key)
-              .toList());
     } catch (AwsServiceException e) {
       if (S3FailureClassifier.rejectsBatchDelete(e)) {
-        return Optional.empty();
+        return false;
       }
       throw e;
     }
+    List<String> throttled = new ArrayList<>();
+    for (S3Error error : errors) {
+      if (THROTTLING_CODES.contains(String.valueOf(error.code()))) {
+        throttled.add(error.key());
+      } else if (!"NoSuchKey".equals(error.code())) {
+        failed.add(error.key());
+      }
+    }
+    if (throttled.size() >= keys.size()) { // no progress, so the retry must pause and time out
+      throw AwsServiceException.builder()
+          .statusCode(HttpStatus.SC_SERVICE_UNAVAILABLE)
+          .awsErrorDetails(
+              AwsErrorDetails.builder()
+                  .errorCode(errors.get(0).code())
+                  .errorMessage(errors.get(0).message())
+                  .build())
+          .build();
+    }
+    if (!throttled.isEmpty()) {
+      metrics.countThrottled();
+      limiter.throttled();
+    }
+    keys.clear();
+    keys.addAll(throttled);
+    return true;
   }
 }

@@ -26,6 +26,7 @@ final class S3CallExecutor {
   private final S3ConnectionLimits limits;
   private final ObjectStoreMetrics metrics;
   private final S3OutageMonitor watch;
+  private final Runnable onThrottling;
   private final PutQueue queue;
   private final ExecutorService threads;
   private final ScheduledExecutorService timer;
@@ -40,6 +41,7 @@ final class S3CallExecutor {
   /**
    * Creates the executor.
    *
+   * @param onThrottling runs when the store has throttled an attempt
    * @param threads runs the puts that {@link PutQueue} admits, one thread each
    * @param timer schedules the retries of puts
    */
@@ -48,12 +50,14 @@ final class S3CallExecutor {
       S3ConnectionLimits limits,
       ObjectStoreMetrics metrics,
       S3OutageMonitor watch,
+      Runnable onThrottling,
       ExecutorService threads,
       ScheduledExecutorService timer) {
     this.failures = failures;
     this.limits = limits;
     this.metrics = metrics;
     this.watch = watch;
+    this.onThrottling = onThrottling;
     this.queue = new PutQueue(limits.concurrentPutsMax(), limits.totalTimeout(), System::nanoTime);
     this.threads = threads;
     this.timer = timer;
@@ -250,6 +254,7 @@ final class S3CallExecutor {
       throws ObjectStoreException {
     if (S3FailureClassifier.isThrottling(failure)) {
       metrics.countThrottled();
+      onThrottling.run();
     }
     try {
       long pauseNanos = retryPolicy.backoffAfter(failure);

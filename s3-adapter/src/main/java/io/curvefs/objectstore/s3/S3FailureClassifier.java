@@ -138,7 +138,11 @@ final class S3FailureClassifier {
   /** Whether the store has asked the client to slow down. */
   static boolean isThrottling(ObjectStoreException failure) {
     AwsServiceException response = find(failure, AwsServiceException.class);
-    return response != null && (response.statusCode() == 503 || response.isThrottlingException());
+    return response != null && isThrottling(response);
+  }
+
+  static boolean isThrottling(AwsServiceException response) {
+    return response.statusCode() == 503 || response.isThrottlingException();
   }
 
   /** Whether the store rejects path-style addressing. */

@@ -58,14 +58,29 @@ public final class S3ObjectStore implements ObjectStore {
       CaBundle trusted,
       S3ConnectionLimits limits,
       ObjectStoreMetrics metrics) {
+    this(locationSupplier, trusted, limits, metrics, new DeletionLimiter(System::nanoTime));
+  }
+
+  S3ObjectStore(
+      Supplier<S3Location> locationSupplier,
+      CaBundle trusted,
+      S3ConnectionLimits limits,
+      ObjectStoreMetrics metrics,
+      DeletionLimiter deletions) {
     this.metrics = metrics;
     this.limits = limits;
     this.clients = new S3ClientProvider(locationSupplier, trusted, limits, metrics);
     S3OutageMonitor watch = new S3OutageMonitor(metrics, System::nanoTime, this::probeAsync);
     this.calls =
         new S3CallExecutor(
-            new S3FailureClassifier(clients, limits), limits, metrics, watch, threads, timer);
-    this.batchDelete = new BatchDeleter(clients, calls, threads, limits);
+            new S3FailureClassifier(clients, limits),
+            limits,
+            metrics,
+            watch,
+            deletions::throttled,
+            threads,
+            timer);
+    this.batchDelete = new BatchDeleter(clients, calls, threads, limits, deletions, metrics);
     timer.scheduleWithFixedDelay(watch::check, 1, 1, TimeUnit.SECONDS);
     long millis =
         Math.max(

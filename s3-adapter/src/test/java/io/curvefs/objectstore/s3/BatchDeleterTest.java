@@ -4,22 +4,34 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.testing.LoggedS3Request;
 import io.curvefs.objectstore.testing.MemoryS3Server;
 import io.curvefs.objectstore.testing.S3ErrorResponse;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
-/** Deletion on stores that restrict DeleteObjects or lack it. */
+/** Deletion on stores that restrict DeleteObjects, lack it or throttle it. */
 class BatchDeleterTest {
   private static final List<String> KEYS = IntStream.range(0, 50).mapToObj(i -> "k" + i).toList();
 
+  private final AtomicLong nanos = new AtomicLong();
+  private final List<Integer> batchSizes = new CopyOnWriteArrayList<>();
   private MemoryS3Server server;
   private S3ObjectStore store;
 
@@ -27,7 +39,13 @@ class BatchDeleterTest {
   void start() throws IOException {
     server = MemoryS3Server.start();
     KEYS.forEach(key -> server.bucket("bucket").put(key, key));
-    store = S3ObjectStore.open(server.location("bucket"), S3ConnectionLimits.DEFAULTS);
+    store =
+        new S3ObjectStore(
+            () -> server.location("bucket"),
+            CaBundle.OF_PROCESS,
+            S3ConnectionLimits.DEFAULTS,
+            new ObjectStoreMetrics(),
+            new DeletionLimiter(nanos::get));
   }
 
   @AfterEach
@@ -111,5 +129,71 @@ class BatchDeleterTest {
         .extracting(LoggedS3Request::method)
         .containsExactly("POST", "POST", "POST");
     assertThat(store.list("", null, 1).objects()).isEmpty();
+  }
+
+  private static List<String> keys(int count) {
+    return IntStream.range(0, count).mapToObj(i -> "k" + i).toList();
+  }
+
+  private void onFirstBatch(MemoryS3Server.BatchDeleteHook hook) {
+    server.beforeBatchDelete(
+        keys -> {
+          batchSizes.add(keys.size());
+          return batchSizes.size() == 1 ? hook.errors(keys) : Map.of();
+        });
+  }
+
+  private static Map<String, String> slowDown(List<String> keys) {
+    return keys.stream().collect(Collectors.toMap(key -> key, key -> "SlowDown"));
+  }
+
+  @ParameterizedTest
+  @CsvSource({"503, SlowDown", "429, TooManyRequests"})
+  void a_throttled_batch_is_retried_in_smaller_ones_until_the_limit_recovers(
+      int status, String code) throws IOException {
+    onFirstBatch(
+        keys -> {
+          throw new S3ErrorResponse(status, code);
+        });
+    store.delete(keys(1000));
+    assertThat(batchSizes).containsExactly(1000, 250, 250, 250, 250);
+    assertThat(store.listAll("")).isEmpty();
+
+    nanos.addAndGet(2 * DeletionLimiter.DOUBLING_TIME.toNanos());
+    store.delete(keys(1000));
+    assertThat(batchSizes).hasSize(6).endsWith(1000);
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {500, 1000})
+  void throttled_keys_are_retried_in_smaller_batches_and_not_one_by_one(int throttled)
+      throws IOException {
+    onFirstBatch(keys -> slowDown(keys.subList(0, throttled)));
+    store.delete(keys(1000));
+
+    assertThat(batchSizes.subList(1, batchSizes.size())).hasSize(throttled / 250).containsOnly(250);
+    assertThat(server.requests()).extracting(LoggedS3Request::method).containsOnly("POST");
+    assertThat(store.metrics().throttled()).isEqualTo(1);
+    assertThat(store.listAll("")).isEmpty();
+  }
+
+  @Test
+  void throttled_uploads_slow_down_deletion() throws IOException {
+    AtomicInteger puts = new AtomicInteger();
+    server.beforeRequest(
+        request -> {
+          if (request.method().equals("PUT") && puts.incrementAndGet() % 2 == 1) {
+            throw new S3ErrorResponse(503, "SlowDown");
+          }
+        });
+    for (int i = 0; i < 3; i++) {
+      nanos.addAndGet(DeletionLimiter.REDUCTION_INTERVAL.toNanos());
+      store.putAndWait("checkpoint" + i, List.of(ByteBuffer.allocate(1)));
+    }
+    onFirstBatch(keys -> Map.of());
+
+    store.delete(keys(3000));
+
+    assertThat(batchSizes).hasSize(12).containsOnly(250);
   }
 }

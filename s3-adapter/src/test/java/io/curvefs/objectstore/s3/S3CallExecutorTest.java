@@ -46,7 +46,8 @@ class S3CallExecutorTest {
             metrics, System::nanoTime, () -> CompletableFuture.completedFuture(null));
     S3FailureClassifier failures = new S3FailureClassifier(clients, S3ConnectionLimits.DEFAULTS);
     S3CallExecutor calls =
-        new S3CallExecutor(failures, S3ConnectionLimits.DEFAULTS, metrics, watch, threads, timer);
+        new S3CallExecutor(
+            failures, S3ConnectionLimits.DEFAULTS, metrics, watch, () -> {}, threads, timer);
     try {
       CompletableFuture<Void> first = calls.start("writing a", 1, timeLeft -> null);
       CompletableFuture<Void> second = calls.start("writing b", 1, timeLeft -> null);

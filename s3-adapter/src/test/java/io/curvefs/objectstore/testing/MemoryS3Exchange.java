@@ -31,10 +31,16 @@ final class MemoryS3Exchange {
   private final HttpExchange http;
   private final LoggedS3Request request;
   private final Set<Quirk> quirks;
+  private final MemoryS3Server.BatchDeleteHook batchDeleteHook;
   private final byte[] body;
 
-  MemoryS3Exchange(HttpExchange http, LoggedS3Request request, Set<Quirk> quirks)
+  MemoryS3Exchange(
+      HttpExchange http,
+      LoggedS3Request request,
+      Set<Quirk> quirks,
+      MemoryS3Server.BatchDeleteHook batchDeleteHook)
       throws IOException {
+    this.batchDeleteHook = batchDeleteHook;
     this.http = http;
     this.request = request;
     this.quirks = quirks;
@@ -76,8 +82,14 @@ final class MemoryS3Exchange {
     if (request.method().equals("HEAD")) {
       send(200, "");
     } else if (has("delete")) {
-      elements("Key").forEach(bucket::delete);
-      send(200, "<DeleteResult/>");
+      List<String> keys = elements("Key");
+      Map<String, String> errors = batchDeleteHook.errors(keys);
+      keys.stream().filter(key -> !errors.containsKey(key)).forEach(bucket::delete);
+      StringBuilder result = new StringBuilder("<DeleteResult>");
+      errors.forEach(
+          (key, code) ->
+              result.append("<Error>" + element("Key", key) + element("Code", code) + "</Error>"));
+      send(200, result + "</DeleteResult>");
     } else if (has("versioning") && !request.isWrite()) {
       String status = bucket.isVersioned() ? element("Status", "Enabled") : "";
       send(200, "<VersioningConfiguration>" + status + "</VersioningConfiguration>");

@@ -45,6 +45,12 @@ public final class MemoryS3Server implements AutoCloseable {
     void accept(LoggedS3Request request) throws Exception;
   }
 
+  /** Runs before DeleteObjects. May throw an {@link S3ErrorResponse}. */
+  public interface BatchDeleteHook {
+    /** Returns the error codes of the keys that are not to be deleted. */
+    Map<String, String> errors(List<String> keys);
+  }
+
   static {
     // Otherwise a response whose body follows its headers waits 40 ms for an ACK.
     System.setProperty("sun.net.httpserver.nodelay", "true");
@@ -63,6 +69,7 @@ public final class MemoryS3Server implements AutoCloseable {
   private final Queue<LoggedS3Request> log = new ConcurrentLinkedQueue<>();
   private volatile RequestHook hook = request -> {};
   private volatile S3Credentials.StaticKeys keys;
+  private volatile BatchDeleteHook batchDeleteHook = keys -> Map.of();
   private volatile boolean deniesWrites;
   private volatile int pageSize = 1000;
 
@@ -128,6 +135,10 @@ public final class MemoryS3Server implements AutoCloseable {
     return log.stream().filter(LoggedS3Request::isWrite).toList();
   }
 
+  public void beforeBatchDelete(BatchDeleteHook newHook) {
+    batchDeleteHook = newHook;
+  }
+
   public void clearRequests() {
     log.clear();
   }
@@ -141,7 +152,7 @@ public final class MemoryS3Server implements AutoCloseable {
       if ("close".equalsIgnoreCase(request.headers().get("connection"))) {
         http.getResponseHeaders().set("Connection", "close"); // HttpServer closes without saying so
       }
-      MemoryS3Exchange exchange = new MemoryS3Exchange(http, request, quirks);
+      MemoryS3Exchange exchange = new MemoryS3Exchange(http, request, quirks, batchDeleteHook);
       try {
         hook.accept(request);
         exchange.execute(authorize(request, path), pageSize);
