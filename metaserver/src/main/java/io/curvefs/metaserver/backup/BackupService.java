@@ -7,6 +7,7 @@ import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.proto.BackupHold;
+import io.curvefs.proto.BackupRead;
 import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.ReadReply;
@@ -94,7 +95,11 @@ public final class BackupService implements AutoCloseable {
                 .frozen
                 .thenApply(reply -> reply.toBuilder().setServer(self).build());
         case GO_ON -> find(key).resume();
-        case READ -> submit(find(key), rows -> GroupView.page(rows, request.getRead()));
+        case READ -> {
+          GroupView view = find(key);
+          BackupRead read = request.getRead();
+          yield submit(view, rows -> view.oldDumps.filter(read, GroupView.page(rows, read)));
+        }
         case RESOLVE -> {
           GroupView view = find(key);
           yield submit(view, rows -> view.resolve(rows, request.getResolve()));

@@ -49,6 +49,8 @@ final class GroupView {
   /** Completes once the rows are frozen. */
   final CompletableFuture<BackupReply> frozen = new CompletableFuture<>();
 
+  final OldDumpGuard oldDumps = new OldDumpGuard();
+
   private final RaftGroupReplica<?> raft;
   private final LongSupplier nanoTime;
 

@@ -86,7 +86,8 @@ class BackupServiceTest {
   }
 
   private boolean isFrozen(int session) throws Exception {
-    BackupReply rows = ask(request(7).setRead(BackupRead.getDefaultInstance()));
+    BackupReply rows =
+        ask(request(7).setRead(BackupRead.newBuilder().addPrefixes(ByteString.EMPTY)));
     assertThat(rows.getLast()).isTrue();
     return rows.getRowsList().stream()
         .anyMatch(row -> Arrays.equals(row.getKey().toByteArray(), RowKeys.session(session)));
