@@ -1,7 +1,4 @@
-/**
- * The {@code backup} and {@code restore} commands, which save and restore the metadata of a whole
- * cluster.
- */
+/** The {@code backup} command, which saves the metadata of a whole cluster. */
 @NullMarked
 package io.curvefs.cli.backup;
 

@@ -1,50 +1,32 @@
 package io.curvefs.cli.check;
 
-import io.curvefs.cli.inspect.ObjectStoreCallPool;
+import io.curvefs.cli.check.ImportedObjectVerifier.Reference;
+import io.curvefs.cli.check.ImportedObjectVerifier.SourceFindings;
+import io.curvefs.cli.check.ImportedObjectVerifier.StaleObject;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
 import io.curvefs.client.inspect.SourceObjectRange;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.id.InodeId;
-import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.s3.SourceBuckets;
-import io.curvefs.objectstore.s3.SourcePolicy;
+import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
-import io.curvefs.slice.ImportSources;
 import java.io.IOException;
-import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Set;
-import java.util.TreeMap;
-import java.util.concurrent.ConcurrentHashMap;
 
 /**
- * Verifies that the objects of imported files can still be read. Listings confirm most objects, and
- * a conditional GET decides for the others. Files without a name are not checked, because a refresh
- * leaves outdated versions in the trash. Not thread-safe; single use.
+ * Verifies that the imported files of a running file system can still be read. Files without a name
+ * are not checked, because a refresh leaves outdated versions in the trash. Not thread-safe; single
+ * use.
  */
-final class SourceObjectCheck {
-  private static final int THREADS = 32;
-
-  /** Takes 64 MiB of memory at the peak. */
-  private static final int OBJECTS_PER_PASS = 4_000_000;
-
-  /** Why an imported object cannot be read. */
-  enum SourceProblem {
-    CHANGED,
-    MISSING,
-    ARCHIVED
-  }
-
-  /** An object that a file needs and cannot read. */
-  record StaleObject(InodeId file, ImportedObject object, SourceProblem problem) {}
-
+final class SourceObjectCheck
+    implements ImportedObjectVerifier.ImportedFileSet<SourceObjectCheck.FirstChunk> {
   /**
    * The result of the check.
    *
@@ -57,13 +39,13 @@ final class SourceObjectCheck {
       long objects,
       long bytes,
       long stale,
-      List<StaleObject> staleObjects,
+      List<StaleObject<FirstChunk>> staleObjects,
       Map<Integer, String> unreadableSources) {
     static final SourceCheckResult NO_IMPORTS = new SourceCheckResult(0, 0, 0, List.of(), Map.of());
   }
 
   /** The first chunk of a file that references an object. */
-  private record Reference(InodeId file, int chunk, ImportedObject object) {}
+  record FirstChunk(InodeId id, int index) {}
 
   /** The file that a scan has reached in a partition, and the objects seen in it so far. */
   private record ScannedFile(long inode, Set<ImportedObject> objects) {}
@@ -72,14 +54,8 @@ final class SourceObjectCheck {
   private final SourceBuckets sources;
   private final boolean readsAll;
   private final TaskProgressListener progress;
-  private final List<StaleObject> staleObjects = new ArrayList<>();
-
-  /** Updated by the pool's threads. */
-  private final Map<Integer, String> unreadableSources = new ConcurrentHashMap<>();
-
   private long objects;
   private long bytes;
-  private long stale;
 
   /**
    * @param readsAll whether to send a GET for every object, instead of relying on listings
@@ -96,75 +72,29 @@ final class SourceObjectCheck {
   }
 
   SourceCheckResult run() throws IOException {
-    return run(OBJECTS_PER_PASS);
+    return run(ImportedObjectVerifier.objectsPerPass());
   }
 
   SourceCheckResult run(int objectsPerPass) throws IOException {
-    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(THREADS)) {
-      ObjectStoreCallPool.OrderedPipeline<Optional<StaleObject>> gets =
-          threads.new OrderedPipeline<>(found -> found.ifPresent(this::recordStale));
-      if (readsAll) {
-        scan("checking imported objects", each -> gets.add(() -> verify(each)));
-      } else {
-        long passes = 1 + reads.count() / objectsPerPass;
-        for (int pass = 0; pass < passes; pass++) {
-          checkByListing(pass, passes, gets);
-        }
-      }
-      gets.finish();
-    }
+    SourceFindings<FirstChunk> found =
+        new ImportedObjectVerifier<>(this, sources, progress).run(readsAll, objectsPerPass);
     return new SourceCheckResult(
-        objects, bytes, stale, List.copyOf(staleObjects), new TreeMap<>(unreadableSources));
+        objects, bytes, found.stale(), found.staleObjects(), found.unreadableSources());
   }
 
-  /** Checks the share of the files that belongs to one pass. */
-  private void checkByListing(
-      int pass, long passes, ObjectStoreCallPool.OrderedPipeline<Optional<StaleObject>> gets)
-      throws IOException {
-    Map<Integer, ImportedObjectIndex> indexes = new HashMap<>();
-    Map<Integer, Reference> samples = new HashMap<>();
-    scan(
-        "reading metadata",
-        each -> {
-          int id = each.object.getSource();
-          if (each.file.value() % passes == pass) {
-            if (samples.putIfAbsent(id, each) == null) {
-              ImportSources.find(reads.fileSystem(), id)
-                  .filter(source -> SourcePolicy.DEFAULT.allows(reads.fileSystem(), source))
-                  .ifPresent(source -> indexes.put(id, new ImportedObjectIndex(source)));
-            }
-            Optional.ofNullable(indexes.get(id)).ifPresent(index -> index.add(each.object));
-          }
-        });
-    // Credentials that may list need not be allowed to read.
-    for (Reference sample : samples.values()) {
-      gets.add(() -> verify(sample));
-    }
-    gets.finish();
-    indexes.keySet().removeAll(unreadableSources.keySet());
-    boolean areAllUnchanged = true;
-    int listed = 0;
-    for (ImportedObjectIndex index : indexes.values()) {
-      progress.show("listing import sources", listed++, indexes.size());
-      areAllUnchanged &= index.compareWithListing();
-    }
-    if (!areAllUnchanged) {
-      scan(
-          "checking imported objects",
-          each -> {
-            ImportedObjectIndex index = indexes.get(each.object.getSource());
-            if (index != null
-                && each.file.value() % passes == pass
-                && !each.equals(samples.get(each.object.getSource()))
-                && !index.isUnchanged(each.object)) {
-              gets.add(() -> verify(each));
-            }
-          });
-    }
+  @Override
+  public FileSystem fileSystem() {
+    return reads.fileSystem();
   }
 
-  /** Visits each imported object once per file, and recomputes the totals. */
-  private void scan(String task, UncachedInodeReader.ResultVisitor<Reference> visitor)
+  @Override
+  public long count() throws IOException {
+    return reads.count();
+  }
+
+  /** Also recomputes the totals. */
+  @Override
+  public void scan(String task, UncachedInodeReader.ResultVisitor<Reference<FirstChunk>> visitor)
       throws IOException {
     Map<Integer, ScannedFile> byPartition = new HashMap<>();
     objects = 0;
@@ -184,7 +114,7 @@ final class SourceObjectCheck {
   private void visit(
       ScannedChunk chunk,
       Map<Integer, ScannedFile> byPartition,
-      UncachedInodeReader.ResultVisitor<Reference> visitor)
+      UncachedInodeReader.ResultVisitor<Reference<FirstChunk>> visitor)
       throws IOException {
     InodeId id = new InodeId(chunk.getInode());
     ScannedFile file = byPartition.get(id.partition());
@@ -196,61 +126,17 @@ final class SourceObjectCheck {
       bytes += range.length();
       if (file.objects.add(range.object())) {
         objects++;
-        visitor.visit(new Reference(id, chunk.getIndex(), range.object()));
+        visitor.visit(new Reference<>(new FirstChunk(id, chunk.getIndex()), range.object()));
       }
     }
   }
 
-  /** Runs on any thread. A failure counts only if the file still needs the object afterwards. */
-  private Optional<StaleObject> verify(Reference reference) throws IOException {
-    int source = reference.object.getSource();
-    if (unreadableSources.containsKey(source)) {
-      return Optional.empty();
-    }
-    try {
-      sources.verify(reference.object);
-      return Optional.empty();
-    } catch (ObjectStoreException e) {
-      if (!isStillNeeded(reference)) {
-        return Optional.empty();
-      }
-      Optional<SourceProblem> problem = problem(e);
-      if (problem.isEmpty()) {
-        unreadableSources.putIfAbsent(source, String.valueOf(e.getMessage()));
-      }
-      return problem.map(kind -> new StaleObject(reference.file, reference.object, kind));
-    }
-  }
-
-  /** Returns what is wrong with the object; empty if the failure concerns the whole source. */
-  private static Optional<SourceProblem> problem(ObjectStoreException failure) {
-    return switch (failure.kind()) {
-      case CHANGED -> Optional.of(SourceProblem.CHANGED);
-      case NOT_FOUND -> Optional.of(SourceProblem.MISSING);
-      case ARCHIVED -> Optional.of(SourceProblem.ARCHIVED);
-      case NO_SUCH_BUCKET,
-          ACCESS_DENIED,
-          UNREACHABLE,
-          OVERLOADED,
-          CORRUPT,
-          REJECTED,
-          FULL,
-          OVER_QUOTA ->
-          Optional.empty();
-    };
-  }
-
-  private boolean isStillNeeded(Reference reference) throws IOException {
-    return reads.chunks(reference.file, reference.chunk, 1).stream()
+  @Override
+  public boolean isStillNeeded(Reference<FirstChunk> reference) throws IOException {
+    return reads.chunks(reference.file().id(), reference.file().index(), 1).stream()
             .flatMap(chunk -> SourceObjectRange.of(chunk.getIndex(), chunk.getChunk()).stream())
-            .anyMatch(range -> range.object().equals(reference.object))
-        && reads.inodes(List.of(reference.file.value())).stream()
+            .anyMatch(range -> range.object().equals(reference.object()))
+        && reads.inodes(List.of(reference.file().id().value())).stream()
             .anyMatch(inode -> inode.getNlink() > 0 && !inode.hasTrashed());
-  }
-
-  private void recordStale(StaleObject found) {
-    if (stale++ < ObjectIntegrityCheck.DAMAGES_MAX) {
-      staleObjects.add(found);
-    }
   }
 }

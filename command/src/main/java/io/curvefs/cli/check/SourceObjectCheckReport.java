@@ -1,8 +1,9 @@
 package io.curvefs.cli.check;
 
+import io.curvefs.cli.check.ImportedObjectVerifier.SourceProblem;
+import io.curvefs.cli.check.ImportedObjectVerifier.StaleObject;
+import io.curvefs.cli.check.SourceObjectCheck.FirstChunk;
 import io.curvefs.cli.check.SourceObjectCheck.SourceCheckResult;
-import io.curvefs.cli.check.SourceObjectCheck.SourceProblem;
-import io.curvefs.cli.check.SourceObjectCheck.StaleObject;
 import io.curvefs.cli.inspect.InodeWithPaths;
 import io.curvefs.cli.inspect.SourceCommandLines;
 import io.curvefs.cli.inspect.SourceObjectDescription;
@@ -76,11 +77,12 @@ record SourceObjectCheckReport(
   static SourceObjectCheckReport of(
       UncachedMetadataReader reads, SourceCheckResult findings, TaskProgressListener progress)
       throws IOException {
-    Map<Long, List<StaleObject>> byFile =
-        findings.staleObjects().stream().collect(Collectors.groupingBy(one -> one.file().value()));
+    Map<Long, List<StaleObject<FirstChunk>>> byFile =
+        findings.staleObjects().stream()
+            .collect(Collectors.groupingBy(one -> one.file().id().value()));
     List<StaleFile> files = new ArrayList<>();
     for (InodeWithPaths file : InodeWithPaths.all(reads, byFile.keySet(), progress)) {
-      for (StaleObject stale : byFile.getOrDefault(file.id(), List.of())) {
+      for (StaleObject<FirstChunk> stale : byFile.getOrDefault(file.id(), List.of())) {
         files.add(
             new StaleFile(
                 file,

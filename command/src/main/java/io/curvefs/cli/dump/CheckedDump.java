@@ -16,6 +16,7 @@ public record CheckedDump(
     DumpTotals totals,
     DumpObjectReferences objects,
     boolean hasSnapshots,
+    boolean hasImports,
     EntrySource source) {
   @FunctionalInterface
   public interface EntryConsumer {
@@ -104,17 +105,22 @@ public record CheckedDump(
     private final DumpObjectReferences.ObjectCollector objects =
         new DumpObjectReferences.ObjectCollector();
     private boolean hasSnapshots;
+    private boolean hasImports;
 
     @Override
     public void accept(DumpEntry entry) {
       objects.add(entry);
       hasSnapshots |=
           entry instanceof DumpEntry.InodeEntry node && node.inode().getExtras().hasSnapshot();
+      hasImports =
+          hasImports
+              || (entry instanceof DumpEntry.ExtentsEntry extents
+                  && extents.pieces().stream().anyMatch(piece -> piece.extent().hasImported()));
     }
 
     CheckedDump end(DumpHeader header, DumpTotals totals, EntrySource source) {
       return new CheckedDump(
-          header, totals, objects.end(header.nextSession()), hasSnapshots, source);
+          header, totals, objects.end(header.nextSession()), hasSnapshots, hasImports, source);
     }
   }
 }

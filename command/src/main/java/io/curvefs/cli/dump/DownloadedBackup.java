@@ -9,7 +9,6 @@ import io.curvefs.metaserver.backup.BackupReader;
 import io.curvefs.metaserver.backup.BucketBackups;
 import io.curvefs.metaserver.hold.BackupHolds;
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
@@ -23,7 +22,6 @@ import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.ObjectHold;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
-import io.curvefs.slice.InlineBlocks;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
@@ -62,21 +60,13 @@ record DownloadedBackup(FileSystem settings, DumpSnapshotRowStore rows, CheckedD
       CheckedDump dump =
           CheckedDump.ofRows(
               header, rows.resolveTransactions(), inodes -> bar.show(inodes, "inodes"));
-      DownloadedBackup backup = new DownloadedBackup(settings, rows, dump);
-      rows.forEach(RowKeys.inlineBlocks(settings.getId()), backup::markSupplied);
-      return backup;
-    }
-  }
-
-  private void markSupplied(Row row) {
-    InlineBlock block = row.parse(InlineBlock.parser());
-    if (InlineBlocks.isIntact(block)) {
-      dump.objects().markSupplied(keyOf(block));
+      DumpInlineBlocks.markSupplied(rows, settings, dump.objects());
+      return new DownloadedBackup(settings, rows, dump);
     }
   }
 
   private DataObjectKey keyOf(InlineBlock block) {
-    return new DataObjectKey(settings.getUuid(), block.getSlice(), 0, block.getData().size());
+    return DumpInlineBlocks.keyOf(settings, block);
   }
 
   /** Uploads the referenced inline blocks, which the old cluster may never have uploaded. */

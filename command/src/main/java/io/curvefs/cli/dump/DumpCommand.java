@@ -151,8 +151,7 @@ public final class DumpCommand extends FileSystemArgumentCommand {
         TerminalProgressBar bar = TerminalProgressBar.ofSteps("read", cut.estimatedRows())) {
       snapshotHeader = cut.header();
       held = cut.writePause();
-      // A dump has no file data, so the snapshot's inline blocks must reach the bucket.
-      new UncachedMetadataReader(new SessionlessFileSystemReader(client, name)).awaitUploads();
+
       AtomicLong read = new AtomicLong();
       cut.read(
           rows.prefixes(),
@@ -162,6 +161,8 @@ public final class DumpCommand extends FileSystemArgumentCommand {
           });
     }
     DumpHeader header = header(snapshotHeader, rows);
+    DumpInlineBlocks.upload(
+        rows, new UncachedMetadataReader(new SessionlessFileSystemReader(client, name)));
     DumpWriter writer = new DumpWriter(out, header);
     try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("dump", rows.inodes())) {
       new TreeDumper(

@@ -3,6 +3,7 @@ package io.curvefs.cli.dump;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.metaserver.state.DataGroupStateMachine;
+import io.curvefs.metaserver.state.InlineBlockRows;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
@@ -93,9 +94,14 @@ public final class DumpSnapshotRowStore implements AutoCloseable {
    * about to do. An undecided one is discarded.
    */
   public NamespaceRows resolveTransactions() {
+    return resolveTransactions(id);
+  }
+
+  /** The same for any file system whose rows were added. */
+  NamespaceRows resolveTransactions(int fileSystem) {
     for (RowView.Row row : prepared) {
       PreparedTransaction part = RowView.parse(row.value(), PreparedTransaction.parser());
-      if (part.getFileSystem() == id && store.get(RowKeys.decision(part.getId())) != null) {
+      if (part.getFileSystem() == fileSystem && store.get(RowKeys.decision(part.getId())) != null) {
         WriteSet changes = new WriteSet(store);
         changes.put(row.key(), row.value());
         FinishTransaction.Builder finish =
@@ -105,13 +111,17 @@ public final class DumpSnapshotRowStore implements AutoCloseable {
         store.write(changes);
       }
     }
-    prepared.clear();
-    return new NamespaceRows(store, id);
+    prepared.removeIf(row -> row.parse(PreparedTransaction.parser()).getFileSystem() == fileSystem);
+    return new NamespaceRows(store, fileSystem);
   }
 
   /** Returns the file system's record, or null if it had been deleted. */
   @Nullable FileSystem fileSystem() {
     return store.get(RowKeys.fileSystem(id), FileSystem.parser());
+  }
+
+  InlineBlockRows inlineBlocks() {
+    return new InlineBlockRows(store, id);
   }
 
   /** Returns the next session id; no session of the cluster had this id or a higher one. */

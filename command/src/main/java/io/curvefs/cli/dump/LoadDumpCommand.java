@@ -82,7 +82,9 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
       description = "Cache cluster for its mounts; see 'curvefs cachecluster'.")
   private String cacheCluster;
 
-  @Option(names = "--dry-run", description = "Check the dump and the bucket; change nothing.")
+  @Option(
+      names = "--dry-run",
+      description = "Check the dump, its objects and its imported files; change nothing.")
   private boolean dryRun;
 
   @Option(names = "--json", description = "Print the report as JSON.")
@@ -151,7 +153,17 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
             isBackedUp = loader.backUp(header);
           }
         }
-        printReport(dump, withoutKeys, incompleteFiles, same != null, isBackedUp);
+        ImportedFileReport imports = null;
+        if (dryRun) {
+          imports =
+              same != null
+                  ? DumpedImports.check(dump, same.fileSystem())
+                  : DumpedImports.check(dump, name, store);
+        }
+        printReport(
+            new LoadReport(name, dump, incompleteFiles, withoutKeys, imports),
+            same != null,
+            isBackedUp);
       }
       return 0;
     }
@@ -238,13 +250,8 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
     }
   }
 
-  private void printReport(
-      CheckedDump dump,
-      List<DumpedSource> withoutKeys,
-      List<String> incompleteFiles,
-      boolean isTakenBack,
-      boolean isBackedUp) {
-    LoadReport report = new LoadReport(name, dump, incompleteFiles, withoutKeys);
+  private void printReport(LoadReport report, boolean isTakenBack, boolean isBackedUp) {
+    CheckedDump dump = report.dump();
     if (json) {
       JsonOutput.print(
           report

@@ -4,12 +4,21 @@ import io.curvefs.cli.inspect.SourceCommandLines;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.client.text.TerminalEscaper;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
-/** What {@code load} and {@code recover} report about the new file system. */
+/**
+ * What {@code load}, {@code recover} and a dry run of {@code restore} report about a file system.
+ *
+ * @param imports null unless it is a dry run
+ */
 record LoadReport(
-    String name, CheckedDump dump, List<String> incompleteFiles, List<DumpedSource> withoutKeys) {
+    String name,
+    CheckedDump dump,
+    List<String> incompleteFiles,
+    List<DumpedSource> withoutKeys,
+    @Nullable ImportedFileReport imports) {
   JsonObject addTo(JsonObject report) {
-    return report
+    return (imports == null ? report : imports.addTo(report))
         .with("objects", dump.objects().count())
         .with("missing_objects", dump.objects().missing())
         .with("incomplete_files", incompleteFiles)
@@ -37,6 +46,9 @@ record LoadReport(
               ? ""
               : ", and perhaps more");
       incompleteFiles.forEach(path -> System.out.println("  " + TerminalEscaper.escape(path)));
+    }
+    if (imports != null) {
+      imports.print();
     }
     if (!withoutKeys.isEmpty()) {
       System.out.println(

@@ -91,7 +91,8 @@ public final class RecoverCommand extends MetaServerRequestCommand {
 
   @Option(
       names = "--dry-run",
-      description = "Check the backup and its objects. Changes nothing, and needs no cluster.")
+      description =
+          "Check the backup, its objects and its imported files. Changes nothing, and needs no cluster.")
   private boolean dryRun;
 
   @Option(names = "--json", description = "Print JSON.")
@@ -176,11 +177,16 @@ public final class RecoverCommand extends MetaServerRequestCommand {
       }
     }
 
-    private void printReport(BucketRecovery.Result result) {
+    private void printReport(BucketRecovery.Result result) throws IOException {
       DownloadedBackup backup = result.backup();
       CheckedDump dump = backup.dump();
       LoadReport report =
-          new LoadReport(name, dump, result.incompleteFiles(), result.withoutKeys());
+          new LoadReport(
+              name,
+              dump,
+              result.incompleteFiles(),
+              result.withoutKeys(),
+              dryRun ? DumpedImports.check(dump, name, config) : null);
       long trashed = backup.rows().trashedInodes();
       FileSystem settings = backup.settings();
       if (json) {

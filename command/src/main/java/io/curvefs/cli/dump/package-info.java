@@ -1,6 +1,6 @@
 /**
- * The {@code dump}, {@code load} and {@code recover} commands, and the text format in which they
- * store the metadata of one file system.
+ * The {@code dump} command and its text format, and {@code load}, {@code recover} and {@code
+ * restore}, which check saved metadata and bring it back.
  */
 @NullMarked
 package io.curvefs.cli.dump;

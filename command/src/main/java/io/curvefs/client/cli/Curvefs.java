@@ -1,7 +1,6 @@
 package io.curvefs.client.cli;
 
 import io.curvefs.cli.backup.BackupCommand;
-import io.curvefs.cli.backup.RestoreCommand;
 import io.curvefs.cli.bench.BenchCommand;
 import io.curvefs.cli.cache.CacheClusterCommand;
 import io.curvefs.cli.cache.WarmupCommand;
@@ -18,6 +17,7 @@ import io.curvefs.cli.doctor.DoctorCommand;
 import io.curvefs.cli.dump.DumpCommand;
 import io.curvefs.cli.dump.LoadDumpCommand;
 import io.curvefs.cli.dump.RecoverCommand;
+import io.curvefs.cli.dump.RestoreCommand;
 import io.curvefs.cli.export.ExportCommand;
 import io.curvefs.cli.fs.FsCommand;
 import io.curvefs.cli.importing.ImportCommand;

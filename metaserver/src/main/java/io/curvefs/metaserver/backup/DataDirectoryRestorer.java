@@ -169,7 +169,8 @@ public final class DataDirectoryRestorer {
     return properties;
   }
 
-  private static void requireEmpty(Path root) throws IOException {
+  /** Throws unless the directory is new or empty. */
+  public static void requireEmpty(Path root) throws IOException {
     if (LocalFiles.list(root).stream().anyMatch(file -> !file.endsWith(LOST_AND_FOUND))) {
       throw new IOException(
           root
