@@ -81,7 +81,6 @@ class RecoveryProceduresTest {
           "echo rebuild | %s cluster rebuild --data-dir %s"
               .formatted(Checkout.CURVEFS, cluster.dataDirectory(3));
       String output = Shell.bash(cluster.directory(), confirmed);
-      System.out.println(output);
       assertThat(output).contains("LAST CHANGE", "will be lost", "Start servers 1 and 2");
       int lostUpTo = job.saved().size() + 1; // one more may be half written
       cluster.startMetaserver(3);
@@ -97,6 +96,39 @@ class RecoveryProceduresTest {
       job.stop();
       Path run = verify(cluster, replicated);
       CheckpointJob.verify(run, job.saved().subList(lostUpTo, job.saved().size()));
+    }
+  }
+
+  @Test
+  void a_group_that_lags_far_behind_leaves_a_tree_that_can_be_read_and_removed()
+      throws IOException {
+    try (Cluster cluster = new Cluster(1)) {
+      Mount mount = createAndMount(cluster, "--trash", "1d");
+      Shell.bash(mount.root(), "for i in {1..12}; do mkdir -p a/$i; echo $i > a/$i/file; done");
+      cluster.run(List.of("quota", "set", "train", "/a", "--bytes", "1G")).ok();
+      cluster.metaserver(1).stop();
+      Shell.bash(cluster.directory(), "cp -a metaserver-1 early");
+      cluster.startMetaserver(1);
+      Shell.bash(
+          mount.root(),
+          "for i in {1..12}; do mkdir -p b/$i/c/d; mv a/$i/file b/$i/c/d; rmdir a/$i; done");
+      cluster.metaserver(1).stop();
+      Shell.bash(cluster.dataDirectory(1), "rm -r groups/2");
+
+      Path early = cluster.directory().resolve("early");
+      Path data = cluster.dataDirectory(1);
+      String output =
+          curvefs("cluster", "rebuild", "--data-dir", data, "--from", early, "--yes").ok().out();
+      System.out.println(output);
+      assertThat(output).contains("names to remove", "/lost+found.");
+      cluster.startMetaserver(1);
+
+      assertThat(Shell.bash(mount.root(), "find . -type f -exec cat {} + | sort -nu").lines())
+          .hasSize(12);
+      cluster.fsck("train", "--read").ok();
+      cluster.run(List.of("quota", "check", "train", "--repair"));
+      cluster.run(List.of("quota", "check", "train")).ok();
+      assertThat(Shell.bash(mount.root(), "rm -r ./*; ls")).isEmpty();
     }
   }
 

@@ -49,6 +49,7 @@ final class AuthenticatedServers implements AutoCloseable {
   private final Map<Integer, MetaServer> running = new ConcurrentHashMap<>();
   private final List<RpcClient> clients = new ArrayList<>();
   private final ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
+  private int joinTarget = 1;
 
   /**
    * @param first how many {@code --peers} names; others join
@@ -60,6 +61,11 @@ final class AuthenticatedServers implements AutoCloseable {
 
   HostPort address(int id) {
     return addresses.computeIfAbsent(id, absent -> new HostPort("127.0.0.1", FreePorts.pair()));
+  }
+
+  /** Sets the server in {@code --join} of later starts. */
+  void joinThrough(int id) {
+    joinTarget = id;
   }
 
   Path data(int id) {
@@ -83,7 +89,7 @@ final class AuthenticatedServers implements AutoCloseable {
             address(id),
             data(id),
             isFirst ? peers : Map.of(server, address(id)),
-            isFirst ? List.of() : List.of(address(1)),
+            isFirst ? List.of() : List.of(address(joinTarget)),
             "",
             1,
             8 << 20,

@@ -18,6 +18,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -86,6 +87,29 @@ class EmptyDiskBootTest {
     }
     assertThat(servers.data(3).resolve("rebuilding")).doesNotExist();
     assertThat(servers.data(3).resolve("restored")).doesNotExist();
+  }
+
+  @Test
+  @Tag("long")
+  @Timeout(300)
+  void a_survivor_that_had_joined_is_rebuilt_and_admits_new_servers() throws Exception {
+    open = true;
+    servers = new AuthenticatedServers(directory, 1);
+    client = servers.client(ClientCredentials.none());
+    start(1, 2, 3);
+    await(() -> hello(3).getReplicasList().stream().filter(r -> r.getLastIndex() > 0).count() == 2);
+    stopAllAndLoseDisks(1, 2);
+
+    try (DataDirectory survivor = DataDirectory.openStopped(servers.data(3));
+        ClusterRebuild rebuild = new ClusterRebuild(survivor, WallClock.SYSTEM)) {
+      assertThat(rebuild.prepare(List.of(), rows -> {}).removedServers()).containsExactly(1, 2);
+      rebuild.commit();
+    }
+    start(3);
+    servers.joinThrough(3);
+    start(4, 5);
+
+    awaitDataGroup(3, 4, 5);
   }
 
   @Test
