@@ -26,6 +26,11 @@ record RebuildReportFormatter(RebuildReport report) {
     lines.add("Later changes that only the lost metaservers had will be lost.");
     lines.add("Group 0 has the file systems' settings, the tokens and their revocations.");
     report.fileSystems().forEach(repairs -> describe(repairs, lines));
+    for (String name : report.behindBackups()) {
+      lines.add(
+          "'%s': a backup in its bucket is more recent than a group; 'curvefs cluster' will ask which to keep"
+              .formatted(name));
+    }
     if (report.droppedFileSystems() > 0) {
       lines.add(
           "File systems that are newer than group 0, and need 'curvefs recover': "
@@ -79,6 +84,7 @@ record RebuildReportFormatter(RebuildReport report) {
         .with(
             "file_systems",
             report.fileSystems().stream().map(RebuildReportFormatter::json).toList())
+        .with("behind_backups", report.behindBackups())
         .with("dropped_file_systems", report.droppedFileSystems())
         .with("rejoining_servers", report.rejoiningServers())
         .with("removed_servers", report.removedServers());

@@ -112,6 +112,7 @@ class RecoveryProceduresTest {
       Shell.bash(
           mount.root(),
           "for i in {1..12}; do mkdir -p b/$i/c/d; mv a/$i/file b/$i/c/d; rmdir a/$i; done");
+      cluster.fs("backup", "train").ok();
       cluster.metaserver(1).stop();
       Shell.bash(cluster.dataDirectory(1), "rm -r groups/2");
 
@@ -119,12 +120,13 @@ class RecoveryProceduresTest {
       Path data = cluster.dataDirectory(1);
       String output =
           curvefs("cluster", "rebuild", "--data-dir", data, "--from", early, "--yes").ok().out();
-      System.out.println(output);
-      assertThat(output).contains("names to remove", "/lost+found.");
+      assertThat(output).contains("names to remove", "/lost+found.", "more recent than a group");
       cluster.startMetaserver(1);
 
       assertThat(Shell.bash(mount.root(), "find . -type f -exec cat {} + | sort -nu").lines())
           .hasSize(12);
+      assertThat(cluster.fs("backup", "train").oneLineError()).contains("later history");
+      cluster.fs("backup", "train", "--keep-this-state").ok();
       cluster.fsck("train", "--read").ok();
       cluster.run(List.of("quota", "check", "train", "--repair"));
       cluster.run(List.of("quota", "check", "train")).ok();

@@ -110,7 +110,7 @@ public final class DataDirectoryRestorer {
     LocalFiles.publish(rows, root.resolve(RESTORED));
   }
 
-  /** Changes the rows of all groups as a backup at this time and its restore would. */
+  /** Ends the sessions and removes the servers, as a restore does. Open holds expire as usual. */
   public static void restoreInPlace(Map<Integer, ReplicaRowStore> stores, WallClock now) {
     for (ReplicaRowStore store : stores.values()) {
       WriteSet changes = new WriteSet(store);
@@ -127,7 +127,6 @@ public final class DataDirectoryRestorer {
       }
       store.write(changes);
     }
-    completeHolds(stores, now);
   }
 
   private static void completeHolds(Map<Integer, ReplicaRowStore> stores, WallClock taken) {

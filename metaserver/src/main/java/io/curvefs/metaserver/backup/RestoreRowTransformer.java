@@ -24,7 +24,7 @@ final class RestoreRowTransformer {
   private static final byte FILE_LOCKS = RowKeys.fileLocks()[0];
   private static final byte LIVE_SESSION = RowKeys.liveSessions()[0];
 
-  /** The prefixes of all rows that {@link #transform} changes. */
+  /** The tables that a rebuild transforms. Its file systems continue their history of backups. */
   static final List<byte[]> TABLES =
       Stream.of(CLUSTER, SERVER, REPLICA_MOVE, FILE_LOCKS, LIVE_SESSION)
           .map(table -> new byte[] {table})

@@ -99,6 +99,7 @@ public final class ClusterRebuild implements AutoCloseable {
 
     WriteSet changes = new WriteSet(coordinator);
     GroupReconciler reconciler = new GroupReconciler(changes, groups, clock);
+    List<String> behindBackups = reconciler.yieldToLaterBackups();
     reconciler.finishTransactionsAndSkipIds();
     int dropped = reconciler.dropUnknownFileSystems();
     List<FileSystemRepairs> repairs;
@@ -123,7 +124,7 @@ public final class ClusterRebuild implements AutoCloseable {
     servers.keySet().removeAll(removed);
     setMembers(servers, removedEarlier, removed);
     stores.values().forEach(ReplicaRowStore::flush);
-    return new RebuildReport(used, repairs, dropped, rejoining, removed);
+    return new RebuildReport(used, repairs, behindBackups, dropped, rejoining, removed);
   }
 
   private int self() {

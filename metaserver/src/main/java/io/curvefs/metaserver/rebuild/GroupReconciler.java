@@ -3,15 +3,19 @@ package io.curvefs.metaserver.rebuild;
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.rebuild.RebuildReport.FileSystemRepairs;
+import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.BackupReferences;
 import io.curvefs.proto.Cluster;
 import io.curvefs.proto.CreatePartition;
 import io.curvefs.proto.DropFileSystem;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FinishTransaction;
+import io.curvefs.proto.GroupIndex;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.ObjectHold;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.TransactionId;
@@ -22,6 +26,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.SortedSet;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.LongConsumer;
 
@@ -36,8 +41,47 @@ record GroupReconciler(WriteSet coordinator, Map<Integer, RebuiltGroup> groups, 
   /** Session ids follow the clock, but a burst of mounts may have run ahead of it. */
   private static final int SESSIONS_SKIPPED = 1 << 16;
 
-  /** Holds compare log indexes, which must not fall below those that lost replicas reached. */
-  private static final long ENTRIES_SKIPPED = 1 << 24;
+  /**
+   * Handles held backups that are more recent than a group's replica. Call it first.
+   *
+   * <p>The group's log continues after the backup's index, because garbage below that index is not
+   * retained. The file system forgets that an automatic backup is its own, so the cluster finds it
+   * as a later history and does not replace it.
+   *
+   * @return the names of the file systems with such an automatic backup
+   */
+  List<String> yieldToLaterBackups() {
+    Map<Integer, Long> gaps = new TreeMap<>();
+    List<String> behind = new ArrayList<>();
+    for (FileSystem fileSystem : fileSystems()) {
+      boolean isBehind = false;
+      for (ObjectHold hold : fileSystem.getHolds().getHoldsList()) {
+        byte[] key = HoldKeys.backupReferences(fileSystem.getId(), hold.getId());
+        BackupReferences backup = coordinator.get(key, BackupReferences.parser());
+        for (GroupIndex view : backup == null ? List.<GroupIndex>of() : backup.getAppliedList()) {
+          RebuiltGroup group = groups.get(view.getGroup());
+          if (group != null && view.getIndex() > group.appliedIndex()) {
+            gaps.merge(group.id(), view.getIndex() - group.appliedIndex(), Math::max);
+            isBehind |= hold.getKind() == ObjectHold.Kind.AUTOMATIC_BACKUP;
+          }
+        }
+      }
+      if (isBehind) {
+        FileSystem.Builder changed = fileSystem.toBuilder();
+        changed.getBucketBackupBuilder().clearName().clearStarted();
+        coordinator.put(RowKeys.fileSystem(fileSystem.getId()), changed);
+        behind.add(fileSystem.getName());
+      }
+    }
+    groups.values().forEach(group -> group.skipEntries(gaps.getOrDefault(group.id(), 0L)));
+    return behind;
+  }
+
+  private List<FileSystem> fileSystems() {
+    List<FileSystem> all = new ArrayList<>();
+    coordinator.forEachRow(RowKeys.fileSystems(), row -> all.add(row.parse(FileSystem.parser())));
+    return all;
+  }
 
   /** Finishes transactions, and moves the counters past the ids that lost replicas assigned. */
   void finishTransactionsAndSkipIds() {
@@ -45,7 +89,6 @@ record GroupReconciler(WriteSet coordinator, Map<Integer, RebuiltGroup> groups, 
     int session =
         Math.max(cluster.getNextSession(), clock.idSeconds() + cluster.getSessionIdOffset());
     for (RebuiltGroup group : groups.values()) {
-      group.skipEntries(ENTRIES_SKIPPED);
       group.rows().forEachRow(RowKeys.prepared(), row -> finish(group, row));
       Row newest = group.rows().lower(RowKeys.sessions(), RowKeys.session(Integer.MAX_VALUE));
       session = Math.max(session, newest == null ? 0 : RowKeys.numberOf(newest.key()));
@@ -106,10 +149,8 @@ record GroupReconciler(WriteSet coordinator, Map<Integer, RebuiltGroup> groups, 
    */
   List<FileSystemRepairs> repairFileSystems(ScratchRows scratch, LongConsumer progress)
       throws IOException {
-    List<FileSystem> all = new ArrayList<>();
-    coordinator.forEachRow(RowKeys.fileSystems(), row -> all.add(row.parse(FileSystem.parser())));
     List<FileSystemRepairs> repairs = new ArrayList<>();
-    for (FileSystem fileSystem : all) {
+    for (FileSystem fileSystem : fileSystems()) {
       if (fileSystem.getState() == FileSystem.State.ACTIVE) {
         matchPartitions(fileSystem);
         repairs.add(new NamespaceRepair(fileSystem, groups, scratch, clock, progress).run());

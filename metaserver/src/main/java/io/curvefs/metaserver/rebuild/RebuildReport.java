@@ -7,6 +7,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * What a rebuilt cluster contains, and what had to be changed to make its groups agree.
  *
+ * @param behindBackups the file systems whose newest automatic backup is ahead of a replica
  * @param droppedFileSystems the number of file systems whose rows were dropped because the
  *     coordinator's replica does not know them
  * @param rejoiningServers the servers that keep their ids, and rejoin with an empty directory
@@ -15,6 +16,7 @@ import org.jspecify.annotations.Nullable;
 public record RebuildReport(
     List<GroupSource> groups,
     List<FileSystemRepairs> fileSystems,
+    List<String> behindBackups,
     int droppedFileSystems,
     List<Integer> rejoiningServers,
     List<Integer> removedServers) {

@@ -20,11 +20,15 @@ import java.util.function.Consumer;
  * @param writer stores changes in {@code rows}
  */
 record RebuiltGroup(int id, RowView rows, Consumer<WriteSet> writer, WallClock clock) {
+  long appliedIndex() {
+    byte[] stored = rows.get(RowKeys.appliedIndex());
+    return stored == null ? 0 : ByteBuffer.wrap(stored).getLong();
+  }
+
   /** Advances the applied index, and returns it. */
   @CanIgnoreReturnValue
   long skipEntries(long count) {
-    byte[] stored = rows.get(RowKeys.appliedIndex());
-    long index = (stored == null ? 0 : ByteBuffer.wrap(stored).getLong()) + count;
+    long index = appliedIndex() + count;
     change(
         changes ->
             changes.put(

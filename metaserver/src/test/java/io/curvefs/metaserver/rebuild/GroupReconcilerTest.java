@@ -7,13 +7,17 @@ import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.rebuild.RebuildReport.FileSystemRepairs;
 import io.curvefs.metaserver.state.SharedSliceIndex;
+import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.metaserver.testing.MemoryRows;
+import io.curvefs.objectstore.BackupHistory;
+import io.curvefs.objectstore.BackupKeys;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.AskShared;
+import io.curvefs.proto.BackupReferences;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.Cluster;
@@ -26,11 +30,13 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.FinishTransaction;
 import io.curvefs.proto.ForgetTransactions;
+import io.curvefs.proto.GroupIndex;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertDentry;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Mutation;
+import io.curvefs.proto.ObjectHold.Kind;
 import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.RemoveDentry;
 import io.curvefs.proto.Reparent;
@@ -39,6 +45,7 @@ import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -189,6 +196,38 @@ class GroupReconcilerTest {
     assertThat(cluster.getNextSession()).isGreaterThan(900_000);
     assertThat(cluster.getNextFileSystem()).isEqualTo(6);
     assertThat(rows(2).scan(RowKeys.partitions(5), null, 1)).isEmpty();
+  }
+
+  @Test
+  void a_backup_that_is_ahead_of_a_group_is_a_later_history_and_keeps_its_hold() {
+    survive(history.size(), history.size(), history.size());
+    RebuiltGroup lagging = Objects.requireNonNull(survivor.get(2));
+    GroupReconciler reconciler = new GroupReconciler(coordinator, survivor, CLOCK);
+    String backup = BackupKeys.nameAt(Instant.ofEpochSecond(CLOCK.now().getSeconds()));
+    FileSystem.Builder fileSystem = fileSystem().toBuilder();
+    fileSystem.getBucketBackupBuilder().setName(backup).setStarted(backup);
+    fileSystem.getHoldsBuilder().addHoldsBuilder().setId(1).setKind(Kind.AUTOMATIC_BACKUP);
+    coordinator.put(RowKeys.fileSystem(FS), fileSystem);
+
+    holdUpTo(lagging.appliedIndex());
+    assertThat(reconciler.yieldToLaterBackups()).isEmpty();
+    assertThat(BackupHistory.isLater(backup, fileSystem())).isFalse();
+
+    holdUpTo(1L << 30);
+    assertThat(reconciler.yieldToLaterBackups()).containsExactly("fs");
+    assertThat(BackupHistory.isLater(backup, fileSystem())).isTrue();
+    assertThat(lagging.appliedIndex()).isEqualTo(1L << 30);
+  }
+
+  private FileSystem fileSystem() {
+    return Objects.requireNonNull(coordinator.get(RowKeys.fileSystem(FS), FileSystem.parser()));
+  }
+
+  private void holdUpTo(long index) {
+    coordinator.put(
+        HoldKeys.backupReferences(FS, 1),
+        BackupReferences.newBuilder()
+            .addApplied(GroupIndex.newBuilder().setGroup(2).setIndex(index)));
   }
 
   /** Builds the replicas of groups 1 to 3 from the history up to the given positions. */
