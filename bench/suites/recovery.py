@@ -7,7 +7,6 @@ from harness.cluster import FILE_SYSTEM, KEYS, Build, Cluster, Mount, System
 from harness.fixture import Fixture, charge
 from harness.host import Host, progress, require
 from harness.options import Parser, at_least
-from harness.report import Json
 from harness.workloads import create_in_bulk, dataset_file_name
 
 SMOKE = "--files=100,200"
@@ -44,14 +43,14 @@ def build_tree(bench: Fixture, mount: Mount, size: int) -> int:
 
 
 def measure(bench: Fixture, build: Build, host: Host, size: int) -> None:
-    def timed(step: str, system: System, cluster: Cluster, *words: object) -> Json:
+    def timed(step: str, system: System, cluster: Cluster, *words: object) -> str:
         row, smallest = (f"{count:,} files: {step}" for count in (size, bench.options.files[0]))
         with bench.measure(system, row, "s", reference=f"{size:,} files: clone", operations=files) as run:
-            output = charge(run, cluster.curvefs(*words, "--json"))
-        role = "metaserver" if step in ("backup", "clone") else "command"
+            output = charge(run, cluster.curvefs(*words))
+        role = {"backup": "metaserver", "clone": "mount"}.get(step, "command")
         memory = f", peak memory of the {role}"
         bench.record(system, row + memory, "MiB", run["peak_mib"][role], reference=smallest + memory)
-        return dict(json.loads(output))
+        return output
 
     def rebuild(step: str, *words: object) -> None:
         """Uses a new cluster. Without the heartbeats of the lost one, there is nothing to wait for."""
@@ -61,7 +60,7 @@ def measure(bench: Fixture, build: Build, host: Host, size: int) -> None:
                 bench.store.request("DELETE", f"{old.bucket}/{key}")
         with host.scope() as scope:
             cluster = bench.cluster(build, host=scope, empty=True)
-            result = timed(step, cluster, cluster, step, *words, *KEYS)
+            result = json.loads(timed(step, cluster, cluster, step, *words, *KEYS, "--json"))
         require(result["files"] == files and not result["missing_objects"], f"{step} lost files: {result}")
 
     dump = host.directory("dump") / "dump.jsonl"
@@ -70,7 +69,7 @@ def measure(bench: Fixture, build: Build, host: Host, size: int) -> None:
         mount = old.mount("cache_size=0")
         files = build_tree(bench, mount, size)
         timed("backup", old, old, "fs", "backup", FILE_SYSTEM)
-        uuid = timed("dump", old, old, "dump", FILE_SYSTEM, dump)["uuid"]
+        uuid = json.loads(timed("dump", old, old, "dump", FILE_SYSTEM, dump, "--json"))["uuid"]
         timed("clone", mount, old, "clone", mount.root / "data", mount.root / "clone")
     rebuild("recover", f"s3://{old.bucket}", FILE_SYSTEM, "--endpoint", bench.store.url)
     rebuild("load", FILE_SYSTEM, dump, "--take-over")
