@@ -71,8 +71,12 @@ public final class DumpSnapshotRowStore implements AutoCloseable {
     List<RowView.Row> kept = new ArrayList<>(rows.size());
     byte[] partitions = RowKeys.partitions(id);
     byte[] parts = RowKeys.prepared();
+    byte[] sharedSlices = RowKeys.sharedSlices(id);
     for (BackupRow row : rows) {
       byte[] key = row.getKey().toByteArray();
+      if (RowKeys.startsWith(key, sharedSlices)) {
+        continue; // an index of the chunks, which nothing reads here
+      }
       byte[] value = row.getValue().toByteArray();
       if (RowKeys.startsWith(key, parts)) {
         prepared.add(new RowView.Row(key, value));
