@@ -5,6 +5,7 @@ import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.Extent;
@@ -18,9 +19,11 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Deque;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -30,6 +33,12 @@ import org.jspecify.annotations.Nullable;
 final class TreeDumper {
   private static final int NAMES_PER_PAGE = 1024;
   private static final int CHUNKS_PER_PAGE = 16;
+
+  /** The fewest of 256 adjacent inodes for which one scan is faster than their lookups. */
+  private static final int SCANNED_MIN = 32;
+
+  private static final int SCANNED_ROWS_MAX = 512;
+  private static final int PREFETCHED_BYTES_MAX = 1024;
   private static final int XATTR_RANGES_MAX = 1 << 16;
 
   private final NamespaceRows rows;
@@ -108,11 +117,13 @@ final class TreeDumper {
     boolean mayHaveAny =
         rangeHasXattrs.computeIfAbsent(
             id.value() >>> Byte.SIZE,
-            range -> {
-              byte[] prefix = RowKeys.xattrs(rows.fileSystem(), id.value());
-              return !rows.view().scan(Arrays.copyOf(prefix, prefix.length - 1), null, 1).isEmpty();
-            });
+            range -> !scanRange(RowKeys.xattrs(rows.fileSystem(), id.value()), 1).isEmpty());
     return mayHaveAny ? rows.xattrNames(id) : List.of();
+  }
+
+  /** Scans the rows of 256 adjacent inodes, given the prefix of one of them. */
+  private List<RowView.Row> scanRange(byte[] prefix, int limit) {
+    return rows.view().scan(Arrays.copyOf(prefix, prefix.length - 1), null, limit);
   }
 
   private void trackLinks(Inode inode, PendingLinks names) {
@@ -156,7 +167,8 @@ final class TreeDumper {
     if (inode.getLength() > ChunkLayout.CHUNK_BYTES) {
       return rows.chunksFrom(inode.toBuilder().clearCuts().build(), first, CHUNKS_PER_PAGE);
     }
-    Chunk only = rows.chunk(inode, 0); // a lookup costs a fraction of a scan
+    RowView.Row prefetched = directoryStack.element().firstChunks.get(inode.getId());
+    Chunk only = prefetched != null ? prefetched.parse(Chunk.parser()) : rows.chunk(inode, 0);
     return only == null ? List.of() : List.of(new NamespaceRows.IndexedChunk(0, only));
   }
 
@@ -165,6 +177,10 @@ final class TreeDumper {
     final ByteString path;
     private final InodeId id;
     private final Deque<DirectoryEntry> page = new ArrayDeque<>();
+
+    /** The first chunks of some files of the page, by inode. */
+    final Map<Long, RowView.Row> firstChunks = new HashMap<>();
+
     private ByteString after = ByteString.EMPTY;
     private boolean isLastPage;
 
@@ -178,8 +194,34 @@ final class TreeDumper {
         page.addAll(rows.list(id, after, NAMES_PER_PAGE));
         isLastPage = page.size() < NAMES_PER_PAGE;
         after = isLastPage ? after : page.getLast().getName();
+        prefetchChunks();
       }
       return page.poll();
+    }
+
+    /** Files that were created together have adjacent ids, in whatever order their names sort. */
+    private void prefetchChunks() {
+      firstChunks.clear();
+      Map<Long, Set<Long>> ranges = new HashMap<>();
+      for (DirectoryEntry entry : page) {
+        long child = entry.getDentry().getChild();
+        ranges.computeIfAbsent(child >>> Byte.SIZE, range -> new HashSet<>()).add(child);
+      }
+      ranges.values().stream()
+          .filter(ids -> ids.size() >= SCANNED_MIN)
+          .forEach(this::prefetchChunks);
+    }
+
+    private void prefetchChunks(Set<Long> ids) {
+      byte[] prefix = RowKeys.chunks(rows.fileSystem(), ids.iterator().next());
+      for (RowView.Row row : scanRange(prefix, SCANNED_ROWS_MAX)) {
+        long file = RowKeys.inodeOf(row.key());
+        if (RowKeys.chunkIndexOf(row.key()) == 0
+            && row.value().length <= PREFETCHED_BYTES_MAX
+            && ids.contains(file)) {
+          firstChunks.put(file, row);
+        }
+      }
     }
   }
 }
