@@ -248,10 +248,16 @@ class JavaFlagsTest {
   void recover_and_load_size_their_heap_from_the_host_like_fsck() {
     long heap = number(flags("", Checkout.CURVEFS, "fsck"), "-Xmx");
     for (String command : List.of("recover", "load")) {
-      assertThat(flags("", Checkout.CURVEFS, command))
+      assertThat(flags("-XX:ActiveProcessorCount=4", Checkout.CURVEFS, command))
           .contains("-Xmx" + heap + "m")
           .doesNotContain("-XX:TieredStopAtLevel=1");
     }
+  }
+
+  @Test
+  void recover_does_without_the_second_compiler_on_two_cores() {
+    assertThat(flags("-XX:ActiveProcessorCount=2", Checkout.CURVEFS, "recover"))
+        .contains("-XX:TieredStopAtLevel=1");
   }
 
   @Test
