@@ -2,6 +2,7 @@ package io.curvefs.objectstore;
 
 import io.curvefs.proto.CompletedBackup;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.Timestamp;
 import java.io.IOException;
 import java.time.Instant;
@@ -90,14 +91,19 @@ public final class BackupHistory {
     return """
         the bucket has a later history of '%1$s' (from backup %2$s on), so this cluster deletes \
         nothing there and writes no backup: to get that history, unmount, then run 'curvefs fs \
-        delete %1$s --keep-objects' and 'curvefs recover s3://%3$s %4$s'; to discard it, run \
+        delete %1$s --keep-objects' and '%3$s'; to discard it, run \
         'curvefs fs backup %1$s --keep-this-state'\
         """
         .formatted(
             fileSystem.getName(),
             laterBackup,
-            fileSystem.getObjectStore().getBucket(),
-            fileSystem.getUuid());
+            recoverCommand(fileSystem.getObjectStore(), fileSystem.getUuid()));
+  }
+
+  /** Returns the command that recovers a file system, without the bucket's keys. */
+  public static String recoverCommand(ObjectStoreConfig store, String uuid) {
+    return "curvefs recover s3://%s %s".formatted(store.getBucket(), uuid)
+        + (store.getEndpoint().isEmpty() ? "" : " --endpoint " + store.getEndpoint());
   }
 
   private static Instant instant(Timestamp time) {

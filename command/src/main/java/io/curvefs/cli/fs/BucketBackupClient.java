@@ -6,11 +6,13 @@ import io.curvefs.cli.support.BackupStatusReport;
 import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.proto.BackUpNowReply;
 import io.curvefs.proto.BackUpNowRequest;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.FoundBackup;
+import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.SetBackupIntervalRequest;
 import io.curvefs.proto.Timestamp;
 import java.io.IOException;
@@ -68,7 +70,7 @@ public final class BucketBackupClient {
   }
 
   /** Points to {@code recover} if a new file system's bucket has backups under the same name. */
-  static void warnAboutEarlierBackups(AdminClient client, String name, String bucket) {
+  static void warnAboutEarlierBackups(AdminClient client, String name, ObjectStoreConfig store) {
     List<FoundBackup> found;
     try {
       found =
@@ -82,8 +84,8 @@ public final class BucketBackupClient {
       System.err.printf(
           "curvefs: warning: the new '%1$s' is empty, but the bucket has backups of another file system"
               + " with that name, the newest %2$s. If its metaservers were lost, run 'curvefs fs"
-              + " delete %1$s', then 'curvefs recover s3://%3$s %4$s'%n",
-          name, backup.getName(), bucket, backup.getUuid());
+              + " delete %1$s', then '%3$s'%n",
+          name, backup.getName(), BackupHistory.recoverCommand(store, backup.getUuid()));
     }
   }
 

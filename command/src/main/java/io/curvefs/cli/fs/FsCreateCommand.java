@@ -145,7 +145,7 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
         resolver.inRegion(requested, false, location -> createAt(client, request, location));
     System.out.println("created '" + name + "' in bucket " + named + " at " + checked.display());
     warnAboutIgnoredSettings(client, request.build());
-    BucketBackupClient.warnAboutEarlierBackups(client, name, request.getObjectStore().getBucket());
+    BucketBackupClient.warnAboutEarlierBackups(client, name, request.getObjectStore());
   }
 
   /** Warns about the requested settings that a new file system did not get. */

@@ -44,7 +44,7 @@ public interface CoordinatorBucketClient {
   /**
    * Deletes a bounded number of the file system's objects.
    *
-   * @return whether none remain, or another cluster has recovered them
+   * @return whether none remain, or they belong to another cluster or a later history
    */
   boolean deleteBatch(FileSystem fileSystem) throws IOException;
 }

@@ -25,10 +25,13 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Holds one lazily created object store client per file system. Thread-safe. */
 final class BucketClientCache
     implements ObjectStoreProvider, CoordinatorBucketClient, AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(BucketClientCache.class);
   private static final int OBJECTS_PER_STEP = 1000;
 
   private final Map<ObjectStoreConfig, ObjectStore> stores = new ConcurrentHashMap<>();
@@ -199,6 +202,14 @@ final class BucketClientCache
     ObjectStore store = of(fileSystem);
     try {
       if (ownership(fileSystem).status() == BucketOwnership.Status.REVOKED) {
+        return true;
+      }
+      // The coordinator accepts a deletion before its first search for a later history has ended.
+      if (BackupHistory.findLater(store, () -> fileSystem).isPresent()) {
+        log.warn(
+            "the objects of '{}' are kept, because the bucket has a later history: '{}' returns it",
+            fileSystem.getName(),
+            BackupHistory.recoverCommand(fileSystem.getObjectStore(), fileSystem.getUuid()));
         return true;
       }
       ObjectListPage page =

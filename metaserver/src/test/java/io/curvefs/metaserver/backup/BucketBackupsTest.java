@@ -196,6 +196,18 @@ class BucketBackupsTest {
   }
 
   @Test
+  void the_advice_to_recover_names_the_endpoint() {
+    FileSystem.Builder restored = createdAt(TIME);
+    restored.getObjectStoreBuilder().setBucket("data");
+    String command = "'curvefs recover s3://data " + FS_UUID;
+    assertThat(BackupHistory.explain(restored.build(), NAME)).contains(command + "'");
+
+    restored.getObjectStoreBuilder().setEndpoint("https://s3.test");
+    assertThat(BackupHistory.explain(restored.build(), NAME))
+        .contains(command + " --endpoint https://s3.test'");
+  }
+
+  @Test
   void damage_to_any_byte_is_detected() throws IOException {
     write(List.of(row(RowKeys.inode(1, 2), ByteString.EMPTY)));
     for (String key : memory.keys()) {
