@@ -13,6 +13,7 @@ import java.util.function.BinaryOperator;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -103,15 +104,27 @@ public record BucketOwnership(ObjectStore store, String fsUuid, String cluster) 
       return;
     }
     long written = current.getValue().getEpochSecond();
-    if (written - current.getKey() >= KEY_SECONDS || !tryPut(numbered(current.getKey()))) {
+    // 0.4 takes a numbered key for a cluster, and ignores its heartbeats once it has revoked it.
+    if (written - current.getKey() >= KEY_SECONDS
+        || objects.containsKey(numberedRevocation(current.getKey()))
+        || !tryPut(numbered(current.getKey()))) {
       put(numbered(Math.max(written, current.getKey() + 1)));
       // Only lower numbers are deleted, so concurrent writers leave the highest key in place.
-      tryDelete(own.keySet().stream().map(number -> prefix() + numbered(number)).toList());
+      tryDelete(
+          own.keySet().stream()
+              .flatMap(number -> Stream.of(numbered(number), numberedRevocation(number)))
+              .filter(objects::containsKey)
+              .map(name -> prefix() + name)
+              .toList());
     }
   }
 
   private String numbered(long number) {
     return cluster + "." + number + HEARTBEAT;
+  }
+
+  private String numberedRevocation(long number) {
+    return cluster + "." + number + REVOKED;
   }
 
   /** Returns false if the store rejects the key, as it does at its limit of versions. */

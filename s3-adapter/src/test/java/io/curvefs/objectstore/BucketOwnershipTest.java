@@ -80,6 +80,20 @@ class BucketOwnershipTest {
     assertThat(old.status()).isEqualTo(BucketOwnership.Status.OWNER);
   }
 
+  /** Release 0.4 does not look at the heartbeats of a key that it has revoked. */
+  @Test
+  void a_heartbeat_leaves_a_key_that_was_revoked() throws IOException {
+    old.renew();
+    old.renew();
+    String revoked = FS_UUID + "/clusters/a." + now.getEpochSecond();
+    assertThat(store.keys()).contains(revoked + ".heartbeat");
+    store.putAndWait(revoked + ".revoked", List.of(ByteBuffer.allocate(1)));
+
+    old.renew();
+
+    assertThat(store.keys()).hasSize(2).noneMatch(key -> key.startsWith(revoked));
+  }
+
   @Test
   void a_revocation_is_found_if_the_store_returns_short_pages() throws IOException {
     old.renew();
