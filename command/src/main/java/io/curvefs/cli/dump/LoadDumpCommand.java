@@ -8,9 +8,12 @@ import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.ServerVersions;
+import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.localcluster.ShutdownCloser;
+import io.curvefs.metaserver.backup.BucketBackups;
 import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
+import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Location;
@@ -127,6 +130,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
         if (!takeOver) {
           notes.requireUnclaimed(left == null ? null : left.bucket().token());
         }
+        warnAboutLaterBackup(objects, store, header);
         List<String> incompleteFiles =
             DumpLoader.findIncompleteFiles(client.scheduler(), dump, objects, store, allowMissing);
         List<DumpedSource> withoutKeys =
@@ -166,6 +170,21 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
             isBackedUp);
       }
       return 0;
+    }
+  }
+
+  /** The backup that ends a load becomes the newest, which {@code recover} uses by default. */
+  private static void warnAboutLaterBackup(
+      ObjectStore objects, ObjectStoreConfig store, DumpHeader header) throws IOException {
+    if (header.release() != null) {
+      return; // the dump has the final state
+    }
+    List<BucketBackups.Listed> backups = new BucketBackups(objects, header.uuid()).list();
+    if (!backups.isEmpty() && backups.get(0).time().isAfter(TimeFormat.instant(header.time()))) {
+      System.err.printf(
+          "curvefs: warning: the bucket has a backup of a later state than this dump, whose objects"
+              + " are not kept after the load. To get that state instead, run '%s --backup %s'%n",
+          BackupHistory.recoverCommand(store, header.uuid()), backups.get(0).name());
     }
   }
 

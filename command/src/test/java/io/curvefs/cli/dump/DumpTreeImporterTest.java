@@ -134,10 +134,15 @@ class DumpTreeImporterTest extends InspectionFixture {
     try (LocalCluster next =
         LocalCluster.start(Files.createDirectory(directory.resolve("next")), 1, 1)) {
       String meta = "--meta=" + next.addresses().get(0);
+      assertThat(withKeys("load", fileSystem, dump, "--take-over", "--dry-run", meta).err())
+          .doesNotContain("later state");
+      write(root, "after-the-dump", random(4, 100));
+      succeeds(curvefs("fs", "backup", fileSystem));
       Said loaded = withKeys("load", fileSystem, dump, "--take-over", meta);
       Said checked = withKeys("recover", LocalCluster.BUCKET, uuid, "--dry-run", endpoint);
 
       assertThat(checked.json().get("files").asInt()).isEqualTo(2);
+      assertThat(loaded.err()).contains("later state", "curvefs recover", uuid, "--backup");
       assertThat(loaded.json().get("backed_up").asBoolean()).isTrue();
     }
   }
