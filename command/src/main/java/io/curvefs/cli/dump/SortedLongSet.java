@@ -249,10 +249,11 @@ final class SortedLongSet {
 
     private static UncheckedIOException failure(IOException cause) {
       return new UncheckedIOException(
-          ("cannot store the index of the objects in %s: free up space there, or set"
-                  + " CURVEFS_JAVA_FLAGS=-Djava.io.tmpdir=DIR")
-              .formatted(System.getProperty("java.io.tmpdir")),
-          cause);
+          new IOException(
+              ("cannot store the index of the objects in %s: free up space there, or set"
+                      + " CURVEFS_JAVA_FLAGS=-Djava.io.tmpdir=DIR")
+                  .formatted(System.getProperty("java.io.tmpdir")),
+              cause));
     }
   }
 }

@@ -8,6 +8,7 @@ import java.io.FileDescriptor;
 import java.io.FileOutputStream;
 import java.io.IOException;
 import java.io.PrintStream;
+import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -123,7 +124,9 @@ public final class SubcommandRunner {
         .setUsageHelpWidth(110)
         .setExecutionExceptionHandler(
             (failure, command, parsed) -> {
-              if (failure instanceof IOException expected) {
+              Exception cause =
+                  failure instanceof UncheckedIOException io ? io.getCause() : failure;
+              if (cause instanceof IOException expected) {
                 command
                     .getErr()
                     .println("curvefs: " + text(NioExceptionMessages.withReason(expected)));
