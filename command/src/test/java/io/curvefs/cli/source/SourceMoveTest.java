@@ -228,10 +228,11 @@ class SourceMoveTest extends InspectionFixture {
                 + first.endpoint()
                 + "\"}]");
 
+    // In the other order, recover would use the load's backup, whose source has already moved.
     for (List<Object> command :
         List.of(
-            List.<Object>of("load", fileSystem, dump, "--take-over"),
-            List.<Object>of("recover", "s3://own", fileSystem, "--force"))) {
+            List.<Object>of("recover", "s3://own", fileSystem, "--force"),
+            List.<Object>of("load", fileSystem, dump, "--take-over"))) {
       try (LocalCluster other =
           LocalCluster.start(Files.createDirectory(directory.resolve("" + command.get(0))), 1, 1)) {
         Stream<Object> options =
