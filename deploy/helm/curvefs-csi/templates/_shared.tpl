@@ -84,8 +84,14 @@ metadata:
   namespace: {{ $top.Release.Namespace }}
   annotations:
     helm.sh/hook: {{ index . 2 }}
+    {{- if eq (index . 1) "setup" }}
+    {{- /* Its log can warn of backups in the bucket, so the job stays until its TTL. */}}
+    helm.sh/hook-delete-policy: before-hook-creation
+    helm.sh/hook-output-log-policy: hook-succeeded,hook-failed
+    {{- else }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed
+    {{- end }}
 spec:
   backoffLimit: {{ index . 3 }}
   activeDeadlineSeconds: 1800

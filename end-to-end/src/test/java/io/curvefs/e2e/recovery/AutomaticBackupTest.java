@@ -12,6 +12,7 @@ import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.metaserver.backup.BackupReader;
 import io.curvefs.metaserver.backup.BucketBackups;
 import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.objectstore.BackupKeys;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
@@ -80,6 +81,11 @@ class AutomaticBackupTest {
   }
 
   private BucketBackups create(Cluster in, String name, String... options) {
+    tryCreate(in, name, options).ok();
+    return new BucketBackups(store, json(in.fs("info", name, "--json")).get("uuid").asString());
+  }
+
+  private Shell.Result tryCreate(Cluster in, String name, String... options) {
     Stream<String> usual =
         Stream.of(
             "create",
@@ -88,8 +94,7 @@ class AutomaticBackupTest {
             "--endpoint=" + s3.endpoint(),
             "--access-key=SECRET-1",
             "--secret-key=SECRET-2");
-    in.fs(Stream.concat(usual, Stream.of(options)).toArray()).ok();
-    return new BucketBackups(store, json(in.fs("info", name, "--json")).get("uuid").asString());
+    return in.fs(Stream.concat(usual, Stream.of(options)).toArray());
   }
 
   private static JsonNode json(Shell.Result result) {
@@ -181,6 +186,45 @@ class AutomaticBackupTest {
     assertThat(cluster.members().out())
         .containsPattern("'neighbour': none in the bucket .every 1h.; manual: \\w+ ago")
         .containsPattern("'train': \\w+ ago in the bucket .every 1h.; manual: \\w+ ago");
+  }
+
+  @Test
+  void a_later_history_stops_backups_and_gc_until_an_admin_chooses() throws IOException {
+    String uuid = create(cluster, "forked").uuid();
+    String own = json(cluster.fs("backup", "forked", "--json")).get("backup").asString();
+    BackupKeys keys = new BackupKeys(uuid);
+    String later = BackupKeys.nameAt(BackupKeys.timeOf(own).plusSeconds(600));
+    store.putAndWait(keys.manifest(later), List.of(ByteBuffer.allocate(1)));
+
+    assertThat(cluster.fs("backup", "forked").err()).contains("a later history", later);
+    assertThat(
+            InProcessCommand.curvefs("gc", "forked", "--delete", "--meta", cluster.addresses())
+                .err())
+        .contains("a later history");
+    assertThat(cluster.members().ok().out())
+        .contains("--keep-this-state", "--keep-objects", "curvefs recover s3://data " + uuid);
+    Await.until("the metric", TIMEOUT, () -> gauge("curvefs_backup_later_history", "forked") == 1);
+
+    cluster.fs("backup", "forked", "--keep-this-state").ok();
+    assertThat(info("forked").has("later_backup")).isFalse();
+    Shell.Result list =
+        InProcessCommand.curvefs(
+            "recover",
+            "s3://data",
+            "--endpoint=" + s3.endpoint(),
+            "--access-key=a",
+            "--secret-key=s");
+    assertThat(list.ok().out().lines().skip(1).limit(3))
+        .satisfiesExactly(
+            newest -> assertThat(newest).contains("resumed from"),
+            discarded -> assertThat(discarded).contains(later),
+            first -> assertThat(first).contains(own, "created"));
+
+    cluster.fs("delete", "forked", "--keep-objects", "--yes").ok();
+    Await.until("the deletion", TIMEOUT, () -> cluster.fs("info", "forked").exit() != 0);
+    assertThat(tryCreate(cluster, "forked").ok().err())
+        .contains("curvefs recover s3://data " + uuid);
+    assertThat(tryCreate(cluster, "unrelated").ok().err()).doesNotContain("recover");
   }
 
   private static String clusterKey(Path file) throws IOException {
