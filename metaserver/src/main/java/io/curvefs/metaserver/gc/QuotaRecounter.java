@@ -25,6 +25,7 @@ import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.Recount;
 import io.curvefs.proto.SetTrees;
+import java.nio.ByteBuffer;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -49,9 +50,15 @@ record QuotaRecounter(GroupLeaderClient groups) {
       throws ErrorCodeException {
     List<RowView.Row> rows =
         group.rows().scan(RowKeys.recounts(fileSystem.getId()), null, DIRECTORIES_PER_STEP);
+    if (rows.isEmpty()) {
+      return false;
+    }
+    // Read after the rows and before the directories, so that each new recount has a higher one.
+    long index =
+        ByteBuffer.wrap(Objects.requireNonNull(group.rows().get(RowKeys.appliedIndex()))).getLong();
     NamespaceRows namespace = new NamespaceRows(group.rows(), fileSystem.getId());
     Mutation.Builder done = Mutation.newBuilder().setFileSystem(fileSystem.getId());
-    TreeUpdateBatch batch = new TreeUpdateBatch(group, fileSystem);
+    TreeUpdateBatch batch = new TreeUpdateBatch(group, fileSystem, index);
     for (RowView.Row row : rows) {
       Recount recount = row.parse(Recount.parser());
       InodeId id = new InodeId(recount.getDirectory());
@@ -68,9 +75,6 @@ record QuotaRecounter(GroupLeaderClient groups) {
         done.addEffectsBuilder().setRecount(recount);
       }
     }
-    if (rows.isEmpty()) {
-      return false;
-    }
     batch.send();
     BlockingProposer.propose(group, leadership, LogEntry.newBuilder().setMutation(done));
     return true;
@@ -81,10 +85,12 @@ record QuotaRecounter(GroupLeaderClient groups) {
     private final MetadataRaftGroup home;
     private final FileSystem fileSystem;
     private final Map<RaftGroupId, MoveIntoTrees.Builder> moves = new HashMap<>();
+    private final long index;
     private int count;
 
-    TreeUpdateBatch(MetadataRaftGroup home, FileSystem fileSystem) {
+    TreeUpdateBatch(MetadataRaftGroup home, FileSystem fileSystem, long index) {
       this.home = home;
+      this.index = index;
       this.fileSystem = fileSystem;
     }
 
@@ -124,7 +130,12 @@ record QuotaRecounter(GroupLeaderClient groups) {
       }
       moves
           .computeIfAbsent(
-              group, absent -> MoveIntoTrees.newBuilder().setFileSystem(fileSystem.getId()))
+              group,
+              absent ->
+                  MoveIntoTrees.newBuilder()
+                      .setFileSystem(fileSystem.getId())
+                      .setSourceGroup(home.id().value())
+                      .setSourceIndex(index))
           .addInodes(set);
       if (++count == NAMES_PER_ENTRY) {
         send();
@@ -154,14 +165,30 @@ record QuotaRecounter(GroupLeaderClient groups) {
           && name.getDentry().equals(home.rows().get(key, Dentry.parser()));
     }
 
+    /** The first attempt learns each leader's term, which the second must match. */
     void send() throws ErrorCodeException {
+      sendPending();
+      sendPending();
+      if (!moves.isEmpty()) {
+        throw new ErrorCodeException(ErrorCode.BUSY, "a leader has changed");
+      }
+      count = 0;
+    }
+
+    private void sendPending() throws ErrorCodeException {
       Map<RaftGroupId, ParticipateRequest> requests = new HashMap<>();
       moves.forEach(
           (group, move) ->
               requests.put(group, ParticipateRequest.newBuilder().setMoveIntoTrees(move).build()));
-      BlockingProposer.callAll(home.scheduler(), groups, requests);
-      moves.clear();
-      count = 0;
+      BlockingProposer.callAll(home.scheduler(), groups, requests)
+          .forEach(
+              (group, reply) -> {
+                if (reply.getCurrentTerm() == 0) {
+                  moves.remove(group);
+                } else {
+                  Objects.requireNonNull(moves.get(group)).setTerm(reply.getCurrentTerm());
+                }
+              });
     }
   }
 }

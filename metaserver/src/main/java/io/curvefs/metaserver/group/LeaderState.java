@@ -49,6 +49,7 @@ public final class LeaderState {
   private final InodeAllocator inodes;
   private final SessionOpenInodeTracker opens;
   private final RecentRefusals refusals = new RecentRefusals();
+  private final QuotaUpdateOrder quotaUpdates = new QuotaUpdateOrder();
   private final FileLockQueues locks;
   private final InodeLeaseTable leases;
   private final InodeVersionReader versions;
@@ -133,6 +134,10 @@ public final class LeaderState {
   /** See {@code Mutation.era}. */
   public int era() {
     return era;
+  }
+
+  public QuotaUpdateOrder quotaUpdates() {
+    return quotaUpdates;
   }
 
   public InodeAllocator inodes() {

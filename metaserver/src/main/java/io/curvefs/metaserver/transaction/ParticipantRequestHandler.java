@@ -81,8 +81,7 @@ public final class ParticipantRequestHandler {
               .thenApply(passed -> status(group, leadership, request.getStatus()));
       case LOOK_AT ->
           group.raft().readBarrier().thenCompose(passed -> readRow(group, request.getLookAt()));
-      case MOVE_INTO_TREES ->
-          propose(group, leadership, entry.setMutation(mutation(request.getMoveIntoTrees())));
+      case MOVE_INTO_TREES -> moveIntoTrees(group, leadership, request.getMoveIntoTrees(), entry);
       case ASK_SHARED ->
           group
               .raft()
@@ -112,10 +111,19 @@ public final class ParticipantRequestHandler {
     return group.rows().get(RowKeys.orphan(file.fileSystem(), file.inode().value())) != null;
   }
 
-  private static Mutation.Builder mutation(MoveIntoTrees move) {
-    Mutation.Builder mutation = Mutation.newBuilder().setFileSystem(move.getFileSystem());
+  /** The order of updates is known for one term, so a request is valid only in that term. */
+  private static CompletableFuture<ParticipateReply> moveIntoTrees(
+      MetadataRaftGroup group, LeaderState leadership, MoveIntoTrees move, LogEntry.Builder entry) {
+    if (move.getSourceGroup() != 0 && move.getTerm() != leadership.term()) {
+      return CompletableFuture.completedFuture(
+          ParticipateReply.newBuilder().setCurrentTerm(leadership.term()).build());
+    }
+    Mutation.Builder mutation = entry.getMutationBuilder().setFileSystem(move.getFileSystem());
     move.getInodesList().forEach(set -> mutation.addEffectsBuilder().setSetTrees(set));
-    return mutation;
+    return leadership
+        .quotaUpdates()
+        .admit(
+            move.getSourceGroup(), move.getSourceIndex(), () -> propose(group, leadership, entry));
   }
 
   private static CompletableFuture<ParticipateReply> loan(CompletableFuture<Loan> loan) {

@@ -1,0 +1,61 @@
+package io.curvefs.simulation;
+
+import static io.curvefs.simulation.ScriptedCluster.name;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.simulation.SimulatedRaft.Uncommitted;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Quota;
+import io.curvefs.runtime.simulation.SimulatedNetwork;
+import java.time.Duration;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+/** The request that removes a quota from a subdirectory arrives again after it has been set. */
+class LateQuotaUpdateTest {
+  private static final Duration DELAY_MAX = Duration.ofSeconds(20);
+  private static final int ROUNDS = 12;
+
+  @Test
+  void a_subdirectory_in_another_group_stays_charged_to_a_quota() {
+    ScriptedCluster.run(
+        3,
+        test -> {
+          InodeId top = test.create(InodeId.ROOT, "top", FileType.DIRECTORY);
+          InodeId child = top;
+          int count = 0;
+          while (test.observer.meta().groupOf(child).equals(test.observer.meta().groupOf(top))) {
+            child = test.create(InodeId.ROOT, "d" + ++count, FileType.DIRECTORY);
+          }
+          test.observer
+              .namespace()
+              .mutator()
+              .rename(InodeId.ROOT, name("d" + count), top, name("child"));
+          Quota quota = Quota.newBuilder().setInodesMax(100).build();
+          setAndRecount(test, top, quota);
+          for (int round = 0; round < ROUNDS; round++) {
+            test.cluster.network().setFaults(new SimulatedNetwork.Faults(0, 0, 1, DELAY_MAX));
+            setAndRecount(test, top, null);
+            test.cluster.network().heal();
+            setAndRecount(test, top, quota);
+            if (round % 2 == 0) {
+              test.cluster.dataGroups().forEach(group -> test.raft.depose(group, Uncommitted.LOST));
+            }
+            test.pause(DELAY_MAX);
+
+            assertThat(test.observer.namespace().freshAttributes(child).extras().getTreesList())
+                .as("the quotas in round %d", round)
+                .containsExactly(top.value());
+          }
+        });
+  }
+
+  private static void setAndRecount(ScriptedCluster test, InodeId top, Quota quota)
+      throws Exception {
+    var quotas = test.observer.meta().quotas();
+    quotas.set(top, quota);
+    test.until(
+        "the recount ends", () -> !quotas.count(List.of(), Scenario.LIVENESS_BOUND).isRecounting());
+  }
+}
