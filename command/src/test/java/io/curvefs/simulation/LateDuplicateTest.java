@@ -12,6 +12,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.simulation.SimulatedRaft.Uncommitted;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
@@ -20,12 +21,14 @@ import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
-import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** A delivery of a mutation arrives after another delivery of it was answered. */
 class LateDuplicateTest {
-  @Test
-  void a_refused_mutation_is_not_applied_once_it_would_succeed() {
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void a_refused_mutation_is_not_applied_once_it_would_succeed(boolean termChanges) {
     ScriptedCluster.run(
         1,
         test -> {
@@ -47,6 +50,9 @@ class LateDuplicateTest {
           assertRefused(test.observer, create);
 
           mutator.unlink(InodeId.ROOT, name("file"));
+          if (termChanges) {
+            assertThat(test.raft.depose(meta.groupOf(InodeId.ROOT), Uncommitted.LOST)).isTrue();
+          }
 
           assertRefused(test.observer, create);
           send(test.observer, create.toBuilder().setSequence(2).build());

@@ -49,6 +49,7 @@ public final class LeaderState {
   private final InodeAllocator inodes;
   private final SessionOpenInodeTracker opens;
   private final RecentRefusals refusals = new RecentRefusals();
+  private final RecentRefusals sentRefusals;
   private final QuotaUpdateOrder quotaUpdates = new QuotaUpdateOrder();
   private final FileLockQueues locks;
   private final InodeLeaseTable leases;
@@ -89,8 +90,11 @@ public final class LeaderState {
       LeasePeriods periods,
       Predicate<SessionId> mayHaveLeases,
       RecallCounters recalls,
+      RecentRefusals sentRefusals,
       Scheduler scheduler) {
     this.group = group;
+    this.sentRefusals = sentRefusals;
+    sentRefusals.retainSessions(session -> ReplyCache.isAdmitted(rows, session));
     this.term = term;
     this.era = scheduler.idSeconds();
     this.kernelNames = new KernelNameDeadlines(scheduler::nanoTime);
@@ -144,8 +148,17 @@ public final class LeaderState {
     return inodes;
   }
 
+  /** Returns the refusals of this term, also those whose read barrier has yet to pass. */
   public RecentRefusals refusals() {
     return refusals;
+  }
+
+  /**
+   * Returns the refusals that this server has sent in any term. Each has passed a read barrier, so
+   * none rests on the stale rows of a former leader.
+   */
+  public RecentRefusals sentRefusals() {
+    return sentRefusals;
   }
 
   public SessionOpenInodeTracker opens() {
@@ -179,6 +192,7 @@ public final class LeaderState {
     leases.removeSession(session);
     opens.removeSession(session);
     refusals.removeSession(session);
+    sentRefusals.removeSession(session);
     locks.removeSession(session);
   }
 

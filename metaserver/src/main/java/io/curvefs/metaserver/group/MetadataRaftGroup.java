@@ -11,6 +11,7 @@ import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.InodeLeaseTable.InodeChange;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.session.RecallCounters;
+import io.curvefs.metaserver.session.RecentRefusals;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.metaserver.state.ChangedInodes;
 import io.curvefs.metaserver.store.RowView;
@@ -52,6 +53,7 @@ public final class MetadataRaftGroup {
   private final RaftGroupReplica<Outcome> raft;
   private final ForegroundLoad foreground;
   private final CommittedTransactions committed;
+  private final RecentRefusals sentRefusals = new RecentRefusals();
   private final Scheduler scheduler;
   private final ClockJumpFilter clockBounds;
   private final LongAdder requests = new LongAdder();
@@ -85,7 +87,14 @@ public final class MetadataRaftGroup {
           public void started(long term) {
             leadership =
                 new LeaderState(
-                    raft.id(), term, raft.rows(), periods, mayHaveLeases, recalls, scheduler);
+                    raft.id(),
+                    term,
+                    raft.rows(),
+                    periods,
+                    mayHaveLeases,
+                    recalls,
+                    sentRefusals,
+                    scheduler);
           }
 
           @Override

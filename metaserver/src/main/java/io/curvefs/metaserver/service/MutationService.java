@@ -162,6 +162,7 @@ record MutationService(
           return conclude(leadership, answered);
         }
         leadership.refusals().requireNotRefused(request);
+        leadership.sentRefusals().requireNotRefused(request);
         if (request.hasCompact()) {
           CompactChunkOperation.requireUnchanged(
               request.getCompact(), new NamespaceRows(group.rows(), fileSystem));
@@ -356,9 +357,11 @@ record MutationService(
           .thenCompose(
               passed -> {
                 Outcome answered = ReplyCache.lookUp(group.rows(), id);
-                return answered != null && answered.getKind() == Outcome.Kind.REPEATED
-                    ? CompletableFuture.completedFuture(replayedReply(answered))
-                    : RpcErrors.failed(refusal);
+                if (answered != null && answered.getKind() == Outcome.Kind.REPEATED) {
+                  return CompletableFuture.completedFuture(replayedReply(answered));
+                }
+                leadership.sentRefusals().record(request, refusal);
+                return RpcErrors.failed(refusal);
               });
     }
 

@@ -7,12 +7,13 @@ import io.curvefs.id.SessionId;
 import io.curvefs.proto.MutateRequest;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.function.IntPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The last mutation of each slot that a leader has refused for good. A refusal has no log entry, so
  * without this record a late delivery of the same request could be applied after its caller saw it
- * fail. Lasts for one term; bounded by sessions times slots. Thread-safe.
+ * fail. Bounded by sessions times slots. Thread-safe.
  */
 public final class RecentRefusals {
   /**
@@ -67,6 +68,11 @@ public final class RecentRefusals {
   private synchronized @Nullable Refusal last(MutateRequest request) {
     Map<Integer, Refusal> slots = bySessionAndSlot.get(request.getTarget().getSession());
     return slots == null ? null : slots.get(request.getSlot());
+  }
+
+  /** Forgets the sessions that have ended. */
+  public synchronized void retainSessions(IntPredicate isAdmitted) {
+    bySessionAndSlot.keySet().removeIf(session -> !isAdmitted.test(session));
   }
 
   public synchronized void removeSession(SessionId session) {
