@@ -150,6 +150,7 @@ final class MetricHelpTexts {
       curvefs.backup.age.seconds Age of the newest backup, or of a file system that has none.
       curvefs.backup.interval.seconds Current time between automatic backups; 0 if they are off.
       curvefs.backup.failures Consecutive failed attempts to write a backup to the bucket.
+      curvefs.backup.later.history 1 while a later history in the bucket stops deletion and backups.
       curvefs.store.rows Rows of the group, by RocksDB's estimate.
       curvefs.store.file.bytes Size of the files of the group's rows.
       curvefs.store.memory.bytes Size of the group's rows that are not flushed.
