@@ -16,6 +16,7 @@
     <module>cache</module>
     <module>metaserver</module>
     <module>fuse-client</module>
+    <module>csi</module>
     <module>command</module>
     <module>end-to-end</module>
   </modules>
@@ -105,6 +106,7 @@
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-metaserver</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-fuse-client</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-fuse-client</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-csi</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-command</artifactId><version>${project.version}</version></dependency>
 
       <dependency><groupId>com.google.protobuf</groupId><artifactId>protobuf-java</artifactId><version>${protobuf.version}</version></dependency>
@@ -217,7 +219,7 @@
             <arg>-Werror</arg>
             <arg>-XDcompilePolicy=simple</arg>
             <arg>--should-stop=ifError=FLOW</arg>
-            <arg>${errorprone} -XepExcludedPaths:.*/target/generated.* -Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=io.curvefs -XepOpt:NullAway:UnannotatedSubPackages=io.curvefs.proto -XepOpt:NullAway:ExcludedFieldAnnotations=picocli.CommandLine.Option,picocli.CommandLine.Parameters,picocli.CommandLine.Spec,picocli.CommandLine.Mixin,picocli.CommandLine.ParentCommand,org.junit.jupiter.api.io.TempDir</arg>
+            <arg>${errorprone} -XepExcludedPaths:.*/target/generated.* -Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=io.curvefs -XepOpt:NullAway:UnannotatedSubPackages=io.curvefs.proto,io.curvefs.csi.proto -XepOpt:NullAway:ExcludedFieldAnnotations=picocli.CommandLine.Option,picocli.CommandLine.Parameters,picocli.CommandLine.Spec,picocli.CommandLine.Mixin,picocli.CommandLine.ParentCommand,org.junit.jupiter.api.io.TempDir</arg>
           </compilerArgs>
           <annotationProcessorPaths>
             <path><groupId>com.google.errorprone</groupId><artifactId>error_prone_core</artifactId><version>${errorprone.version}</version></path>

@@ -1,5 +1,6 @@
 package io.curvefs.localcluster;
 
+import io.curvefs.client.process.ProcessExitWaiter;
 import io.curvefs.runtime.rpc.Deadline;
 import java.io.File;
 import java.io.IOException;

@@ -4,6 +4,7 @@ import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountPointOperations;
 import io.curvefs.client.mount.MountSupervisor;
 import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.process.ProcessExitWaiter;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

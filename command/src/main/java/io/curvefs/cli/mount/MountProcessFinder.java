@@ -2,8 +2,8 @@ package io.curvefs.cli.mount;
 
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.process.CurvefsHome;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.localcluster.CurvefsHome;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -2,8 +2,8 @@ package io.curvefs.cli.mount;
 
 import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountSupervisor;
+import io.curvefs.client.process.CurvefsHome;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.localcluster.CurvefsHome;
 import java.io.File;
 import java.nio.file.Path;
 import java.util.ArrayList;

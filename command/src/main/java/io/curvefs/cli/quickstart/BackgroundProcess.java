@@ -1,9 +1,9 @@
 package io.curvefs.cli.quickstart;
 
 import io.curvefs.client.mount.MountSupervisor;
-import io.curvefs.localcluster.CurvefsHome;
+import io.curvefs.client.process.CurvefsHome;
+import io.curvefs.client.process.ProcessExitWaiter;
 import io.curvefs.localcluster.LocalClusterArguments;
-import io.curvefs.localcluster.ProcessExitWaiter;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;

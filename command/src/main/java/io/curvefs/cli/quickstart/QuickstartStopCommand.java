@@ -1,6 +1,6 @@
 package io.curvefs.cli.quickstart;
 
-import io.curvefs.localcluster.CurvefsHome;
+import io.curvefs.client.process.CurvefsHome;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;

@@ -2,9 +2,9 @@ package io.curvefs.cli.quickstart;
 
 import io.curvefs.cli.mount.UmountCommand;
 import io.curvefs.client.mount.MountPointOperations;
+import io.curvefs.client.process.CurvefsHome;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.localcluster.CurvefsHome;
-import io.curvefs.localcluster.DirectoryTrees;
+import io.curvefs.runtime.io.DirectoryTrees;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.DirectoryNotEmptyException;

@@ -2,7 +2,6 @@ package io.curvefs.cli.quota;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.paths.DirectoryPathResolver;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.InterruptibleRunner;
@@ -12,6 +11,7 @@ import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.QuotaClient;
+import io.curvefs.client.paths.DirectoryPathResolver;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;

@@ -1,12 +1,12 @@
 package io.curvefs.cli.quota;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.paths.DirectoryPathResolver;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.QuotaClient.QuotaUsageReport;
+import io.curvefs.client.paths.DirectoryPathResolver;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.id.InodeId;

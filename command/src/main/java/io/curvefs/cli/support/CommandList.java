@@ -1,6 +1,6 @@
 package io.curvefs.cli.support;
 
-import io.curvefs.localcluster.CurvefsHome;
+import io.curvefs.client.process.CurvefsHome;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;

@@ -13,6 +13,7 @@ import io.curvefs.cli.cluster.ClientsCommand;
 import io.curvefs.cli.cluster.ClusterCommand;
 import io.curvefs.cli.cluster.TopCommand;
 import io.curvefs.cli.copy.CopyCommand;
+import io.curvefs.cli.csi.CsiCommand;
 import io.curvefs.cli.doctor.DoctorCommand;
 import io.curvefs.cli.dump.DumpCommand;
 import io.curvefs.cli.dump.LoadDumpCommand;
@@ -41,7 +42,6 @@ import io.curvefs.cli.support.SubcommandRunner;
 import io.curvefs.cli.trash.TrashCommand;
 import io.curvefs.cli.tree.RemoveCommand;
 import io.curvefs.cli.volume.VolumeCommand;
-import io.curvefs.csi.CsiCommand;
 import io.curvefs.runtime.io.HomeDirectory;
 import picocli.CommandLine.Command;
 

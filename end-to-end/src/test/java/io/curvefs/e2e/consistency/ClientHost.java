@@ -3,11 +3,11 @@ package io.curvefs.e2e.consistency;
 import static io.curvefs.localcluster.LocalClusterArguments.line;
 
 import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.process.CurvefsHome;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.KubeNode;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Shell;
-import io.curvefs.localcluster.CurvefsHome;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;

@@ -55,6 +55,7 @@ class ClassArchiveTest {
         Files.readAllLines(log).stream()
             .filter(contains("source: (shared|file:|jrt:)|[$]Lambda"))
             .toList();
+    assertThat(loaded).as("only the CSI driver needs gRPC").noneMatch(contains("^io[.]grpc[.]"));
     Predicate<String> ours = contains("^io[.]curvefs[.]");
     Predicate<String> jdk = contains("^(javax?|jdk|sun|com[.]sun)[.]");
     Predicate<String> lambda = contains("[$]Lambda");

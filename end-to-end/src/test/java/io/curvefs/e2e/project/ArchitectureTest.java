@@ -23,7 +23,7 @@ import com.tngtech.archunit.lang.ArchCondition;
 import com.tngtech.archunit.lang.ArchRule;
 import com.tngtech.archunit.lang.ConditionEvents;
 import com.tngtech.archunit.lang.SimpleConditionEvent;
-import io.curvefs.localcluster.CurvefsHome;
+import io.curvefs.client.process.CurvefsHome;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.PrefixListing;
 import java.time.Clock;
@@ -56,7 +56,8 @@ class ArchitectureTest {
   static final class DoNotIncludeMessages implements ImportOption {
     @Override
     public boolean includes(Location location) {
-      return !location.contains("/io/curvefs/proto/");
+      return !location.contains("/io/curvefs/proto/")
+          && !location.contains("/io/curvefs/csi/proto/");
     }
   }
 
@@ -80,11 +81,12 @@ class ArchitectureTest {
   private static final String CACHE = "io.curvefs.cache..";
   private static final String METASERVER = "io.curvefs.metaserver..";
   private static final String CLIENT = "io.curvefs.client..";
+  private static final String CSI = "io.curvefs.csi..";
   private static final String OURS = "io.curvefs..";
 
   /** The packages of the module {@code command}. */
   private static final String[] COMMAND = {
-    "io.curvefs.cli..", "io.curvefs.client.cli", "io.curvefs.csi..", "io.curvefs.localcluster.."
+    "io.curvefs.cli..", "io.curvefs.client.cli", "io.curvefs.localcluster.."
   };
 
   /** Subcommands and their nested classes, as opposed to the logic that shares their packages. */
@@ -198,6 +200,23 @@ class ArchitectureTest {
           .resideInAnyPackage(COMMAND);
 
   @ArchTest
+  static final ArchRule csiDriverDoesNotDependOnCommands =
+      noClasses()
+          .that()
+          .resideInAPackage(CSI)
+          .should()
+          .dependOnClassesThat()
+          .resideInAnyPackage(COMMAND);
+
+  @ArchTest
+  static final ArchRule onlyItsCommandUsesTheCsiDriver = only(CSI, CSI, "io.curvefs.cli.csi");
+
+  @ArchTest static final ArchRule onlyTheCsiDriverUsesGrpc = only("io.grpc..", CSI);
+
+  @ArchTest
+  static final ArchRule onlyTheCsiDriverUsesItsMessages = only("io.curvefs.csi.proto..", CSI);
+
+  @ArchTest
   static void eachPackageBelongsToOneModule(JavaClasses ours) {
     Map<String, Set<String>> modules = new TreeMap<>();
     for (JavaClass one : ours) {
@@ -223,7 +242,10 @@ class ArchitectureTest {
       noClasses()
           .that()
           .resideInAnyPackage(
-              "io.curvefs.cli.bench..", "io.curvefs.localcluster..", "io.curvefs.cli.quickstart..")
+              "io.curvefs.cli.bench..",
+              "io.curvefs.localcluster..",
+              "io.curvefs.client.process..",
+              "io.curvefs.cli.quickstart..")
           .should()
           .dependOnClassesThat()
           .resideInAnyPackage(
@@ -290,7 +312,7 @@ class ArchitectureTest {
                   "io.curvefs.cli.trash..",
                   "io.curvefs.client.trash..",
                   "io.curvefs.cli.quota..",
-                  "io.curvefs.cli.paths.."))
+                  "io.curvefs.client.paths.."))
           .should()
           .dependOnClassesThat(
               resideInAnyPackage(

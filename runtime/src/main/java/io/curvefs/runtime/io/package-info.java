@@ -1,4 +1,6 @@
-/** Durable operations on local files, and checksums. The package knows no stored format. */
+/**
+ * Operations on local files and directory trees, and checksums. The package knows no stored format.
+ */
 @NullMarked
 package io.curvefs.runtime.io;
 

@@ -1,12 +1,12 @@
 package io.curvefs.e2e.volume.crash;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.process.CurvefsHome;
 import io.curvefs.localcluster.ChildProcesses;
-import io.curvefs.localcluster.CurvefsHome;
-import io.curvefs.localcluster.DirectoryTrees;
 import io.curvefs.localcluster.ForcedUnmount;
 import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.localcluster.ShutdownCloser;
+import io.curvefs.runtime.io.DirectoryTrees;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

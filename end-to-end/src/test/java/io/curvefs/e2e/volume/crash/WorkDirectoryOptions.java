@@ -1,6 +1,6 @@
 package io.curvefs.e2e.volume.crash;
 
-import io.curvefs.localcluster.CurvefsHome;
+import io.curvefs.client.process.CurvefsHome;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

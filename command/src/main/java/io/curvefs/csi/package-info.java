@@ -1,9 +1,0 @@
-/**
- * The Container Storage Interface driver, which provides file system directories as Kubernetes
- * volumes. It changes directories through a metadata session and manages mounts from outside, and
- * depends on neither FUSE nor command options. See docs/operating/kubernetes.md for an overview.
- */
-@NullMarked
-package io.curvefs.csi;
-
-import org.jspecify.annotations.NullMarked;
