@@ -2,6 +2,7 @@ package io.curvefs.cli.mount;
 
 import io.curvefs.client.mount.MountProcess;
 import io.curvefs.client.mount.MountSourceAddress;
+import io.curvefs.client.mount.MountStartup;
 import io.curvefs.client.mount.SupervisorLink;
 import io.curvefs.client.mount.WorkerSuccession;
 import io.curvefs.client.mount.options.MountOptions;
@@ -145,7 +146,7 @@ public final class MountCommand implements Callable<Integer> {
     if (supervisor != null) {
       supervisor.startHeartbeats();
     }
-    return new MountProcess(source, directory, parsed, registry, notifier, succession);
+    return MountStartup.start(source, directory, parsed, registry, notifier, succession);
   }
 
   /**
@@ -155,7 +156,7 @@ public final class MountCommand implements Callable<Integer> {
    * @param supervisor passes them on to {@code curvefs upgrade}
    */
   private record LauncherNotifier(boolean isAwaited, @Nullable SupervisorLink supervisor)
-      implements MountProcess.StartupListener {
+      implements MountStartup.StartupListener {
     @Override
     public void onProgress() {
       if (isAwaited) {

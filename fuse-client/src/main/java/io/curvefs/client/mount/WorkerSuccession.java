@@ -94,7 +94,7 @@ public final class WorkerSuccession {
         MountTable.at(mountPoint)
             .filter(mounted -> mounted.isCurveFs() && mounted.isRootMount())
             .orElseThrow(() -> new IOException(mountPoint + " is not a CurveFS mount point"));
-    String fileSystem = MountProcess.rehearse(spec, entry.point(), options);
+    String fileSystem = MountSessions.rehearse(spec, entry.point(), options);
     progress.run();
     HandoverReceiver receiver = new HandoverReceiver(MountControlClient.containing(entry.point()));
     receiver.identity().requireFileSystem(fileSystem);

@@ -1,0 +1,435 @@
+package io.curvefs.client.mount;
+
+import io.curvefs.cache.page.PagePool;
+import io.curvefs.client.accesslog.AccessLog;
+import io.curvefs.client.activity.ActivitySampler;
+import io.curvefs.client.activity.JobAccounting;
+import io.curvefs.client.activity.JobLoadReporter;
+import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.file.UploadBacklog;
+import io.curvefs.client.file.WriteBackBacklogStats;
+import io.curvefs.client.fuse.jnr.FuseOptions;
+import io.curvefs.client.fuse.jnr.JnrFuseMount;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.mount.options.EffectiveSettings;
+import io.curvefs.client.mount.options.MemoryBudget;
+import io.curvefs.client.mount.options.MountOptions;
+import io.curvefs.client.mount.options.OptionWarnings;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.tree.TreeJobs;
+import io.curvefs.client.tree.TreeServices;
+import io.curvefs.client.vfs.KernelCacheTracker;
+import io.curvefs.client.vfs.Vfs;
+import io.curvefs.client.vfs.VfsOptions;
+import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.s3.S3ConnectionLimits;
+import io.curvefs.objectstore.s3.S3SettingsFiles;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.metrics.MeterValues;
+import io.curvefs.runtime.metrics.MetricsEndpoint;
+import io.curvefs.runtime.metrics.ProcessLabels;
+import io.curvefs.runtime.metrics.UsableMemory;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.time.WallClock;
+import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Builds the components of a mount in order, wires them together, and starts serving. */
+public final class MountStartup {
+  /** The start and the end of a mount are logged under one name. */
+  private static final Logger log = LoggerFactory.getLogger(MountProcess.class);
+
+  private static final Duration BUFFER_WAIT_MARGIN = Duration.ofSeconds(10);
+
+  private static final String OLDER_SERVERS =
+      "file locks apply to this host only, because some metaservers run an earlier"
+          + " version: upgrade them, then mount again";
+
+  private static final String NO_RESTARTS =
+      "this mount cannot be restarted after a crash, or upgraded in place: see its log";
+
+  private final MountSourceAddress spec;
+  private final Path mountPoint;
+  private final MountOptions options;
+  private final PrometheusMeterRegistry registry;
+  private final StartupListener listener;
+  private final WorkerSuccession succession;
+  private final @Nullable MountIdentity inherited;
+  private final long heapBytes = Runtime.getRuntime().maxMemory();
+  private final long memoryBytes = UsableMemory.bytes();
+  private final MountResources resources = new MountResources();
+  private final AtomicBoolean leaveBacklog = new AtomicBoolean();
+
+  /** Receives progress and warnings while a mount starts. */
+  public interface StartupListener {
+    /** Called periodically while a slow startup is making progress. */
+    void onProgress();
+
+    /** Reports, in one line, an option that was accepted but does not have its stated effect. */
+    void warning(String line);
+  }
+
+  /** The memory for file data, and the back end that uses it. */
+  private record DataLayer(
+      MemoryBudget budget,
+      PagePool pool,
+      DirtyMemoryLimiter writeBuffer,
+      KernelCacheTracker seen,
+      DataPath path) {}
+
+  /** The file system that FUSE serves, with the components that answer its control requests. */
+  private record VfsLayer(
+      Vfs vfs, InodeId root, MountWarmupController warmup, JobAccounting jobs) {}
+
+  private MountStartup(
+      MountSourceAddress spec,
+      Path mountPoint,
+      MountOptions options,
+      PrometheusMeterRegistry registry,
+      StartupListener listener,
+      WorkerSuccession succession) {
+    this.spec = spec;
+    this.mountPoint = mountPoint;
+    this.options = options;
+    this.registry = registry;
+    this.listener = listener;
+    this.succession = succession;
+    this.inherited = succession.inherited();
+  }
+
+  /**
+   * Mounts the file system or continues an inherited mount, which is serving requests when this
+   * returns.
+   *
+   * @param listener receives progress and warnings during startup
+   * @throws IOException with a one-line message that names the problem and the fix
+   */
+  public static MountProcess start(
+      MountSourceAddress spec,
+      Path mountPoint,
+      MountOptions options,
+      PrometheusMeterRegistry registry,
+      StartupListener listener,
+      WorkerSuccession succession)
+      throws IOException {
+    // A successor must not access the mount point: nobody would answer.
+    MountIdentity inherited = succession.inherited();
+    Path point =
+        inherited == null ? MountPointOperations.prepare(mountPoint) : inherited.entry().point();
+    MountPointOperations.requireOutside(point, options);
+    return new MountStartup(spec, point, options, registry, listener, succession).run(mountPoint);
+  }
+
+  private MountProcess run(Path mountPointAsGiven) throws IOException {
+    warn(OptionWarnings.of(options, heapBytes, memoryBytes));
+    ProcessLabels.registerMount(registry, spec.fileSystem(), mountPoint.toString(), options.site());
+    MountProcess mount = null;
+    try {
+      serveMetrics(mountPointAsGiven);
+      mount = mount();
+    } finally {
+      // A successor leaves the session and the journal to the next one.
+      if (mount == null && inherited == null) {
+        succession.end();
+        resources.closeAll();
+      }
+    }
+    log.info(
+        switch (succession.state().origin()) {
+          case MOUNT -> "{} is mounted on {}";
+          case CRASH -> "{} on {} is served again after a crash";
+          case UPGRADE -> "{} on {} is served again after a handover";
+        },
+        spec.display(),
+        mountPoint);
+    return mount;
+  }
+
+  private MountProcess mount() throws IOException {
+    Path accessLogFile = options.accessLog();
+    AccessLog accessLog =
+        accessLogFile == null ? null : openOptional(() -> accessLog(accessLogFile)).orElse(null);
+    MetaClient meta = openSession();
+    FileSystem fileSystem = meta.fileSystem();
+    if (inherited == null) { // a successor must serve even if the site was removed
+      MountSessions.requireSite(fileSystem, options);
+    } else {
+      inherited.requireFileSystem(fileSystem.getUuid());
+    }
+    boolean localLocks = chooseLocalLocks(meta);
+    NamespaceClient namespace = new NamespaceClient(meta, options.meta());
+    DataLayer data = openData(namespace, fileSystem);
+    VfsLayer files = openVfs(namespace, data, accessLog);
+    registerMetrics(meta, data, files.vfs(), accessLog);
+    JnrFuseMount fuse = openFuse(files, localLocks, accessLog);
+    MountTable.MountEntry entry =
+        inherited != null
+            ? inherited.entry()
+            : MountTable.at(mountPoint)
+                .orElseThrow(() -> new IOException(mountPoint + " was unmounted immediately"));
+    resources.add(ProcessMemory.startTrimming(data.path(), data.pool(), fuse::releaseBuffers));
+    if (succession.isSupervisionBroken()) {
+      warn(List.of(NO_RESTARTS));
+    }
+    succession.commit(
+        new MountIdentity(
+            entry,
+            fileSystem.getUuid(),
+            files.root(),
+            localLocks,
+            MountIdentity.fixedOptions(options)),
+        fuse);
+    fuse.start();
+    if (data.budget().streamBytes() > 0) {
+      KernelReadAheadTuner.raise(entry.device());
+    }
+    files.warmup().start();
+    return new MountProcess(
+        mountPoint,
+        entry,
+        succession,
+        fuse,
+        files.vfs(),
+        files.warmup(),
+        data.path().fileIoProvider(),
+        data.writeBuffer(),
+        resources,
+        leaveBacklog);
+  }
+
+  private void serveMetrics(Path mountPointAsGiven) throws IOException {
+    HostPort metrics = options.metrics();
+    if (metrics != null) {
+      openOptional(() -> MetricsEndpoint.start(metrics, registry, "option metrics"))
+          .ifPresent(
+              endpoint -> log.info("metrics of {} are at {}", mountPointAsGiven, endpoint.url()));
+    }
+  }
+
+  private MetaClient openSession() throws IOException {
+    MountState state = succession.state();
+    RetainedFiles files = new RetainedFiles(state, succession.isRestart());
+    S3SettingsFiles.byProperty().forEach(files::provide);
+    TokenSource tokens =
+        new RetainedTokens(
+            Objects.requireNonNullElse(options.meta().tokens(), TokenSource.of(null)),
+            spec.fileSystem(),
+            files);
+    return resources.add(
+        MountSessions.connect(
+            spec, mountPoint, options, options.meta().with(tokens), registry, state));
+  }
+
+  /** Returns whether file locks apply to this host only. A successor cannot change that. */
+  private boolean chooseLocalLocks(MetaClient meta) {
+    if (inherited != null) {
+      return inherited.localLocks();
+    }
+    if (!meta.supportsExtendedFeatures() && !options.localLocks()) {
+      warn(List.of(OLDER_SERVERS));
+    }
+    return options.localLocks() || options.noOpen() || !meta.supportsExtendedFeatures();
+  }
+
+  private DataLayer openData(NamespaceClient namespace, FileSystem fileSystem) throws IOException {
+    MemoryBudget budget =
+        MemoryBudget.of(options, heapBytes, memoryBytes, fileSystem.hasVolumeStorage());
+    PagePool pool = new MmapPageMemory(budget.totalBytes()).pool();
+    DirtyMemoryLimiter writeBuffer =
+        new DirtyMemoryLimiter(pool, budget.writeBytes(), bufferWaitTimeout(options));
+    KernelCacheTracker seen = new KernelCacheTracker(options.meta().knownFiles());
+    if (fileSystem.hasVolumeStorage()) {
+      warn(OptionWarnings.onVolumes(options));
+    }
+    DataPath path =
+        resources.add(
+            fileSystem.hasVolumeStorage()
+                ? new VolumeDataPath(namespace, options, writeBuffer, seen)
+                : new ObjectDataPath(
+                    namespace,
+                    mountPoint,
+                    options,
+                    budget,
+                    writeBuffer,
+                    seen,
+                    listener::onProgress));
+    warn(path.warnings());
+    UploadBacklog backlog = path.fileIoProvider().backlog();
+    namespace
+        .meta()
+        .reportJournalBytes(() -> backlog.staged().map(WriteBackBacklogStats::bytes).orElse(0L));
+    return new DataLayer(budget, pool, writeBuffer, seen, path);
+  }
+
+  private VfsLayer openVfs(
+      NamespaceClient namespace, DataLayer layer, @Nullable AccessLog accessLog)
+      throws IOException {
+    MetaClient meta = namespace.meta();
+    MemoryBudget budget = layer.budget();
+    DataPath path = layer.path();
+    FileIoProvider data = path.fileIoProvider();
+    InodeId root = inherited == null ? MountSessions.root(namespace, options) : inherited.root();
+    MountControlAuthorizer authorizer =
+        MountControlAuthorizer.ofThisProcess(root, namespace::attributes);
+    MountWarmupController warmup =
+        resources.add(
+            new MountWarmupController(
+                namespace,
+                path,
+                root,
+                authorizer,
+                mountPoint,
+                options,
+                budget.transferBytes(),
+                registry));
+    TreeJobs trees = new TreeJobs(options.readOnly(), options.acls());
+    JobAccounting jobs = new JobAccounting(Path.of("/proc"), System::nanoTime);
+    meta.reportJobLoads(new JobLoadReporter(jobs)::report);
+    // The VFS and its control handler need each other.
+    AtomicReference<Vfs> controlled = new AtomicReference<>();
+    MountControlHandler control =
+        new MountControlHandler(
+            path.location(),
+            accessLog == null ? "" : accessLog.file().toString(),
+            meta::isAuthenticated,
+            registry,
+            new ActivitySampler(
+                jobs,
+                () -> MeterValues.of(registry),
+                EffectiveSettings.of(options, budget),
+                path::memcachedDown),
+            data.backlog(),
+            authorizer,
+            warmup,
+            trees,
+            memoryOnly -> drop(path, Objects.requireNonNull(controlled.get()), memoryOnly),
+            () -> leaveBacklog.set(true),
+            succession);
+    VfsOptions vfsOptions =
+        new VfsOptions(
+            root,
+            options.readOnly(),
+            budget.streamBytes(),
+            options.listsSnapshots(),
+            options.strictLocks());
+    Vfs vfs = new Vfs(namespace, data, layer.seen(), control, vfsOptions);
+    controlled.set(vfs);
+    resources.add(vfs.reads()::closeUnopened);
+    resources.add(vfs.locks());
+    resources.add(trees).serve(new TreeServices(namespace, vfs, options.sourcePolicy()));
+    vfs.setOpenListener(warmup);
+    return new VfsLayer(vfs, root, warmup, jobs);
+  }
+
+  private static void drop(DataPath path, Vfs vfs, boolean memoryOnly) throws IOException {
+    path.drop(memoryOnly);
+    if (!memoryOnly) {
+      vfs.invalidateCaches();
+    }
+  }
+
+  private void registerMetrics(
+      MetaClient meta, DataLayer layer, Vfs vfs, @Nullable AccessLog accessLog) {
+    FileIoProvider data = layer.path().fileIoProvider();
+    layer.path().register(registry);
+    MountMetricsRegistrar statistics = new MountMetricsRegistrar(registry);
+    statistics.register(meta);
+    if (options.site() != null) {
+      meta.reportSiteReads(statistics::siteReads);
+    }
+    statistics.register(layer.writeBuffer(), vfs, accessLog);
+    statistics.register(data.backlog(), options.writeback());
+    statistics.register(data.siblings().directories());
+  }
+
+  private JnrFuseMount openFuse(VfsLayer files, boolean localLocks, @Nullable AccessLog accessLog)
+      throws IOException {
+    return new JnrFuseMount(
+        mountPoint,
+        files.vfs(),
+        new FuseOptions(
+            spec.display(),
+            options.meta().attributeTimeout(),
+            options.meta().negativeTimeout(),
+            options.readOnly(),
+            options.noOpen(),
+            options.passthrough() ? options.diskCache().directories() : List.of(),
+            options.allowOther(),
+            localLocks,
+            options.acls(),
+            options.idmap(),
+            options.threads(),
+            options.passed()),
+        WallClock.SYSTEM,
+        registry,
+        files.jobs(),
+        accessLog,
+        succession.state(),
+        succession.connection());
+  }
+
+  private void warn(List<String> lines) {
+    for (String line : lines) {
+      log.warn(line);
+      listener.warning(line);
+    }
+  }
+
+  /**
+   * Returns how long a write waits for buffer space. That must cover a PUT over a slow link, where
+   * many PUTs may finish at the same time, and a commit that is retried once in a new session.
+   */
+  private static Duration bufferWaitTimeout(MountOptions options) {
+    Duration put =
+        S3ConnectionLimits.DEFAULTS
+            .withTotalTimeout(options.objectStoreMax())
+            .progressingPutTimeout();
+    Duration commit = options.meta().operationMax().multipliedBy(2);
+    return (put.compareTo(commit) > 0 ? put : commit).plus(BUFFER_WAIT_MARGIN);
+  }
+
+  private AccessLog accessLog(Path file) throws IOException {
+    if (file.normalize().startsWith(mountPoint)) {
+      throw new IOException(
+          "option access_log="
+              + file
+              + " is inside the mount itself, so each line would log another request: choose another file");
+    }
+    try {
+      return AccessLog.open(file);
+    } catch (IOException e) {
+      throw new IOException("option access_log=" + file + " cannot be written: " + e, e);
+    }
+  }
+
+  private interface ComponentOpener<T> {
+    T open() throws IOException;
+  }
+
+  /** Opens a component that programs do not need, and whose failure must not prevent a restart. */
+  private <T extends AutoCloseable> Optional<T> openOptional(ComponentOpener<T> opener)
+      throws IOException {
+    try {
+      return Optional.of(resources.add(opener.open()));
+    } catch (IOException e) {
+      if (!succession.isRestart()) {
+        throw e;
+      }
+      log.warn("{}; continuing without this option until 'curvefs upgrade'", e.getMessage());
+      return Optional.empty();
+    }
+  }
+}
