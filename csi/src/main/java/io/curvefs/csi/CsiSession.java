@@ -6,9 +6,9 @@ import io.curvefs.client.meta.BatchClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.paths.DirectoryPathResolver;
-import io.curvefs.client.tree.RemoveJob;
-import io.curvefs.client.tree.SnapshotDirectory;
 import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.remove.RemoveJob;
+import io.curvefs.client.tree.snapshot.SnapshotDirectory;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -156,7 +156,9 @@ final class CsiSession implements AutoCloseable {
             .setName(ByteString.copyFromUtf8(path.substring(path.lastIndexOf('/') + 1)))
             .build();
     new TreeJobContext(JobCaller.ROOT, parent, JOB_THREADS)
-        .run(new RemoveJob(namespace, tree, (from, removed) -> {}).withSnapshots());
+        .run(
+            new RemoveJob(namespace, tree, (from, removed) -> {})
+                .withSnapshots(SnapshotDirectory.deleter(namespace)));
     if (find(path) != null) {
       throw new CsiException(
           Status.Code.FAILED_PRECONDITION,

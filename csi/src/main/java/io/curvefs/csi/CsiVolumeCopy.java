@@ -1,6 +1,6 @@
 package io.curvefs.csi;
 
-import io.curvefs.client.tree.SnapshotLayout;
+import io.curvefs.client.tree.snapshot.SnapshotLayout;
 import io.curvefs.csi.proto.Csi.VolumeContentSource;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;

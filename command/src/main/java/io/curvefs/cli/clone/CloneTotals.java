@@ -1,7 +1,7 @@
 package io.curvefs.cli.clone;
 
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.tree.CloneCounts;
+import io.curvefs.client.tree.clone.CloneCounts;
 import java.util.Map;
 
 /** What a clone has created, by the counter names of {@link CloneCounts}. */

@@ -1,7 +1,7 @@
 package io.curvefs.cli.clone;
 
 import io.curvefs.client.mount.ImportedDataXattrs;
-import io.curvefs.client.tree.CloneCounts;
+import io.curvefs.client.tree.clone.CloneCounts;
 import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -1,7 +1,7 @@
 package io.curvefs.cli.copy;
 
 import io.curvefs.client.mount.TreeJobHandle;
-import io.curvefs.client.tree.CopyStreamWriter;
+import io.curvefs.client.tree.copy.CopyStreamWriter;
 import io.curvefs.proto.CopyEntry;
 import java.io.BufferedOutputStream;
 import java.io.IOException;

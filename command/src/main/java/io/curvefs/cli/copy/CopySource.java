@@ -32,7 +32,7 @@ interface CopySource extends Closeable {
    * Reads the next data of the current entry into the start of the buffer. Only sparse entries have
    * gaps between segments.
    *
-   * @param buffer of {@link io.curvefs.client.tree.CopyStreamWriter#SEGMENT_BYTES_MAX} bytes
+   * @param buffer of {@link io.curvefs.client.tree.copy.CopyStreamWriter#SEGMENT_BYTES_MAX} bytes
    * @return null once all data is read and known to be complete
    */
   @Nullable Segment read(byte[] buffer) throws IOException;

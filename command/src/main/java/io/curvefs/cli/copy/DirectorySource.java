@@ -2,8 +2,8 @@ package io.curvefs.cli.copy;
 
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.mount.ImportedDataXattrs;
-import io.curvefs.client.tree.CopyRules;
-import io.curvefs.client.tree.CopyStreamWriter;
+import io.curvefs.client.tree.copy.CopyRules;
+import io.curvefs.client.tree.copy.CopyStreamWriter;
 import io.curvefs.proto.CopyEntry;
 import java.io.IOException;
 import java.nio.file.Path;

@@ -2,7 +2,7 @@ package io.curvefs.cli.copy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.client.tree.CopyRules;
+import io.curvefs.client.tree.copy.CopyRules;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Timestamp;

@@ -3,7 +3,7 @@ package io.curvefs.cli.copy;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.tree.CopyRules;
+import io.curvefs.client.tree.copy.CopyRules;
 import io.curvefs.proto.CopyEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;

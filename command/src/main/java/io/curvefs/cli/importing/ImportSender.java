@@ -1,7 +1,7 @@
 package io.curvefs.cli.importing;
 
 import io.curvefs.client.mount.TreeJobHandle;
-import io.curvefs.client.tree.ImportListing;
+import io.curvefs.client.tree.importing.ImportListing;
 import java.io.IOException;
 
 /** Streams the command's own listing to an import job. */

@@ -7,7 +7,7 @@ import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.client.tree.SnapshotDirectory;
+import io.curvefs.client.tree.snapshot.SnapshotDirectory;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeRequest;

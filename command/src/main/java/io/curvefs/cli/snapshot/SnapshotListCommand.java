@@ -8,7 +8,7 @@ import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.client.tree.SnapshotDirectory;
+import io.curvefs.client.tree.snapshot.SnapshotDirectory;
 import io.curvefs.proto.SnapshotInfo;
 import java.io.IOException;
 import java.nio.file.DirectoryStream;

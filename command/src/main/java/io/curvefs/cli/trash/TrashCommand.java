@@ -22,7 +22,7 @@ import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.trash.TrashRestorer;
 import io.curvefs.client.trash.TrashScope;
 import io.curvefs.client.trash.TrashTotals;
-import io.curvefs.client.tree.TrashRestoreJob;
+import io.curvefs.client.tree.trash.TrashRestoreJob;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Deleter;

@@ -4,7 +4,7 @@ import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.client.tree.TreeJobs;
+import io.curvefs.client.tree.control.TreeJobs;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;

@@ -4,7 +4,7 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.client.tree.CopyStreamWriter;
+import io.curvefs.client.tree.copy.CopyStreamWriter;
 import io.curvefs.proto.CopyEntry;
 import io.curvefs.proto.Inode;
 import java.io.ByteArrayInputStream;

@@ -3,7 +3,7 @@ package io.curvefs.cli.importing;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.client.tree.ImportFilter;
+import io.curvefs.client.tree.importing.ImportFilter;
 import io.curvefs.proto.ImportTree;
 import java.util.stream.Stream;
 import org.junit.jupiter.params.ParameterizedTest;

@@ -1,7 +1,8 @@
 package io.curvefs.simulation.views;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.tree.RemoveJob;
+import io.curvefs.client.tree.remove.RemoveJob;
+import io.curvefs.client.tree.snapshot.SnapshotDirectory;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
@@ -132,7 +133,7 @@ public final class ViewWorkload implements Workload {
     Snapshots.run(
         InodeId.ROOT,
         new RemoveJob(scenario.observer().namespace(), request, (parent, batch) -> {})
-            .withSnapshots());
+            .withSnapshots(SnapshotDirectory.deleter(scenario.observer().namespace())));
     holds.releaseBackups();
   }
 

@@ -5,12 +5,15 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.GetInodes;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.RemoveEntries;
+import java.io.IOException;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -59,6 +62,28 @@ public final class BatchRemover {
           .read(group.getKey(), read, 0)
           .getInodesList()
           .forEach(inode -> found.put(inode.getId(), inode));
+    }
+    return found;
+  }
+
+  /** Adds their inodes to listed entries, and leaves out those that no longer exist. */
+  public List<NamedInode> withInodes(List<DirectoryEntry> entries) throws IOException {
+    List<InodeId> elsewhere = new ArrayList<>();
+    for (DirectoryEntry entry : entries) {
+      if (entry.getInode().isEmpty()) {
+        elsewhere.add(new InodeId(entry.getDentry().getChild()));
+      }
+    }
+    Map<Long, Inode> fetched = inodes(elsewhere);
+    List<NamedInode> found = new ArrayList<>();
+    for (DirectoryEntry entry : entries) {
+      Inode inode =
+          entry.getInode().isEmpty()
+              ? fetched.get(entry.getDentry().getChild())
+              : Inode.parseFrom(entry.getInode());
+      if (inode != null) {
+        found.add(new NamedInode(entry.getName(), inode));
+      }
     }
     return found;
   }

@@ -148,6 +148,19 @@ public final class NamespaceClient {
     return directories.fetchChild(parent, name);
   }
 
+  /** Like {@link #fetchChild}, but returns null if the name does not exist. */
+  public @Nullable InodeId fetchChildOrNull(InodeId parent, ByteString name)
+      throws ErrorCodeException {
+    try {
+      return fetchChild(parent, name);
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) {
+        throw e;
+      }
+      return null;
+    }
+  }
+
   /** Whether a lease guarantees that the cached result of {@link #child} is current. */
   public boolean isLeased(InodeId parent, ByteString name) {
     return cache.leasedName(parent, name) != null;

@@ -2,7 +2,7 @@ package io.curvefs.client.mount;
 
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.tree.TreeJobs;
+import io.curvefs.client.tree.control.TreeJobs;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.client.warmup.WarmupXattrs;

@@ -3,7 +3,7 @@ package io.curvefs.client.mount;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.activity.ActivitySampler;
 import io.curvefs.client.file.UploadBacklog;
-import io.curvefs.client.tree.TreeJobs;
+import io.curvefs.client.tree.control.TreeJobs;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.id.InodeId;

@@ -13,7 +13,7 @@ import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.text.ProcFiles;
-import io.curvefs.client.tree.CallerProcess;
+import io.curvefs.client.tree.control.CallerProcess;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.OpenListener;
 import io.curvefs.client.warmup.MountWarmupNamespace;

@@ -1,7 +1,7 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.client.tree.TreeJobs;
+import io.curvefs.client.tree.control.TreeJobs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.SnapshotInfo;

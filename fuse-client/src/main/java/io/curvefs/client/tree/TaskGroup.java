@@ -56,7 +56,7 @@ public final class TaskGroup {
   }
 
   /** Waits for the result of another task of the job. Another worker may run meanwhile. */
-  <T extends @Nullable Object> T await(CompletableFuture<T> result) {
+  public <T extends @Nullable Object> T await(CompletableFuture<T> result) {
     if (!result.isDone()) {
       spareWorkers.release();
       result.join();

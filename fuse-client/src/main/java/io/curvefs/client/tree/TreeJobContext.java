@@ -74,7 +74,8 @@ public final class TreeJobContext {
     this(caller, directory, threads, () -> false);
   }
 
-  TreeJobContext(JobCaller caller, InodeId directory, int threads, BooleanSupplier isAbandoned) {
+  public TreeJobContext(
+      JobCaller caller, InodeId directory, int threads, BooleanSupplier isAbandoned) {
     this.caller = caller;
     this.directory = directory;
     this.isAbandoned = isAbandoned;
@@ -122,12 +123,13 @@ public final class TreeJobContext {
    *
    * @param countPrefix distinguishes its counters among those of this job
    */
-  TreeJobContext step(String countPrefix, InodeId start) {
+  public TreeJobContext step(String countPrefix, InodeId start) {
     return asStep(countPrefix, new TreeJobContext(caller, start, workers, this::isCancelled));
   }
 
   /** Like {@link #step}, but it runs to its end even if this job is cancelled. */
-  TreeJobContext uncancellableStep(String countPrefix, JobCaller credentials, InodeId start) {
+  public TreeJobContext uncancellableStep(
+      String countPrefix, JobCaller credentials, InodeId start) {
     return asStep(countPrefix, new TreeJobContext(credentials, start, workers));
   }
 
@@ -152,12 +154,12 @@ public final class TreeJobContext {
   }
 
   /** See {@link TreeJobInput#offer}. */
-  boolean offerInput(ByteString message) {
+  public boolean offerInput(ByteString message) {
     return input.offer(message);
   }
 
   /** The number of tasks that may run at once. */
-  int workers() {
+  public int workers() {
     return workers;
   }
 
@@ -166,7 +168,7 @@ public final class TreeJobContext {
   }
 
   /** Tells the command why the job is waiting; an empty reason ends the wait. */
-  void setWaiting(String reason) {
+  public void setWaiting(String reason) {
     waiting.set(reason);
   }
 
@@ -194,7 +196,7 @@ public final class TreeJobContext {
   }
 
   /** Sends a report that must not be dropped. Blocks until the command has room for it. */
-  void report(TreeProblem problem) throws ErrorCodeException {
+  public void report(TreeProblem problem) throws ErrorCodeException {
     try {
       while (!unreported.offer(shortened(problem), 100, TimeUnit.MILLISECONDS)) {
         checkCancelled();
@@ -209,7 +211,7 @@ public final class TreeJobContext {
    * Sends a message of any size to the command, in pieces. Blocks like {@link #report}, and ends
    * the task if the job is cancelled. For one thread at a time.
    */
-  void sendResult(MessageLite result) throws ErrorCodeException {
+  public void sendResult(MessageLite result) throws ErrorCodeException {
     checkCancelled();
     ByteString left = result.toByteString();
     do {
@@ -239,7 +241,7 @@ public final class TreeJobContext {
     }
   }
 
-  boolean isCancelled() {
+  public boolean isCancelled() {
     if (!cancelled && isAbandoned.getAsBoolean()) {
       cancel();
     }
@@ -251,7 +253,7 @@ public final class TreeJobContext {
     cancelled = true;
   }
 
-  void fail(Throwable cause) {
+  public void fail(Throwable cause) {
     TreeJobException described;
     if (cause instanceof TreeJobException known) {
       described = known;
@@ -271,7 +273,7 @@ public final class TreeJobContext {
     failure.compareAndSet(null, described);
   }
 
-  boolean isDone() {
+  public boolean isDone() {
     return done;
   }
 

@@ -3,7 +3,7 @@ package io.curvefs.client.fuse.jnr;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.tree.CallerProcess;
+import io.curvefs.client.tree.control.CallerProcess;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.client.vfs.Vfs;

@@ -1,0 +1,55 @@
+package io.curvefs.client.tree.clone;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.TreeReader;
+import io.curvefs.client.vfs.TreeSupport;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeContents;
+import java.io.IOException;
+import java.util.List;
+
+/**
+ * The steps in which cloning the live tree differs from building a snapshot. Thread-safe. A failed
+ * call may leave chunks marked as shared, which is harmless.
+ */
+public interface CloneMode {
+  TreeReader source();
+
+  /** The client that creates and changes the copies. */
+  NamespaceClient destination();
+
+  TreeSupport trees();
+
+  /** Whether sources can change meanwhile, so that each copy must be verified. */
+  boolean isLive();
+
+  /** Ensures that the source includes what this mount has written to a file, or fails. */
+  void requireFlushed(InodeId file) throws IOException;
+
+  CloneTemplate template(ByteString name, InodeContents original) throws ErrorCodeException;
+
+  boolean copiesXattr(Inode original, ByteString name);
+
+  /** Whether a subdirectory is left out without a report. */
+  boolean omits(ByteString name, Inode directory) throws ErrorCodeException;
+
+  /** Creates an empty directory that only the caller can enter. */
+  InodeId makeDirectory(InodeId parent, ByteString name, Inode original) throws ErrorCodeException;
+
+  /**
+   * Marks the chunks of files as shared, once their inline blocks are in the bucket: an inline
+   * block can be read only through its own inode.
+   */
+  void share(List<InodeContents> originals) throws IOException;
+
+  /**
+   * Clones chunks that are too many for a batch into an empty file.
+   *
+   * @return the length of the copy
+   * @throws ErrorCodeException ENOENT if the source was deleted; EOPNOTSUPP if it keeps changing
+   */
+  long cloneData(Inode original, InodeId copy) throws IOException;
+}

@@ -1,0 +1,463 @@
+package io.curvefs.client.tree.control;
+
+import com.github.benmanes.caffeine.cache.Cache;
+import com.github.benmanes.caffeine.cache.Caffeine;
+import com.google.protobuf.ByteString;
+import com.google.protobuf.InvalidProtocolBufferException;
+import io.curvefs.client.job.JobScheduler;
+import io.curvefs.client.job.JobScheduler.JobQueue;
+import io.curvefs.client.meta.DeleterScope;
+import io.curvefs.client.state.HandoverParticipant;
+import io.curvefs.client.tree.TreeJob;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.TreeJobException;
+import io.curvefs.client.tree.TreeServices;
+import io.curvefs.client.tree.clone.CloneJob;
+import io.curvefs.client.tree.copy.CopyJob;
+import io.curvefs.client.tree.diff.SnapshotDiffJob;
+import io.curvefs.client.tree.importing.ImportJob;
+import io.curvefs.client.tree.importing.OpenSourceImportJob;
+import io.curvefs.client.tree.importing.SourceCheckJob;
+import io.curvefs.client.tree.inspect.InodeInfoJob;
+import io.curvefs.client.tree.inspect.QuotaLookupJob;
+import io.curvefs.client.tree.inspect.SummaryJob;
+import io.curvefs.client.tree.remove.RemoveJob;
+import io.curvefs.client.tree.restore.RollbackJob;
+import io.curvefs.client.tree.restore.SnapshotRestoreJob;
+import io.curvefs.client.tree.snapshot.SnapshotCreateJob;
+import io.curvefs.client.tree.snapshot.SnapshotDeleteJob;
+import io.curvefs.client.tree.snapshot.SnapshotLayout;
+import io.curvefs.client.tree.snapshot.SnapshotSearchJob;
+import io.curvefs.client.tree.trash.TrashListJob;
+import io.curvefs.client.tree.trash.TrashRestoreJob;
+import io.curvefs.client.vfs.ControlXattrs;
+import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Deleter;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.TreeRequest;
+import io.curvefs.proto.TreeStatus;
+import io.curvefs.runtime.time.ProgressClock;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Base64;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Runs the tree jobs of a mount, which commands control through extended attributes. The command
+ * chooses a random job id and appends it to each attribute's name. Thread-safe.
+ */
+public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoCloseable {
+  /** Set on a directory, to a {@code TreeRequest}. */
+  public static final String START = TREE_PREFIX + "start.";
+
+  /**
+   * Like {@link #START}, for a job that changes nothing on a read-only mount, where attributes can
+   * only be read. The id is followed by a dot and the request in Base64.
+   */
+  public static final String START_READING = TREE_PREFIX + "read.";
+
+  /**
+   * Set to the job's next input, or to nothing at its end. Fails with EBUSY while it is full. For a
+   * job that changes nothing it is read instead, with a dot and the input in Base64 after the id.
+   */
+  public static final String INPUT = TREE_PREFIX + "input.";
+
+  /** Set to anything, or read on a read-only mount. */
+  public static final String CANCEL = TREE_PREFIX + "cancel.";
+
+  /** Returns a {@code TreeStatus}. The job is forgotten once that says it is done. */
+  public static final String STATUS = TREE_PREFIX + "status.";
+
+  /**
+   * Returns a ticket for the inode, with which a request can name it. An inode number would not
+   * prove that the caller may search the directories above it.
+   *
+   * <p>A ticket from {@link #TREE_ADMIN_TICKET} can also be used as a job id. It then proves the
+   * privileges of a caller whose process the mount cannot see.
+   */
+  public static final String TICKET = TREE_PREFIX + "ticket";
+
+  /** Like {@link #TICKET}, but also for a caller whose groups and capabilities are unknown. */
+  public static final String BASIC_TICKET = TICKET + ".basic";
+
+  /**
+   * Followed by {@code BUCKET/PREFIX}. Returns a {@code FileSystem} with nothing but the endpoint
+   * and region of its own bucket, and the locations of the import sources that overlap that prefix
+   * at any endpoint.
+   */
+  public static final String LOCATIONS = TREE_PREFIX + "locations.";
+
+  /**
+   * Returns the inode's {@code SnapshotInfo}, which is empty unless it is the top of a snapshot.
+   */
+  public static final String SNAPSHOT = TREE_PREFIX + "snapshot";
+
+  public static final int THREADS_MAX = 256;
+
+  private static final Logger log = LoggerFactory.getLogger(TreeJobs.class);
+  private static final String ADMIN_TICKET_PREFIX = "admin-";
+  private static final int JOBS_MAX = 512;
+  private static final JobQueue QUEUE = new JobQueue(JOBS_MAX, TreeJobContext::newThread);
+  private static final int TICKETS_MAX = 10_000;
+
+  /** A job whose command has not been heard from for this long is cancelled. */
+  private static final Duration POLL_TIMEOUT = Duration.ofSeconds(30);
+
+  private static final Duration STOP_TIMEOUT = Duration.ofSeconds(10);
+
+  /** How long after its last call a command may still fetch a result before an upgrade. */
+  private static final Duration RESULT_TIMEOUT = Duration.ofSeconds(5);
+
+  private final boolean readOnly;
+  private final boolean acls;
+  private final JobScheduler<String, RunningJob> jobs =
+      new JobScheduler<>(JOBS_MAX, job -> job.caller.credentials().uid(), RunningJob::run);
+  private final Cache<String, InodeId> tickets;
+
+  /** Stops while the mount is paused, because no command can reach it then. */
+  private final ProgressClock clock;
+
+  private final ScheduledExecutorService timer =
+      Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("tree-clock", true));
+  private volatile @Nullable TreeServices services;
+
+  private final class RunningJob {
+    final CallerProcess caller;
+    final TreeJobContext context;
+    private final TreeJob job;
+    volatile long lastPoll = clock.nanos();
+    private volatile long nextCheck = System.nanoTime();
+
+    RunningJob(CallerProcess caller, InodeId directory, int threads, TreeJob job) {
+      this.caller = caller;
+      this.context =
+          new TreeJobContext(caller.credentials(), directory, threads, this::isAbandoned);
+      this.job = job;
+    }
+
+    void run() {
+      try {
+        context.run(job);
+      } catch (TreeJobException e) {
+        log.info("a tree job of user {} ended: {}", caller.credentials().uid(), e.getMessage());
+      }
+    }
+
+    /** Reads /proc at most ten times a second. */
+    boolean isAbandoned() {
+      long now = System.nanoTime();
+      if (now - nextCheck < 0) {
+        return false;
+      }
+      nextCheck = now + TimeUnit.MILLISECONDS.toNanos(100);
+      return clock.nanos() - lastPoll > POLL_TIMEOUT.toNanos() || caller.hasExited();
+    }
+  }
+
+  /**
+   * Creates the registry, which rejects jobs until {@link #serve} is called.
+   *
+   * @param acls whether the mount enforces ACLs
+   */
+  public TreeJobs(boolean readOnly, boolean acls) {
+    this(readOnly, acls, new ProgressClock(System::nanoTime));
+  }
+
+  TreeJobs(boolean readOnly, boolean acls, ProgressClock clock) {
+    this.readOnly = readOnly;
+    this.acls = acls;
+    this.clock = clock;
+    this.tickets =
+        Caffeine.newBuilder()
+            .maximumSize(TICKETS_MAX)
+            .ticker(clock::nanos)
+            .expireAfterWrite(POLL_TIMEOUT)
+            .build();
+  }
+
+  /** Whether getting or setting an attribute is a request to this class. */
+  public static boolean serves(String name, boolean sets) {
+    return name.startsWith(TREE_PREFIX) || (!sets && name.equals(TREE_ADMIN_TICKET));
+  }
+
+  public void serve(TreeServices mount) {
+    timer.scheduleWithFixedDelay(clock::recordProgress, 0, 1, TimeUnit.SECONDS);
+    services = mount;
+    mount.namespace().state().register(this);
+  }
+
+  /** Gives short jobs time to end before an upgrade. */
+  @Override
+  public void flushAhead() {
+    long deadline = System.nanoTime() + STOP_TIMEOUT.toNanos();
+    while (hasActiveJobs() && System.nanoTime() - deadline < 0) {
+      LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(20));
+    }
+  }
+
+  /** Jobs cannot be handed over, so they prevent an upgrade. */
+  @Override
+  public void prepare() throws IOException {
+    if (hasActiveJobs()) {
+      throw new IOException(
+          "a command such as 'curvefs copy' or 'curvefs remove' is running in the mount: try again when"
+              + " it has ended");
+    }
+  }
+
+  /** Whether a job is running, or its command has yet to fetch the result. */
+  boolean hasActiveJobs() {
+    long recently = clock.nanos() - RESULT_TIMEOUT.toNanos();
+    return jobs.all().stream()
+        .anyMatch(job -> !job.context.isDone() || job.lastPoll - recently > 0);
+  }
+
+  private TreeJob create(TreeRequest request, TreeServices mount) throws ErrorCodeException {
+    return switch (request.getKindCase()) {
+      case CLONE -> new CloneJob(mount, redeem(request.getClone().getSource()), request.getClone());
+      case REMOVE ->
+          new RemoveJob(mount.namespace(), request.getRemove(), mount.vfs().trees()::removed);
+      case CREATE_SNAPSHOT -> new SnapshotCreateJob(mount, request.getCreateSnapshot());
+      case DELETE_SNAPSHOT -> new SnapshotDeleteJob(mount, request.getDeleteSnapshot());
+      case COPY -> job -> new CopyJob(job, mount, request.getCopy()).run();
+      case IMPORT_OBJECTS -> new ImportJob(mount, request.getImportObjects());
+      case IMPORT_MOVED_OBJECTS -> new ImportJob(mount, request.getImportMovedObjects());
+      case LIST_TRASH -> new TrashListJob(mount.namespace());
+      case RESTORE_TRASH -> new TrashRestoreJob(mount, request.getRestoreTrash());
+      case IMPORT_OPEN_SOURCE -> new OpenSourceImportJob(mount, request.getImportOpenSource());
+      case CHECK_SOURCE -> new SourceCheckJob(mount, request.getCheckSource());
+      case DIFF_SNAPSHOT ->
+          new SnapshotDiffJob(mount, redeem(request.getDiffSnapshot().getSnapshot()));
+      case RESTORE_SNAPSHOT ->
+          new SnapshotRestoreJob(
+              mount,
+              redeem(request.getRestoreSnapshot().getSnapshot()),
+              request.getRestoreSnapshot().getName());
+      case ROLL_BACK ->
+          new RollbackJob(
+              mount, redeem(request.getRollBack().getSnapshot()), request.getRollBack());
+      case SEARCH_SNAPSHOTS -> new SnapshotSearchJob(mount.namespace());
+      case SUMMARIZE -> new SummaryJob(mount.namespace().meta());
+      case DESCRIBE_INODE -> new InodeInfoJob(mount.namespace().meta());
+      case FIND_QUOTA -> new QuotaLookupJob(mount.namespace().meta());
+      case KIND_NOT_SET -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
+    };
+  }
+
+  private InodeId redeem(String ticket) throws ErrorCodeException {
+    InodeId inode = tickets.asMap().remove(ticket);
+    if (inode == null) {
+      throw new ErrorCodeException(ErrorCode.EINVAL);
+    }
+    return inode;
+  }
+
+  @Override
+  public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
+      throws ErrorCodeException {
+    boolean isAdmin = name.equals(TREE_ADMIN_TICKET);
+    if (isAdmin || name.equals(TICKET) || name.equals(BASIC_TICKET)) {
+      TreeServices mount = services;
+      boolean rightsUnknown = caller.thread() == 0 && name.equals(TICKET);
+      if (mount == null || !mount.namespace().meta().supportsBatches() || rightsUnknown) {
+        throw new ErrorCodeException(ErrorCode.EOPNOTSUPP); // the command clones file by file
+      }
+      String ticket = (isAdmin ? ADMIN_TICKET_PREFIX : "") + UUID.randomUUID();
+      tickets.put(ticket, inode);
+      return ByteString.copyFromUtf8(ticket);
+    }
+    if (name.equals(SNAPSHOT)) {
+      Inode top = services().namespace().remover().inodes(List.of(inode)).get(inode.value());
+      return top == null ? ByteString.EMPTY : SnapshotLayout.infoOf(top).toByteString();
+    }
+    if (name.startsWith(LOCATIONS)) {
+      return locations(name.substring(LOCATIONS.length())).toByteString();
+    }
+    if (name.startsWith(START_READING)) {
+      NamedValue request = NamedValue.parse(name.substring(START_READING.length()));
+      // The caller may have come through a read-only bind mount of a writable mount.
+      start(caller, inode, request.id(), request.value(), false);
+      return ByteString.EMPTY;
+    }
+    if (name.startsWith(INPUT)) {
+      NamedValue input = NamedValue.parse(name.substring(INPUT.length()));
+      offerInput(caller, input.id(), input.value());
+      return ByteString.EMPTY;
+    }
+    if (name.startsWith(CANCEL)) {
+      find(caller, name.substring(CANCEL.length())).context.cancel();
+      return ByteString.EMPTY;
+    }
+    if (!name.startsWith(STATUS)) {
+      return null;
+    }
+    RunningJob job = find(caller, name.substring(STATUS.length()));
+    TreeStatus status = job.context.status();
+    if (status.getDone()) {
+      jobs.all().remove(job);
+    }
+    return status.toByteString();
+  }
+
+  private TreeServices services() throws ErrorCodeException {
+    TreeServices mount = services;
+    if (mount == null) {
+      throw new ErrorCodeException(ErrorCode.EBUSY);
+    }
+    return mount;
+  }
+
+  /** Omits the credentials and nonces, because every local user may ask. */
+  private FileSystem locations(String target) throws ErrorCodeException {
+    FileSystem latest = services().namespace().meta().latestFileSystem();
+    FileSystem.Builder reply = FileSystem.newBuilder().setName(latest.getName());
+    reply
+        .getObjectStoreBuilder()
+        .setEndpoint(latest.getObjectStore().getEndpoint())
+        .setRegion(latest.getObjectStore().getRegion());
+    for (ImportSource source : latest.getSourcesList()) {
+      String bucket = source.getStore().getBucket();
+      String path = bucket + "/" + source.getPrefix();
+      if (path.startsWith(target) || target.startsWith(path)) {
+        reply
+            .addSourcesBuilder()
+            .setPrefix(source.getPrefix())
+            .getStoreBuilder()
+            .setBucket(bucket)
+            .setEndpoint(source.getStore().getEndpoint());
+      }
+    }
+    return reply.build();
+  }
+
+  /** Never blocks, because the kernel holds the inode's lock during the call. */
+  @Override
+  public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
+      throws ErrorCodeException {
+    if (name.startsWith(START)) {
+      start(caller, inode, name.substring(START.length()), value, !readOnly);
+    } else if (name.startsWith(CANCEL)) {
+      find(caller, name.substring(CANCEL.length())).context.cancel();
+    } else if (name.startsWith(INPUT)) {
+      offerInput(caller, name.substring(INPUT.length()), value);
+    } else {
+      return false;
+    }
+    return true;
+  }
+
+  private void offerInput(CallerCredentials caller, String id, ByteString value)
+      throws ErrorCodeException {
+    TreeJobContext job = find(caller, id).context;
+    if (job.isDone()) {
+      throw new ErrorCodeException(ErrorCode.EBADF);
+    }
+    if (!job.offerInput(value)) {
+      throw new ErrorCodeException(ErrorCode.EBUSY); // the kernel turns EAGAIN into EOPNOTSUPP
+    }
+  }
+
+  private RunningJob find(CallerCredentials caller, String id) throws ErrorCodeException {
+    RunningJob job = jobs.get(id);
+    if (job == null || job.caller.credentials().uid() != caller.uid()) {
+      throw new ErrorCodeException(ErrorCode.EBADF);
+    }
+    job.lastPoll = clock.nanos();
+    return job;
+  }
+
+  /** Whether a job changes nothing. Its request must be shorter than 128 bytes. */
+  public static boolean isReadOnly(TreeRequest request) {
+    return request.hasDiffSnapshot()
+        || request.hasSearchSnapshots()
+        || request.hasListTrash()
+        || request.hasSummarize()
+        || request.hasDescribeInode()
+        || request.hasFindQuota();
+  }
+
+  /** A job's id and a value, both from the name of an attribute that is read. */
+  private record NamedValue(String id, ByteString value) {
+    static NamedValue parse(String text) throws ErrorCodeException {
+      int dot = text.indexOf('.');
+      if (dot < 0) {
+        throw new ErrorCodeException(ErrorCode.EINVAL);
+      }
+      try {
+        byte[] value = Base64.getDecoder().decode(text.substring(dot + 1));
+        return new NamedValue(text.substring(0, dot), ByteString.copyFrom(value));
+      } catch (IllegalArgumentException e) {
+        throw new ErrorCodeException(ErrorCode.EINVAL);
+      }
+    }
+  }
+
+  private void start(
+      CallerCredentials caller, InodeId directory, String id, ByteString value, boolean mayWrite)
+      throws ErrorCodeException {
+    TreeRequest request;
+    try {
+      request = TreeRequest.parseFrom(value);
+    } catch (InvalidProtocolBufferException e) {
+      throw new ErrorCodeException(ErrorCode.EINVAL);
+    }
+    if (!mayWrite && !isReadOnly(request)) {
+      throw new ErrorCodeException(ErrorCode.EROFS);
+    }
+    if (request.getThreads() < 1 || request.getThreads() > THREADS_MAX) {
+      throw new ErrorCodeException(ErrorCode.EINVAL);
+    }
+    jobs.all().removeIf(job -> job.context.isDone() && job.isAbandoned());
+    TreeServices mount = services;
+    if (mount == null || !jobs.hasRoomFor(caller.uid())) {
+      throw new ErrorCodeException(ErrorCode.EBUSY);
+    }
+    if (mount.namespace().state().currentRequest().isResent()) {
+      throw new ErrorCodeException(ErrorCode.EBADF); // the job may have died with an earlier worker
+    }
+    boolean isAdmin = id.startsWith(ADMIN_TICKET_PREFIX);
+    if (isAdmin && tickets.asMap().remove(id) == null) {
+      throw new ErrorCodeException(ErrorCode.EBADF); // an earlier worker may have issued it
+    }
+    TreeJob work =
+        mount.namespace().meta().supportsBatches() ? create(request, mount) : TreeJobs::reject;
+    Deleter deleter = isReadOnly(request) ? Deleter.getDefaultInstance() : caller.asDeleter();
+    RunningJob job =
+        new RunningJob(
+            CallerProcess.of(caller, isAdmin, acls),
+            directory,
+            request.getThreads(),
+            context -> DeleterScope.run(deleter, () -> work.run(context)));
+    jobs.submit(id, job, QUEUE);
+  }
+
+  private static void reject(TreeJobContext job) throws ErrorCodeException {
+    throw new ErrorCodeException(
+        ErrorCode.EOPNOTSUPP,
+        "some metaservers run an earlier version, which does not support this command:"
+            + " upgrade all of them");
+  }
+
+  /** Cancels all jobs, and waits for their batches in flight. */
+  @Override
+  public void close() {
+    services = null;
+    timer.shutdownNow();
+    jobs.stop(job -> job.context.cancel());
+    jobs.awaitStopped(STOP_TIMEOUT, overdue -> {}); // each batch ends with its request's timeout
+  }
+}

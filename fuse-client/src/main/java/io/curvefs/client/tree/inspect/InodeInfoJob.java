@@ -1,0 +1,125 @@
+package io.curvefs.client.tree.inspect;
+
+import io.curvefs.client.inspect.MetadataConnection;
+import io.curvefs.client.inspect.SourceObjectRange;
+import io.curvefs.client.inspect.UncachedInodeReader;
+import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.tree.TreeJob;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ImportRecord;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeFacts;
+import io.curvefs.proto.Volume;
+import io.curvefs.slice.ImportSources;
+import io.curvefs.space.VolumeUri;
+import java.io.IOException;
+import java.util.HashSet;
+import java.util.Set;
+
+/**
+ * Describes an inode for {@code curvefs info}. Every caller gets what stat(2) returns and the
+ * location of the metadata; only one who may read the inode gets the location of its data. Fields
+ * are copied one by one, so that a new field of a message stays in the mount. Other hard links are
+ * not reported, because finding them takes a scan of all directory entries.
+ */
+public record InodeInfoJob(MetaClient meta) implements TreeJob {
+  @Override
+  public void run(TreeJobContext job) throws IOException {
+    MetadataConnection connection = MetadataConnection.of(meta);
+    FileSystem fileSystem = connection.latestRouting().getFileSystem();
+    UncachedInodeReader reads = new UncachedInodeReader(connection);
+    Inode inode = reads.inode(job.directory());
+    boolean isReadable = job.caller().may(inode, JobCaller.READ);
+    int group = reads.groupOf(job.directory());
+    InodeFacts.Builder facts =
+        InodeFacts.newBuilder()
+            .setInode(visible(inode, isReadable))
+            .setReadable(isReadable)
+            .setGroup(group)
+            .addAllMetaservers(reads.servers(group))
+            .setFileSystem(visible(fileSystem, isReadable));
+    job.sendResult(facts.build());
+    if (isReadable) {
+      Set<Integer> sentSources = new HashSet<>();
+      reads.chunks(inode, chunk -> job.sendResult(withSources(chunk, fileSystem, sentSources)));
+    }
+  }
+
+  private static Inode visible(Inode inode, boolean isReadable) {
+    Inode.Builder shown =
+        Inode.newBuilder()
+            .setId(inode.getId())
+            .setType(inode.getType())
+            .setMode(inode.getMode())
+            .setUid(inode.getUid())
+            .setGid(inode.getGid())
+            .setNlink(inode.getNlink())
+            .setLength(inode.getLength())
+            .setAllocated(inode.getAllocated())
+            .setAtime(inode.getAtime())
+            .setMtime(inode.getMtime())
+            .setCtime(inode.getCtime())
+            .setSymlinkTarget(inode.getSymlinkTarget());
+    if (isReadable) {
+      shown.setEntries(inode.getEntries()).setPoolSet(inode.getPoolSet());
+      if (inode.getExtras().hasImported()) {
+        ImportRecord record = inode.getExtras().getImported();
+        shown
+            .getExtrasBuilder()
+            .getImportedBuilder()
+            .setModified(record.getModified())
+            .setMaterialized(record.getMaterialized());
+      }
+    }
+    return shown.build();
+  }
+
+  private static FileSystem visible(FileSystem fileSystem, boolean isReadable) {
+    FileSystem.Builder shown = FileSystem.newBuilder().setName(fileSystem.getName());
+    if (!isReadable) {
+      return shown.build();
+    }
+    shown.setUuid(fileSystem.getUuid());
+    if (fileSystem.hasVolumeStorage()) {
+      shown.getVolumeStorageBuilder().setPoolSet(fileSystem.getVolumeStorage().getPoolSet());
+      for (Volume volume : fileSystem.getVolumeStorage().getVolumesList()) {
+        shown
+            .getVolumeStorageBuilder()
+            .addVolumesBuilder()
+            .setNumber(volume.getNumber())
+            .setUri(VolumeUri.redacted(volume.getUri()));
+      }
+    } else {
+      shown
+          .getObjectStoreBuilder()
+          .setEndpoint(fileSystem.getObjectStore().getEndpoint())
+          .setRegion(fileSystem.getObjectStore().getRegion())
+          .setBucket(fileSystem.getObjectStore().getBucket());
+    }
+    return shown.build();
+  }
+
+  private static InodeFacts withSources(
+      IndexedChunk chunk, FileSystem fileSystem, Set<Integer> sentSources) {
+    InodeFacts.Builder facts = InodeFacts.newBuilder().addChunks(chunk);
+    for (SourceObjectRange range : SourceObjectRange.of(chunk.getIndex(), chunk.getChunk())) {
+      if (sentSources.add(range.object().getSource())) {
+        ImportSources.find(fileSystem, range.object().getSource())
+            .ifPresent(
+                source ->
+                    facts
+                        .getFileSystemBuilder()
+                        .addSourcesBuilder()
+                        .setId(source.getId())
+                        .setPrefix(source.getPrefix())
+                        .getStoreBuilder()
+                        .setEndpoint(source.getStore().getEndpoint())
+                        .setBucket(source.getStore().getBucket()));
+      }
+    }
+    return facts.build();
+  }
+}

@@ -1,0 +1,20 @@
+package io.curvefs.client.tree.inspect;
+
+import io.curvefs.client.inspect.MetadataConnection;
+import io.curvefs.client.inspect.TaskProgressListener;
+import io.curvefs.client.inspect.UncachedInodeReader;
+import io.curvefs.client.inspect.UsageScan;
+import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.tree.TreeJob;
+import io.curvefs.client.tree.TreeJobContext;
+import java.io.IOException;
+
+/** Runs a {@link UsageScan} for {@code curvefs summary}, which adds up the records. */
+public record SummaryJob(MetaClient meta) implements TreeJob {
+  @Override
+  public void run(TreeJobContext job) throws IOException {
+    UncachedInodeReader reads = new UncachedInodeReader(MetadataConnection.of(meta));
+    new UsageScan(reads, job.caller(), job::sendResult)
+        .run(reads.inode(job.directory()), TaskProgressListener.NONE);
+  }
+}

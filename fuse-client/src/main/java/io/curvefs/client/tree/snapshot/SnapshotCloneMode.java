@@ -1,0 +1,212 @@
+package io.curvefs.client.tree.snapshot;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.InlineBlockDrain;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.SnapshotDirectoryRule;
+import io.curvefs.client.meta.TreeView;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.clone.CloneMode;
+import io.curvefs.client.tree.clone.CloneTemplate;
+import io.curvefs.client.vfs.FileCloner;
+import io.curvefs.client.vfs.TreeSupport;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Create;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.InlineBlock;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeContents;
+import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ShareChunks;
+import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.slice.ChunkLayout;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeoutException;
+
+/**
+ * Clones a view into immutable inodes that have all attributes of their sources.
+ *
+ * <p>Invariant: before a copy refers to an object, the object is in the bucket, and the live
+ * source's chunk is marked as shared if it still exists. Deleting either side then spares the
+ * other.
+ *
+ * @param snapshots the tree's own snapshot directory, which is left out
+ * @param unflushed the errors of the flush before the view, for files anywhere in the mount
+ */
+record SnapshotCloneMode(
+    TreeView source,
+    NamespaceClient destination,
+    TreeSupport trees,
+    TreeJobContext job,
+    InodeId snapshots,
+    Map<InodeId, String> unflushed)
+    implements CloneMode {
+  private static final int OWNER_ONLY = 0700;
+
+  @Override
+  public boolean isLive() {
+    return false;
+  }
+
+  @Override
+  public void requireFlushed(InodeId file) throws ErrorCodeException {
+    String failure = unflushed.get(file);
+    if (failure != null) {
+      throw new ErrorCodeException(ErrorCode.EIO, "cannot flush its latest writes: " + failure);
+    }
+  }
+
+  @Override
+  public CloneTemplate template(ByteString name, InodeContents original) {
+    NewEntry.Builder entry =
+        CloneTemplate.of(name, original, JobCaller.ROOT, 0).entry().toBuilder();
+    entry
+        .getInodeBuilder()
+        .getExtrasBuilder()
+        .setSnapshot(SnapshotLayout.markOf(original.getInode()));
+    CloneTemplate template = new CloneTemplate(original, entry.build(), false, 0);
+    InodeExtras extras = original.getInode().getExtras();
+    return extras.hasImported() ? template.withImportRecord(extras.getImported()) : template;
+  }
+
+  @Override
+  public boolean copiesXattr(Inode original, ByteString name) {
+    return CloneTemplate.mayCopy(JobCaller.ROOT, original, name);
+  }
+
+  @Override
+  public boolean omits(ByteString name, Inode directory) throws ErrorCodeException {
+    return SnapshotLayout.isExcluded(name, directory, directory.getId() == snapshots.value())
+        || SnapshotDirectoryRule.matches(source(), name, Attributes.of(directory));
+  }
+
+  @Override
+  public InodeId makeDirectory(InodeId parent, ByteString name, Inode original)
+      throws ErrorCodeException {
+    trees.chargeInode(parent);
+    Create.Builder create =
+        Create.newBuilder()
+            .setParent(parent.value())
+            .setName(name)
+            .setType(FileType.DIRECTORY)
+            .setMode(OWNER_ONLY)
+            .setUid(job.caller().uid())
+            .setGid(job.caller().gid())
+            .setSnapshot(SnapshotLayout.markOf(original));
+    return destination.mutator().create(create).id();
+  }
+
+  @Override
+  public void share(List<InodeContents> originals) throws IOException {
+    shareChunks(originals);
+    job.count(
+        SnapshotCounts.UNVERSIONED,
+        originals.stream().filter(SnapshotCloneMode::isUnversioned).count());
+  }
+
+  @Override
+  public long cloneData(Inode original, InodeId copy) throws IOException {
+    long length = original.getLength();
+    boolean isUnversioned = false;
+    for (long begin = 0, end; begin < length; begin = end) {
+      job.checkCancelled();
+      end = Math.min(length, begin + (long) FileCloner.CHUNKS_MAX * ChunkLayout.CHUNK_BYTES);
+      ReadReply chunks =
+          source.chunks(
+              new InodeId(original.getId()), ChunkLayout.chunkIndex(begin), FileCloner.CHUNKS_MAX);
+      if (chunks.getChunksCount() > 0 || end == length) {
+        InodeContents range =
+            InodeContents.newBuilder()
+                .setInode(original)
+                .addAllChunks(chunks.getChunksList())
+                .build();
+        shareChunks(List.of(range));
+        destination.commit(FileCloner.commit(chunks, begin, end).setInode(copy.value()));
+        isUnversioned |= isUnversioned(range);
+      }
+    }
+    job.count(SnapshotCounts.UNVERSIONED, isUnversioned ? 1 : 0);
+    return length;
+  }
+
+  /** Also marks chunks that are shared in the view, because the live rows may be newer. */
+  private void shareChunks(List<InodeContents> originals) throws IOException {
+    uploadInlineBlocks(originals);
+    List<ShareChunks> files = new ArrayList<>(originals.size());
+    for (InodeContents original : originals) {
+      if (original.getChunksCount() > 0) {
+        ShareChunks.Builder share = ShareChunks.newBuilder().setInode(original.getInode().getId());
+        original.getChunksList().forEach(chunk -> share.addIndexes(chunk.getIndex()));
+        files.add(share.build());
+      }
+    }
+    destination.batches().share(files);
+  }
+
+  /** A Raft group never uploads a block that the live file has dropped since the view. */
+  private void uploadInlineBlocks(List<InodeContents> originals) throws IOException {
+    List<InodeId> files = new ArrayList<>();
+    Set<Long> slices = new HashSet<>();
+    for (InodeContents original : originals) {
+      Set<Long> small = InlineBlockDrain.candidates(original.getChunksList());
+      if (!small.isEmpty()) {
+        files.add(new InodeId(original.getInode().getId()));
+        slices.addAll(small);
+      }
+    }
+    List<CompletableFuture<Void>> puts = new ArrayList<>();
+    for (InlineBlock block : source.inlineBlocks(files)) {
+      if (slices.contains(block.getSlice())) {
+        puts.add(Objects.requireNonNull(trees.sliceUploader()).upload(block));
+      }
+    }
+    await(CompletableFuture.allOf(puts.toArray(CompletableFuture<?>[]::new)));
+  }
+
+  /** The store's timeout bounds the wait. */
+  private void await(CompletableFuture<Void> puts) throws ErrorCodeException {
+    while (true) {
+      try {
+        destination.meta().scheduler().await(puts, Duration.ofMillis(100));
+        return;
+      } catch (TimeoutException e) {
+        job.checkCancelled();
+      } catch (ExecutionException e) {
+        throw new ErrorCodeException(
+            ErrorCode.EIO,
+            "cannot upload recent small writes to the bucket: " + RpcErrors.unwrap(e).getMessage());
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+        throw new ErrorCodeException(ErrorCode.EINTR);
+      }
+    }
+  }
+
+  private static boolean isUnversioned(InodeContents file) {
+    for (IndexedChunk chunk : file.getChunksList()) {
+      for (Extent extent : chunk.getChunk().getExtentsList()) {
+        if (extent.hasImported() && extent.getImported().getVersionId().isEmpty()) {
+          return true;
+        }
+      }
+    }
+    return false;
+  }
+}

@@ -1,0 +1,102 @@
+package io.curvefs.client.tree.snapshot;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.meta.BatchClient;
+import io.curvefs.client.meta.DirectoryPage;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.tree.TaskGroup;
+import io.curvefs.client.tree.TreeJob;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.copy.CopyRules;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.SnapshotInfo;
+import io.curvefs.proto.TreeProblem;
+import java.io.IOException;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+
+/**
+ * Reports the published snapshots below the job's directory, in no particular order. Enters only
+ * directories that the caller may list and search, and reports the others as skipped.
+ */
+public record SnapshotSearchJob(NamespaceClient namespace) implements TreeJob {
+  /** The count of visited directories. */
+  public static final String DIRECTORIES = "directories";
+
+  /** The link count of a directory without subdirectories. */
+  private static final int LEAF_LINKS = 2;
+
+  private static final ByteString SLASH = ByteString.copyFromUtf8("/");
+
+  @Override
+  public void run(TreeJobContext job) throws IOException {
+    Inode top = namespace.remover().inodes(List.of(job.directory())).get(job.directory().value());
+    if (top == null) {
+      throw new ErrorCodeException(ErrorCode.ENOENT);
+    }
+    search(job, top, ByteString.EMPTY);
+  }
+
+  private void search(TreeJobContext job, Inode directory, ByteString path) throws IOException {
+    job.count(DIRECTORIES, 1);
+    if (directory.getExtras().hasSnapshot()) {
+      return;
+    }
+    if (!job.caller().may(directory, JobCaller.READ | JobCaller.SEARCH)) {
+      if (directory.getNlink() > LEAF_LINKS) {
+        job.skip(path, ErrorCode.EACCES, "no permission to list the directory");
+      }
+      return;
+    }
+    if (path.size() > CopyRules.PATH_BYTES_MAX) {
+      job.skip(path, ErrorCode.ENAMETOOLONG, "");
+      return;
+    }
+    TaskGroup tasks = job.newGroup();
+    ByteString after = directory.getNlink() > LEAF_LINKS ? ByteString.EMPTY : null;
+    while (after != null) {
+      job.checkCancelled();
+      DirectoryPage page = list(new InodeId(directory.getId()), after);
+      Map<InodeId, ByteString> names = new HashMap<>();
+      for (DirectoryEntry entry : page.entries()) {
+        if (entry.getDentry().getType() == FileType.DIRECTORY) {
+          names.put(new InodeId(entry.getDentry().getChild()), entry.getName());
+        }
+      }
+      for (Inode child : namespace.remover().inodes(names.keySet()).values()) {
+        ByteString name = Objects.requireNonNull(names.get(new InodeId(child.getId())));
+        ByteString below = path.isEmpty() ? name : path.concat(SLASH).concat(name);
+        SnapshotInfo info = SnapshotLayout.infoOf(child);
+        if (info.getName().equals(name)) {
+          job.report(TreeProblem.newBuilder().setPath(below).setSnapshot(info).build());
+        } else {
+          tasks.run(() -> search(job, child, below));
+        }
+      }
+      after = page.resumeAfter();
+    }
+    tasks.join();
+  }
+
+  /** A directory that has been removed counts as empty. */
+  private DirectoryPage list(InodeId directory, ByteString after) throws ErrorCodeException {
+    try {
+      ReadReply page = namespace.batches().names(directory, after, BatchClient.ENTRIES);
+      return new DirectoryPage(page.getEntriesList(), page.getEnd());
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) {
+        throw e;
+      }
+      return new DirectoryPage(List.of(), true);
+    }
+  }
+}

@@ -1,0 +1,44 @@
+package io.curvefs.client.tree.trash;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.trash.TrashPathFinder;
+import io.curvefs.client.trash.TrashScope;
+import io.curvefs.client.tree.TreeJob;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.TrashSelection;
+import io.curvefs.proto.TreeProblem;
+import java.io.IOException;
+
+/** Reports what the caller deleted at or below the paths of the selection in the job's input. */
+public record TrashListJob(NamespaceClient namespace) implements TreeJob {
+  private static final int SELECTION_BYTES_MAX = 1 << 20;
+
+  @Override
+  public void run(TreeJobContext job) throws IOException {
+    byte[] input = job.input().readNBytes(SELECTION_BYTES_MAX + 1);
+    if (input.length > SELECTION_BYTES_MAX) {
+      throw new ErrorCodeException(ErrorCode.ENAMETOOLONG);
+    }
+    TrashSelection selection = TrashSelection.parseFrom(input);
+    TrashPathFinder finder = finder(namespace, job, selection);
+    for (ByteString path : selection.getPathsList()) {
+      finder.list(
+          path,
+          (found, line) ->
+              job.report(TreeProblem.newBuilder().setPath(found).setTrash(line).build()));
+    }
+  }
+
+  /** Returns a finder for what the job's caller may see below the job's directory. */
+  static TrashPathFinder finder(
+      NamespaceClient namespace, TreeJobContext job, TrashSelection selection)
+      throws ErrorCodeException {
+    return new TrashPathFinder(
+        namespace,
+        new TrashScope(
+            job.directory(), job.caller(), selection.getMountPointsList(), job::checkCancelled));
+  }
+}

@@ -1,0 +1,86 @@
+package io.curvefs.client.tree.trash;
+
+import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.trash.TrashEntry;
+import io.curvefs.client.trash.TrashRestorer;
+import io.curvefs.client.trash.TrashTotals;
+import io.curvefs.client.tree.TreeJob;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.TreeServices;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.TrashSelection;
+import io.curvefs.proto.TreeProblem;
+import java.io.IOException;
+import java.util.List;
+import java.util.Map;
+
+/**
+ * Restores what the caller deleted. Invariant: an entry is restored only if the caller could rename
+ * it to its destination, were it still in its former directory. It keeps its owner, mode and ACL.
+ */
+public record TrashRestoreJob(TreeServices mount, TrashSelection selection) implements TreeJob {
+  /** The names of the job's counts; see {@link TrashTotals}. */
+  public static final String FILES = "files";
+
+  public static final String DIRECTORIES = "directories";
+  public static final String BYTES = "bytes";
+
+  /** If the entries came from several removals: when the last one began, in seconds since 1970. */
+  public static final String LAST_REMOVAL = "last_removal";
+
+  /** The number of entries that were deleted before {@link #LAST_REMOVAL}. */
+  public static final String EARLIER = "earlier";
+
+  @Override
+  public void run(TreeJobContext job) throws IOException {
+    TrashRestorer restorer =
+        new TrashRestorer(
+            TrashListJob.finder(mount.namespace(), job, selection),
+            selection,
+            (directory, entries) -> link(job, directory, entries),
+            (path, reason) ->
+                job.report(TreeProblem.newBuilder().setPath(path).setErrno(reason.code()).build()));
+    restorer.run();
+    restorer
+        .lastRemoval()
+        .ifPresent(
+            last -> {
+              job.count(LAST_REMOVAL, last.start().getEpochSecond());
+              job.count(EARLIER, last.earlier());
+            });
+  }
+
+  private void link(TreeJobContext job, InodeId directory, List<TrashEntry> entries)
+      throws ErrorCodeException {
+    job.checkCancelled();
+    InodeId former = entries.get(0).parent();
+    Map<Long, Inode> current = mount.namespace().remover().inodes(List.of(former, directory));
+    Inode source = current.get(former.value());
+    Inode target = current.get(directory.value());
+    if (source == null || target == null || target.hasTrashed()) {
+      throw new ErrorCodeException(ErrorCode.ESTALE);
+    }
+    TrashTotals totals = TrashTotals.NONE;
+    for (TrashEntry entry : entries) {
+      if (!mayRename(job.caller(), entry, source, target)) {
+        throw new ErrorCodeException(ErrorCode.EACCES);
+      }
+      totals = totals.plus(entry.inode());
+    }
+    mount.vfs().trees().restore(directory, entries.stream().map(TrashEntry::inode).toList());
+    job.count(FILES, totals.files());
+    job.count(DIRECTORIES, totals.directories());
+    job.count(BYTES, totals.bytes());
+  }
+
+  /** Applies the checks of rename(2). */
+  private static boolean mayRename(JobCaller caller, TrashEntry entry, Inode source, Inode target) {
+    boolean changesParent = entry.isDirectory() && source.getId() != target.getId();
+    return caller.mayUnlink(source, entry.inode().getUid())
+        && caller.may(target, JobCaller.WRITE | JobCaller.SEARCH)
+        && (!changesParent || caller.may(entry.inode(), JobCaller.WRITE));
+  }
+}

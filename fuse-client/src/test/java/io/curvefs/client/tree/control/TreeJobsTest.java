@@ -1,0 +1,115 @@
+package io.curvefs.client.tree.control;
+
+import static io.curvefs.id.InodeId.ROOT;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.client.tree.TreeServices;
+import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.proto.CopyTree;
+import io.curvefs.proto.TreeRequest;
+import io.curvefs.proto.TreeStatus;
+import io.curvefs.runtime.time.ProgressClock;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+@Timeout(120)
+class TreeJobsTest {
+  private record Caller(int uid, int gid, int thread) implements CallerCredentials {
+    @Override
+    public boolean isInGroup(int group) {
+      return group == gid;
+    }
+  }
+
+  private static final Caller CALLER = new Caller(0, 0, 0);
+
+  private static LocalCluster cluster;
+  private static LocalMount mount;
+
+  private final AtomicLong nanos = new AtomicLong();
+  private final Semaphore clockReads = new Semaphore(0);
+  private final ProgressClock clock =
+      new ProgressClock(
+          () -> {
+            clockReads.release();
+            return nanos.get();
+          });
+  private final TreeJobs jobs = new TreeJobs(false, false, clock);
+  private String unusedTicket;
+
+  @BeforeAll
+  static void mount(@TempDir Path directory) throws IOException {
+    cluster = LocalCluster.start(directory, 1, 1);
+    cluster.createFileSystem("jobs");
+    mount = new LocalMount(cluster, "jobs");
+  }
+
+  @AfterAll
+  static void unmount() throws IOException {
+    mount.close();
+    cluster.close();
+  }
+
+  @BeforeEach
+  void startJob() throws IOException {
+    jobs.serve(new TreeServices(mount.namespace, mount.vfs));
+    startCopy("running");
+    unusedTicket = jobs.get(CALLER, ROOT, TreeJobs.TREE_ADMIN_TICKET).toStringUtf8();
+  }
+
+  @AfterEach
+  void stopJobs() {
+    jobs.close();
+  }
+
+  /** The job waits for input until it is cancelled. */
+  private void startCopy(String id) throws IOException {
+    TreeRequest copy =
+        TreeRequest.newBuilder().setThreads(1).setCopy(CopyTree.getDefaultInstance()).build();
+    jobs.set(CALLER, ROOT, TreeJobs.START + id, copy.toByteString());
+  }
+
+  private TreeStatus poll() throws IOException {
+    return TreeStatus.parseFrom(jobs.get(CALLER, ROOT, TreeJobs.STATUS + "running"));
+  }
+
+  @Test
+  void jobs_and_tickets_survive_a_pause_of_the_mount() throws Exception {
+    nanos.addAndGet(TimeUnit.HOURS.toNanos(1));
+    clockReads.drainPermits();
+    clockReads.acquire(5); // the job checks its timeout several times a second
+
+    assertThat(poll().getDone()).isFalse();
+    startCopy(unusedTicket);
+  }
+
+  @Test
+  void jobs_and_tickets_time_out_while_the_mount_runs() throws Exception {
+    for (int second = 0; second <= 30; second++) {
+      nanos.addAndGet(TimeUnit.SECONDS.toNanos(1));
+      clock.recordProgress();
+    }
+    while (jobs.hasActiveJobs()) { // a poll would restart the timeout
+      Thread.sleep(20);
+    }
+
+    assertThat(poll().getFailure().getErrno()).isEqualTo(ErrorCode.EINTR.code());
+    assertThatThrownBy(() -> startCopy(unusedTicket))
+        .extracting("errorCode")
+        .isEqualTo(ErrorCode.EBADF);
+  }
+}

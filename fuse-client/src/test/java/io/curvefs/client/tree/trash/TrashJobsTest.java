@@ -1,0 +1,292 @@
+package io.curvefs.client.tree.trash;
+
+import static io.curvefs.id.InodeId.ROOT;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.meta.DeleterScope;
+import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.TreeServices;
+import io.curvefs.client.tree.remove.RemoveJob;
+import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Deleter;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Quota;
+import io.curvefs.proto.RemoveTree;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.TrashSelection;
+import io.curvefs.proto.TreeProblem;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Who deleted an entry, and who may list and restore it through a mount. */
+@Timeout(120)
+class TrashJobsTest {
+  private static final JobCaller ALICE = new JobCaller(1000, 1000, Set.of(), 0, true);
+  private static final JobCaller BOB = new JobCaller(1001, 1001, Set.of(), 0, true);
+
+  private static LocalCluster cluster;
+  private static LocalMount mount;
+  private static int number;
+
+  /** The directory of this test and its jobs, which everyone may write to. */
+  private InodeId top;
+
+  @BeforeAll
+  static void mount(@TempDir Path directory) throws IOException {
+    cluster = LocalCluster.start(directory, 1, 2);
+    cluster.setTrash(3600);
+    cluster.createFileSystem("trash");
+    mount = new LocalMount(cluster, "trash");
+  }
+
+  @AfterAll
+  static void unmount() throws IOException {
+    mount.close();
+    cluster.close();
+  }
+
+  @BeforeEach
+  void makeTop() throws IOException {
+    top = directory(JobCaller.ROOT, ROOT, "top" + ++number, 0777);
+  }
+
+  private static ByteString name(String text) {
+    return ByteString.copyFromUtf8(text);
+  }
+
+  private static InodeId make(JobCaller owner, InodeId parent, String name, FileType type, int mode)
+      throws IOException {
+    CallerIdentity identity = new CallerIdentity(owner.uid(), owner.gid());
+    return mount.vfs.entries().make(identity, parent, name(name), type, mode, 0).id();
+  }
+
+  private static InodeId directory(JobCaller owner, InodeId parent, String name, int mode)
+      throws IOException {
+    return make(owner, parent, name, FileType.DIRECTORY, mode);
+  }
+
+  private static InodeId file(JobCaller owner, InodeId parent, String name) throws IOException {
+    return make(owner, parent, name, FileType.REGULAR, 0600);
+  }
+
+  private static void as(JobCaller user, DeleterScope.Work<IOException> work) throws IOException {
+    DeleterScope.run(Deleter.newBuilder().setUid(user.uid()).setJob("slurm job 7").build(), work);
+  }
+
+  private static void unlink(JobCaller user, InodeId parent, String name) throws IOException {
+    as(user, () -> mount.vfs.entries().unlink(parent, name(name)));
+  }
+
+  private static void rmdir(JobCaller user, InodeId parent, String name) throws IOException {
+    as(user, () -> mount.vfs.entries().removeDirectory(parent, name(name)));
+  }
+
+  private static void deleteNewFile(JobCaller user, InodeId parent, String name)
+      throws IOException {
+    file(user, parent, name);
+    unlink(user, parent, name);
+  }
+
+  private static void chmod(InodeId inode, int mode) throws IOException {
+    mount.namespace.setAttributes(SetAttributes.newBuilder().setInode(inode.value()).setMode(mode));
+  }
+
+  private static TrashSelection.Builder select(String path) {
+    return TrashSelection.newBuilder().addPaths(name(path));
+  }
+
+  private List<TreeProblem> lines(JobCaller caller, TrashSelection.Builder selection)
+      throws IOException {
+    TreeJobContext job = new TreeJobContext(caller, top, 1);
+    job.offerInput(selection.build().toByteString());
+    job.offerInput(ByteString.EMPTY);
+    job.run(new TrashListJob(mount.namespace));
+    return job.status().getSkippedList();
+  }
+
+  private List<String> list(JobCaller caller, String path) throws IOException {
+    return lines(caller, select(path)).stream().map(line -> line.getPath().toStringUtf8()).toList();
+  }
+
+  /** Returns the failures. */
+  private List<Integer> restore(JobCaller caller, TrashSelection.Builder selection)
+      throws IOException {
+    TreeJobContext job = new TreeJobContext(caller, top, 1);
+    job.run(new TrashRestoreJob(new TreeServices(mount.namespace, mount.vfs), selection.build()));
+    return job.status().getSkippedList().stream().map(TreeProblem::getErrno).toList();
+  }
+
+  /** Lists a directory through the mount's caches. */
+  private static List<String> names(InodeId directory) throws IOException {
+    return mount.namespace.listWithAttributes(directory, ByteString.EMPTY).entries().stream()
+        .map(entry -> entry.name().toStringUtf8())
+        .toList();
+  }
+
+  @Test
+  void every_kind_of_removal_records_its_deleter() throws IOException {
+    deleteNewFile(ALICE, top, "unlinked");
+    directory(ALICE, top, "empty", 0755);
+    rmdir(ALICE, top, "empty");
+    file(ALICE, top, "replaced");
+    file(ALICE, top, "new");
+    as(ALICE, () -> mount.vfs.entries().rename(top, name("new"), top, name("replaced")));
+    InodeId tree = directory(ALICE, top, "tree", 0755);
+    for (int i = 0; i < 8; i++) {
+      file(ALICE, directory(ALICE, tree, "d" + i, 0755), "f");
+    }
+    RemoveTree remove = RemoveTree.newBuilder().setName(name("tree")).build();
+    as(
+        ALICE,
+        () ->
+            new TreeJobContext(ALICE, top, 4)
+                .run(new RemoveJob(mount.namespace, remove, (parent, entries) -> {})));
+
+    List<TreeProblem> lines = lines(ALICE, select(""));
+
+    assertThat(lines)
+        .extracting(line -> line.getPath().toStringUtf8() + " " + line.getTrash().getFiles())
+        .containsExactly("/empty 0", "/replaced 1", "/tree 8", "/unlinked 1");
+    assertThat(lines)
+        .extracting(line -> line.getTrash().getDeleter())
+        .allMatch(
+            deleter -> deleter.getJob().equals("slurm job 7") && !deleter.getHost().isEmpty());
+  }
+
+  @Test
+  void only_the_deleter_and_root_see_an_entry() throws IOException {
+    file(ALICE, top, "of-alice");
+    unlink(BOB, top, "of-alice");
+    file(ALICE, top, "unknown");
+    mount.vfs.entries().unlink(top, name("unknown"));
+    deleteNewFile(BOB, ROOT, "outside");
+
+    assertThat(list(ALICE, "")).isEmpty();
+    assertThat(restore(ALICE, select("/of-alice"))).containsExactly(ErrorCode.ENODATA.code());
+    assertThat(list(BOB, "")).containsExactly("/of-alice");
+    assertThat(list(new JobCaller(0, 0, null, 0, true), "")).isEmpty();
+    assertThat(list(JobCaller.ROOT, "")).containsExactly("/of-alice", "/unknown");
+    assertThat(list(JobCaller.ROOT, "/..")).isEmpty();
+  }
+
+  @Test
+  void a_restored_file_is_visible_at_once_with_its_owner_and_mode() throws IOException {
+    InodeId secret = file(ALICE, top, "secret");
+    InodeId own = directory(BOB, top, "own", 0700);
+    unlink(BOB, top, "secret");
+    assertThat(names(own)).isEmpty();
+
+    assertThat(restore(BOB, select("/secret").setTo(name("/own")))).isEmpty();
+
+    assertThat(names(own)).containsExactly("secret");
+    assertThat(mount.namespace.attributes(secret).nlink()).isEqualTo(1);
+    assertThat(BOB.may(mount.namespace.attributes(secret), JobCaller.READ)).isFalse();
+  }
+
+  @Test
+  void a_directory_comes_back_without_what_others_deleted_from_it() throws IOException {
+    InodeId shared = directory(ALICE, top, "shared", 0777);
+    deleteNewFile(ALICE, shared, "a");
+    deleteNewFile(BOB, shared, "b");
+    rmdir(BOB, top, "shared");
+
+    assertThat(list(BOB, "/shared")).containsExactly("/shared", "/shared/b");
+    assertThat(lines(BOB, select("")).get(0).getTrash().getFiles()).isEqualTo(1);
+    assertThat(restore(BOB, select("/shared"))).isEmpty();
+    assertThat(names(shared)).containsExactly("b");
+    assertThat(restore(ALICE, select(""))).isEmpty();
+    assertThat(names(shared)).containsExactly("a", "b");
+  }
+
+  @Test
+  void a_directory_that_became_private_hides_its_trash_also_once_it_is_deleted()
+      throws IOException {
+    InodeId outer = directory(ALICE, top, "outer", 0755);
+    deleteNewFile(BOB, directory(ALICE, outer, "inner", 0777), "f");
+    assertThat(list(BOB, "")).containsExactly("/outer/inner/f");
+
+    chmod(outer, 0711);
+    assertThatThrownBy(() -> list(BOB, "/outer")).hasMessageContaining("name a path below it");
+    assertThat(list(BOB, "")).isEmpty();
+    assertThat(list(BOB, "/outer/inner")).containsExactly("/outer/inner/f");
+
+    chmod(outer, 0700);
+    TrashSelection.Builder elsewhere = select("/outer/inner/f").setTo(name(""));
+    assertThatThrownBy(() -> list(BOB, "/outer/inner"))
+        .hasMessageContaining(ErrorCode.EACCES.text());
+    assertThat(restore(BOB, elsewhere)).containsExactly(ErrorCode.EACCES.code());
+
+    rmdir(ALICE, outer, "inner");
+    rmdir(ALICE, top, "outer");
+    assertThat(restore(BOB, elsewhere)).containsExactly(ErrorCode.ENODATA.code());
+  }
+
+  @Test
+  void a_restore_needs_the_permissions_of_a_rename() throws IOException {
+    InodeId source = directory(ALICE, top, "source", 0777);
+    directory(ALICE, top, "closed", 0755);
+    file(ALICE, source, "f");
+    unlink(BOB, source, "f");
+    directory(ALICE, source, "d", 0755);
+    rmdir(BOB, source, "d");
+    List<Integer> failures = new ArrayList<>();
+
+    failures.addAll(restore(BOB, select("/source/f").setTo(name("/closed"))));
+    failures.addAll(restore(BOB, select("/source/d").setTo(name(""))));
+    for (int mode : new int[] {0755, 01777}) {
+      chmod(source, mode);
+      failures.addAll(restore(BOB, select("/source/f")));
+      failures.addAll(restore(BOB, select("/source/f").setTo(name(""))));
+    }
+
+    assertThat(failures).hasSize(6).containsOnly(ErrorCode.EACCES.code());
+    chmod(source, 0777);
+    assertThat(restore(BOB, select("/source"))).isEmpty();
+    assertThat(names(source)).containsExactly("d", "f");
+  }
+
+  @Test
+  void removing_one_hard_link_gives_no_claim_to_the_file() throws IOException {
+    mount.vfs.entries().link(file(ALICE, top, "first"), top, name("second"));
+    unlink(BOB, top, "second");
+    unlink(ALICE, top, "first");
+
+    assertThat(list(BOB, "")).isEmpty();
+  }
+
+  @Test
+  void directories_under_other_mounts_are_left_alone() throws IOException {
+    deleteNewFile(ALICE, directory(ALICE, top, "covered", 0755), "f");
+
+    assertThat(lines(ALICE, select("").addMountPoints(name("covered")))).isEmpty();
+    assertThat(list(ALICE, "")).containsExactly("/covered/f");
+  }
+
+  @Test
+  void a_restore_stays_within_the_quota() throws IOException {
+    deleteNewFile(ALICE, top, "a");
+    deleteNewFile(ALICE, top, "b");
+    mount.meta.quotas().set(top, Quota.newBuilder().setInodesMax(1).build());
+    mount.namespace.invalidateAll();
+
+    assertThatThrownBy(() -> restore(ALICE, select("")))
+        .hasMessageContaining(ErrorCode.EDQUOT.text());
+    assertThat(names(top)).isEmpty();
+  }
+}
