@@ -2,16 +2,12 @@ package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.store.WriteSet;
-import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.FileSystem;
-import io.curvefs.proto.SetBackupIntervalRequest;
 import io.curvefs.proto.UpdateBucketBackups;
-import java.util.concurrent.CompletableFuture;
 
 /** Validates and applies the log entries that concern automatic backups. */
 final class BucketBackupChanges {
@@ -32,37 +28,13 @@ final class BucketBackupChanges {
     }
   }
 
-  static CompletableFuture<CoordinateReply> setInterval(
-      Coordinator coordinator, LeaderTerm term, SetBackupIntervalRequest request) {
-    return coordinator.read(
-        tables -> {
-          FileSystem fileSystem = tables.requireFileSystem(request.getFileSystem());
-          if (request.getSeconds() < 0) {
-            throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "the backup interval is too long");
-          }
-          if (request.getSeconds() == fileSystem.getBackupIntervalSeconds()) {
-            return CompletableFuture.completedFuture(CoordinateReply.getDefaultInstance());
-          }
-          requireBucket(fileSystem);
-          CoordinatorChange.Builder change = CoordinatorChange.newBuilder();
-          change
-              .getUpdateBucketBackupsBuilder()
-              .setFileSystem(fileSystem.getId())
-              .setIntervalSeconds(request.getSeconds());
-          return coordinator.change(
-              term,
-              raising(change, tables),
-              outcome -> tables.noSuchFileSystem(fileSystem.getName()));
-        });
-  }
-
-  private static CoordinatorChange.Builder raising(
+  static CoordinatorChange.Builder raising(
       CoordinatorChange.Builder change, CoordinatorTables tables) throws ErrorCodeException {
     return FormatVersionGate.VERSION_7.raising(
         change, tables, "automatic backups can be switched on");
   }
 
-  private static void requireBucket(FileSystem fileSystem) throws ErrorCodeException {
+  static void requireBucket(FileSystem fileSystem) throws ErrorCodeException {
     if (fileSystem.hasVolumeStorage()) {
       throw new ErrorCodeException(
           ErrorCode.WRONG_STATE,

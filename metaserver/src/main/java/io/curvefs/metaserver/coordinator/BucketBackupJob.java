@@ -3,14 +3,17 @@ package io.curvefs.metaserver.coordinator;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.proto.BackUpNowReply;
 import io.curvefs.proto.BackUpNowRequest;
 import io.curvefs.proto.BackupStatus;
 import io.curvefs.proto.CompletedBackup;
 import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FoundBackup;
+import io.curvefs.proto.SetBackupIntervalRequest;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
@@ -218,12 +221,36 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
     }
   }
 
+  CompletableFuture<CoordinateReply> setInterval(
+      LeaderTerm term, SetBackupIntervalRequest request) {
+    return coordinator.read(
+        tables -> {
+          FileSystem fileSystem = tables.requireFileSystem(request.getFileSystem());
+          if (request.getSeconds() < 0) {
+            throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "the backup interval is too long");
+          }
+          if (request.getSeconds() == fileSystem.getBackupIntervalSeconds()) {
+            return CompletableFuture.completedFuture(CoordinateReply.getDefaultInstance());
+          }
+          BucketBackupChanges.requireBucket(fileSystem);
+          CoordinatorChange.Builder change = CoordinatorChange.newBuilder();
+          change
+              .getUpdateBucketBackupsBuilder()
+              .setFileSystem(fileSystem.getId())
+              .setIntervalSeconds(request.getSeconds());
+          return coordinator.change(
+              term,
+              BucketBackupChanges.raising(change, tables),
+              outcome -> tables.noSuchFileSystem(fileSystem.getName()));
+        });
+  }
+
   /** Requests a backup or reports on it. Does not block. */
   synchronized CoordinateReply backUpNow(CoordinatorTables tables, BackUpNowRequest request)
       throws ErrorCodeException {
     FileSystem fileSystem = tables.requireFileSystem(request.getFileSystem());
     BucketBackupChanges.requireEligible(fileSystem);
-    ServerJoinLeaveHandler.requireAllReported(
+    ServerFeatureGate.requireAllReported(
         tables, ServerFeatures.FORMAT_7, "backups can be written to the bucket");
     Attempt attempt = attemptsOf(fileSystem).findOrRequest(request);
     if (!attempt.error.isEmpty()) {

@@ -87,7 +87,7 @@ record CacheClusterRequestHandler(Coordinator coordinator) {
   }
 
   private static CacheCluster checked(PutCacheClusterRequest request) throws ErrorCodeException {
-    CoordinatorJobRunner.requireValidName(request.getName(), "memcached cluster");
+    ResourceNames.requireValid(request.getName(), "memcached cluster");
     List<CacheServer> servers = request.getServersList();
     if (servers.isEmpty() || servers.size() > SERVERS_MAX) {
       throw bad(

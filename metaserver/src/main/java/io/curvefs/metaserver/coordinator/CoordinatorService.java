@@ -2,35 +2,23 @@ package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.coordinator.Coordinator.LeaderTerm;
 import io.curvefs.proto.Asker;
 import io.curvefs.proto.CacheCluster;
-import io.curvefs.proto.Client;
-import io.curvefs.proto.CloseSession;
-import io.curvefs.proto.CloseSessionRequest;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
-import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GetRouting;
-import io.curvefs.proto.HeartbeatRequest;
 import io.curvefs.proto.ListFsRequest;
-import io.curvefs.proto.OpenSession;
-import io.curvefs.proto.OpenSessionRequest;
-import io.curvefs.proto.RankJobsRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerBeatRequest;
 import io.curvefs.proto.Session;
-import io.curvefs.proto.SetTrash;
-import io.curvefs.proto.SetTrashRequest;
 import io.curvefs.runtime.auth.ClusterKey;
 import io.curvefs.runtime.auth.GrantChecks;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.slice.Sites;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
@@ -41,11 +29,11 @@ import org.jspecify.annotations.Nullable;
  * Thread-safe.
  */
 public final class CoordinatorService {
-  private static final int TRASH_SECONDS_MAX = 3653 * 24 * 3600;
 
   private final Coordinator coordinator;
-  private final CoordinatorJobRunner jobs;
-  private final SessionExpiryJob sessions;
+  private final FileSystemRequestHandler fileSystems;
+  private final BucketRequestHandler buckets;
+  private final SessionRequestHandler sessions;
   private final BalanceStepExecutor balance;
   private final BucketBackupJob backups;
   private final ReplicaMover moves;
@@ -70,7 +58,7 @@ public final class CoordinatorService {
   public CoordinatorService(
       Coordinator coordinator,
       CoordinatorJobRunner jobs,
-      SessionExpiryJob sessions,
+      SessionExpiryJob expiry,
       SmallWritesJob smallWrites,
       BalanceStepExecutor balance,
       BucketBackupJob backups,
@@ -81,9 +69,10 @@ public final class CoordinatorService {
     this.tokens = new TokenService(coordinator, key);
     this.rotation = new KeyRotationHandler(coordinator, tokens);
     this.coordinator = coordinator;
-    this.jobs = jobs;
-    this.sessions = sessions;
+    this.fileSystems = new FileSystemRequestHandler(coordinator, jobs);
+    this.buckets = new BucketRequestHandler(coordinator, jobs);
     this.smallWrites = new SmallWritesRequestHandler(coordinator, smallWrites);
+    this.sessions = new SessionRequestHandler(coordinator, expiry, this.smallWrites, tokens);
     this.balance = balance;
     this.backups = backups;
     this.moves = moves;
@@ -121,37 +110,35 @@ public final class CoordinatorService {
           coordinator.query(tables -> list(leaderTerm, tables, request.getListFs(), caller));
       case LIST_CLIENTS ->
           coordinator.query(
-              tables -> clients(leaderTerm, tables, request.getListClients(), caller));
+              tables ->
+                  sessions.clients(
+                      leaderTerm,
+                      tables,
+                      selectFileSystems(tables, request.getListClients().getName(), caller)));
       case RANK_JOBS ->
-          coordinator.query(tables -> rankJobs(leaderTerm, tables, request.getRankJobs(), caller));
+          coordinator.query(
+              tables ->
+                  SessionRequestHandler.rankJobs(
+                      leaderTerm,
+                      tables,
+                      selectFileSystems(tables, request.getRankJobs().getFileSystem(), caller),
+                      request.getRankJobs()));
       case CREATE_TOKEN -> tokens.create(leaderTerm, request.getCreateToken(), caller);
       case RECORD_KEY -> rotation.recordKey(leaderTerm, caller);
       case END_GRACE -> rotation.endGrace(leaderTerm);
       case LIST_TOKENS -> tokens.list();
       case REVOKE_TOKEN -> tokens.revoke(leaderTerm, request.getRevokeToken());
-      case CREATE_FS -> jobs.create(leaderTerm, request.getCreateFs());
+      case CREATE_FS -> fileSystems.create(leaderTerm, request.getCreateFs());
       case DELETE_FS -> {
         String name = request.getDeleteFs().getName();
         backups.requireNoLaterHistory(coordinator.tables().fileSystem(name));
-        yield jobs.delete(leaderTerm, name);
+        yield fileSystems.delete(leaderTerm, name);
       }
       case OPEN_SESSION ->
-          coordinator.read(tables -> open(leaderTerm, tables, request.getOpenSession(), caller));
-      case HEARTBEAT -> {
-        // also before the read barrier, which can be slow or fail on an overloaded server
-        int session = request.getHeartbeat().getSession();
-        if (session > 0) {
-          leaderTerm.leases().renew(new SessionId(session));
-        }
-        yield coordinator.read(
-            tables -> {
-              CoordinateReply reply = renew(leaderTerm, tables, request.getHeartbeat(), caller);
-              return smallWrites
-                  .recordWorker(leaderTerm, tables, request.getHeartbeat())
-                  .thenApply(recorded -> reply);
-            });
-      }
-      case CLOSE_SESSION -> close(leaderTerm, request.getCloseSession());
+          coordinator.read(
+              tables -> sessions.open(leaderTerm, tables, request.getOpenSession(), caller));
+      case HEARTBEAT -> sessions.heartbeat(leaderTerm, request.getHeartbeat(), caller);
+      case CLOSE_SESSION -> sessions.close(leaderTerm, request.getCloseSession());
       case SERVER_BEAT ->
           coordinator.read(
               tables -> handleServerHeartbeat(leaderTerm, tables, request.getServerBeat()));
@@ -168,7 +155,7 @@ public final class CoordinatorService {
                   SiteRequestHandler.list(
                       leaderTerm,
                       tables,
-                      selectFileSystems(tables, request.getListSites(), caller)));
+                      selectFileSystems(tables, request.getListSites().getName(), caller)));
       case ASSIGN_BLOCK_GROUPS -> volumes.assign(leaderTerm, request.getAssignBlockGroups());
       case RELEASE_BLOCK_GROUPS -> volumes.release(leaderTerm, request.getReleaseBlockGroups());
       case LIST_BLOCK_GROUPS -> volumes.list(request.getListBlockGroups());
@@ -178,21 +165,20 @@ public final class CoordinatorService {
           holds.renew(
               leaderTerm, request.getRenewHold().getFileSystem(), request.getRenewHold().getId());
       case GET_HOLDS -> coordinator.query(tables -> HoldService.get(tables, request.getGetHolds()));
-      case SET_TRASH -> setTrash(leaderTerm, request.getSetTrash());
-      case SET_BACKUP_INTERVAL ->
-          BucketBackupChanges.setInterval(coordinator, leaderTerm, request.getSetBackupInterval());
+      case SET_TRASH -> fileSystems.setTrash(leaderTerm, request.getSetTrash());
+      case SET_BACKUP_INTERVAL -> backups.setInterval(leaderTerm, request.getSetBackupInterval());
       case BACK_UP_NOW ->
           coordinator.query(tables -> backups.backUpNow(tables, request.getBackUpNow()));
       case FIND_BACKUPS ->
           coordinator.read(
               tables -> backups.findSameName(tables.requireFileSystem(request.getFindBackups())));
-      case SET_BUCKET_KEYS -> jobs.setKeys(leaderTerm, request.getSetBucketKeys());
-      case SET_READ_ONLY_KEYS -> jobs.setReadOnlyKeys(leaderTerm, request.getSetReadOnlyKeys());
+      case SET_BUCKET_KEYS -> buckets.setKeys(leaderTerm, request.getSetBucketKeys());
+      case SET_READ_ONLY_KEYS -> buckets.setReadOnlyKeys(leaderTerm, request.getSetReadOnlyKeys());
       case SET_BUCKET ->
           coordinator.read(
               tables -> {
                 smallWrites.requireDrainedForRelease(tables, request.getSetBucket());
-                return jobs.setBucket(leaderTerm, request.getSetBucket());
+                return buckets.setBucket(leaderTerm, request.getSetBucket());
               });
       case SET_SMALL_WRITES ->
           coordinator.read(
@@ -231,56 +217,19 @@ public final class CoordinatorService {
 
   /** Returns the named file system or, without a name, all that the caller's token covers. */
   private static List<FileSystem> selectFileSystems(
-      CoordinatorTables tables, ListFsRequest list, Asker caller) throws ErrorCodeException {
-    return list.getName().isEmpty()
+      CoordinatorTables tables, String name, Asker caller) throws ErrorCodeException {
+    return name.isEmpty()
         ? tables.fileSystems().stream()
             .filter(one -> GrantChecks.covers(caller.getGrant(), one.getId()))
             .toList()
-        : List.of(tables.requireFileSystem(list.getName()));
-  }
-
-  private CoordinateReply clients(
-      LeaderTerm leaderTerm, CoordinatorTables tables, ListFsRequest list, Asker caller)
-      throws ErrorCodeException {
-    CoordinateReply.Builder reply = KeyRotationHandler.withStatus(lease(tables), tables);
-    for (Client client : describeClients(leaderTerm, tables, list, caller)) {
-      reply.addClients(client.toBuilder().clearJobLoads());
-    }
-    return reply.build();
-  }
-
-  private static CoordinateReply rankJobs(
-      LeaderTerm leaderTerm, CoordinatorTables tables, RankJobsRequest request, Asker caller)
-      throws ErrorCodeException {
-    ListFsRequest list = ListFsRequest.newBuilder().setName(request.getFileSystem()).build();
-    return CoordinateReply.newBuilder()
-        .setJobRanking(JobRanker.rank(describeClients(leaderTerm, tables, list, caller), request))
-        .build();
-  }
-
-  private static List<Client> describeClients(
-      LeaderTerm leaderTerm, CoordinatorTables tables, ListFsRequest list, Asker caller)
-      throws ErrorCodeException {
-    List<Client> clients = new ArrayList<>();
-    for (FileSystem fileSystem : selectFileSystems(tables, list, caller)) {
-      for (Session session : tables.sessionsOf(fileSystem.getId())) {
-        clients.add(
-            leaderTerm
-                .leases()
-                .describe(new SessionId(session.getId()))
-                .setSession(leaderTerm.leases().withCurrentWorker(session))
-                .setFileSystem(fileSystem.getName())
-                .build());
-      }
-    }
-    return clients;
+        : List.of(tables.requireFileSystem(name));
   }
 
   private CoordinateReply list(
       Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, ListFsRequest list, Asker caller)
       throws ErrorCodeException {
     CoordinateReply.Builder reply = CoordinateReply.newBuilder();
-    for (FileSystem fileSystem : selectFileSystems(tables, list, caller)) {
+    for (FileSystem fileSystem : selectFileSystems(tables, list.getName(), caller)) {
       FileSystemStatus.Builder status = FileSystemStatus.newBuilder();
       backups.status(fileSystem).ifPresent(status::setBackup);
       reply.addFileSystems(
@@ -294,140 +243,6 @@ public final class CoordinatorService {
     return reply.setRouting(tables.routing()).build();
   }
 
-  /** Validates a trash retention period, which may be at most ten years. */
-  static void validateTrashSeconds(int seconds) throws ErrorCodeException {
-    if (seconds < 0 || seconds > TRASH_SECONDS_MAX) {
-      throw new ErrorCodeException(
-          ErrorCode.BAD_REQUEST,
-          "the trash retention period must be 0 to "
-              + TRASH_SECONDS_MAX
-              + " seconds, not "
-              + seconds);
-    }
-  }
-
-  private CompletableFuture<CoordinateReply> setTrash(
-      LeaderTerm leaderTerm, SetTrashRequest request) throws ErrorCodeException {
-    validateTrashSeconds(request.getSeconds());
-    String name = request.getFileSystem();
-    SetTrash.Builder set = SetTrash.newBuilder().setSeconds(request.getSeconds());
-    return coordinator.read(
-        tables -> {
-          set.setFileSystem(tables.requireFileSystem(name).getId());
-          return coordinator.change(
-              leaderTerm,
-              CoordinatorChange.newBuilder().setSetTrash(set),
-              outcome -> coordinator.tables().noSuchFileSystem(name));
-        });
-  }
-
-  private CompletableFuture<CoordinateReply> open(
-      LeaderTerm leaderTerm, CoordinatorTables tables, OpenSessionRequest request, Asker caller)
-      throws ErrorCodeException {
-    String name = request.getFileSystem();
-    FileSystem fileSystem = tables.requireFileSystem(name);
-    String expectedUuid = request.getUuid(); // older clients send no UUID
-    if (!expectedUuid.isEmpty() && !expectedUuid.equals(fileSystem.getUuid())) {
-      throw tables.noSuchFileSystem(name);
-    }
-    UnownedBucketMarker parked = UnownedBucketMarker.of(fileSystem);
-    if (parked != null
-        // a file system being loaded may have a session: the loader's
-        && parked.reason() == UnownedBucketMarker.Reason.RELEASED) {
-      throw new ErrorCodeException(ErrorCode.WRONG_STATE, parked.explain(name));
-    }
-    if (parked != null && parked.reason() == UnownedBucketMarker.Reason.REVOKED) {
-      // with this code, running mounts fail instead of waiting
-      throw new ErrorCodeException(ErrorCode.NO_SUCH_FILE_SYSTEM, parked.explain(name));
-    }
-    BucketOptionsGate.requireSupportedBy(request.getSession(), fileSystem);
-    // Without the setting, a downgrade of the worker is not logged, so support is not stored.
-    boolean inlineBlocks = request.getInlineBlocks() && fileSystem.hasSmallWrites();
-    smallWrites.requireAdmissible(fileSystem, inlineBlocks);
-    OpenSession.Builder open =
-        OpenSession.newBuilder()
-            .setSession(
-                request.getSession().toBuilder()
-                    .setFileSystem(fileSystem.getId())
-                    .setToken(caller.getGrant().getId())
-                    .setInlineBlocks(inlineBlocks)
-                    .setSince(coordinator.now()))
-            .setIdMin(IdFloors.session(tables, request.getIdMin(), coordinator.idSeconds()));
-    return coordinator.propose(
-        leaderTerm,
-        CoordinatorChange.newBuilder().setOpenSession(open),
-        outcome -> {
-          switch (outcome.getKind()) {
-            case DONE -> {
-              SessionId id = new SessionId(outcome.getId());
-              leaderTerm.leases().begin(id);
-              leaderTerm.leases().recordStatus(id, Client.newBuilder().setAsker(caller).build());
-            }
-            case NOT_DRAINED -> throw smallWrites.suspendForOlderClient(fileSystem);
-            case NOT_FOUND -> throw coordinator.tables().noSuchFileSystem(name);
-            default ->
-                throw new ErrorCodeException(
-                    ErrorCode.WRONG_STATE,
-                    "file system '" + name + "' is being created or deleted: try again later");
-          }
-          return lease(tables).setSession(outcome.getId()).build();
-        });
-  }
-
-  private CoordinateReply.Builder lease(CoordinatorTables tables) {
-    return CoordinateReply.newBuilder()
-        .setLeaseMillis(coordinator.sessionLease().toMillis())
-        .setRoutingEpoch(tables.cluster().getRoutingEpoch());
-  }
-
-  private CoordinateReply renew(
-      LeaderTerm leaderTerm, CoordinatorTables tables, HeartbeatRequest heartbeat, Asker caller)
-      throws ErrorCodeException, NotLeaderException {
-    boolean live = tables.isLive(heartbeat.getSession());
-    // another leader may have opened the session
-    if (!leaderTerm.equals(coordinator.leaderTerm())) {
-      throw new NotLeaderException(null);
-    }
-    if (!live || !leaderTerm.leases().renew(new SessionId(heartbeat.getSession()))) {
-      throw new ErrorCodeException(
-          ErrorCode.SESSION_EXPIRED, "session " + heartbeat.getSession() + " has expired");
-    }
-    Client.Builder status =
-        Client.newBuilder()
-            .setAsker(caller)
-            .setRoutingEpoch(heartbeat.getRoutingEpoch())
-            .setStagedBytes(heartbeat.getStagedBytes());
-    if (heartbeat.hasWorker()) {
-      status.setWorker(heartbeat.getWorker());
-    }
-    if (heartbeat.hasJobLoads()) {
-      status.setJobLoads(JobRanker.bounded(heartbeat.getJobLoads()));
-    }
-    leaderTerm.leases().recordStatus(new SessionId(heartbeat.getSession()), status.build());
-    SiteRequestHandler.count(leaderTerm, tables, heartbeat.getSession(), heartbeat.getSiteReads());
-    return lease(tables)
-        .setClosing(tokens.needsToken(caller))
-        .setOldToken(caller.getGrant().getOldKey())
-        .build();
-  }
-
-  private CompletableFuture<CoordinateReply> close(
-      LeaderTerm leaderTerm, CloseSessionRequest request) {
-    int session = request.getSession();
-    SiteRequestHandler.count(leaderTerm, coordinator.tables(), session, request.getSiteReads());
-    return coordinator
-        .propose(
-            leaderTerm,
-            CoordinatorChange.newBuilder()
-                .setCloseSession(CloseSession.newBuilder().setId(session)))
-        .thenApply(
-            outcome -> {
-              leaderTerm.leases().end(new SessionId(session));
-              sessions.wake();
-              return CoordinateReply.getDefaultInstance();
-            });
-  }
-
   private CompletableFuture<CoordinateReply> handleServerHeartbeat(
       LeaderTerm leaderTerm, CoordinatorTables tables, ServerBeatRequest heartbeat)
       throws ErrorCodeException {
@@ -439,7 +254,7 @@ public final class CoordinatorService {
           "its data directory belongs to cluster " + theirs + ", but this is cluster " + ours);
     }
     ServerJoinLeaveHandler.requireMember(tables, heartbeat.getServer());
-    ImportSourceRequestHandler.requireSupportedBy(heartbeat.getServer(), tables);
+    ServerFeatureGate.requireImportsSupportedBy(heartbeat.getServer(), tables);
     FormatVersionGate.requireSupportedBy(heartbeat.getServer(), tables);
     leaderTerm.reports().add(heartbeat);
     holds.expire(leaderTerm, tables);

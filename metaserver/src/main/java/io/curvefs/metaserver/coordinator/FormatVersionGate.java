@@ -33,7 +33,7 @@ enum FormatVersionGate {
   CoordinatorChange.Builder raising(
       CoordinatorChange.Builder change, CoordinatorTables tables, String what)
       throws ErrorCodeException {
-    ServerJoinLeaveHandler.requireAllReported(tables, feature, what);
+    ServerFeatureGate.requireAllReported(tables, feature, what);
     return change.setFormatVersion(Math.max(version, change.getFormatVersion()));
   }
 

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.coordinator;
 
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -8,6 +9,9 @@ import java.util.function.LongSupplier;
 
 /** When each open hold was last renewed, or first seen, in one leader term. Thread-safe. */
 final class HoldLeases {
+  /** An open hold expires unless it is renewed within this time. */
+  static final Duration LEASE = Duration.ofSeconds(60);
+
   private final LongSupplier nanoTime;
   private final Map<HoldKey, Long> renewedAt = new ConcurrentHashMap<>();
 
@@ -26,9 +30,7 @@ final class HoldLeases {
     long now = nanoTime.getAsLong();
     renewedAt.keySet().retainAll(open);
     return open.stream()
-        .filter(
-            hold ->
-                now - renewedAt.computeIfAbsent(hold, first -> now) > HoldService.LEASE.toNanos())
+        .filter(hold -> now - renewedAt.computeIfAbsent(hold, first -> now) > LEASE.toNanos())
         .toList();
   }
 }

@@ -16,7 +16,6 @@ import io.curvefs.proto.ObjectHold;
 import io.curvefs.proto.ObjectHolds;
 import io.curvefs.proto.PlaceHold;
 import io.curvefs.slice.HoldStates;
-import java.time.Duration;
 import java.util.HashSet;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -29,9 +28,6 @@ import org.slf4j.LoggerFactory;
  */
 record HoldService(Coordinator coordinator) {
   private static final Logger log = LoggerFactory.getLogger(HoldService.class);
-
-  /** An open hold expires unless it is renewed within this time. */
-  static final Duration LEASE = Duration.ofSeconds(60);
 
   /**
    * Places an open hold, and returns its id. The view must be taken afterwards. The same nonce gets

@@ -18,7 +18,6 @@ import io.curvefs.proto.PutSource;
 import io.curvefs.proto.PutSourceRequest;
 import io.curvefs.proto.RemoveSource;
 import io.curvefs.proto.RemoveSourceRequest;
-import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SourceUsers;
 import io.curvefs.runtime.auth.GrantChecks;
 import io.curvefs.slice.ImportSources;
@@ -261,8 +260,7 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
   }
 
   private static void requireSupport(CoordinatorTables tables) throws ErrorCodeException {
-    ServerJoinLeaveHandler.requireAllReported(
-        tables, ServerFeatures.IMPORTS, "files can be imported");
+    ServerFeatureGate.requireAllReported(tables, ServerFeatures.IMPORTS, "files can be imported");
   }
 
   /** Rejects a source among a file system's own objects, which garbage collection deletes. */
@@ -276,19 +274,6 @@ record ImportSourceRequestHandler(Coordinator coordinator) {
             ImportSources.url(source)
                 + " holds the blocks of a CurveFS file system, not files: mount that file system and use 'curvefs copy'");
       }
-    }
-  }
-
-  /** Rejects a metaserver that could not keep the imported files of the cluster correct. */
-  static void requireSupportedBy(ServerInfo server, CoordinatorTables tables)
-      throws ErrorCodeException {
-    if (server.getFeatures() < ServerFeatures.IMPORTS
-        && tables.fileSystems().stream().anyMatch(one -> one.getSourcesCount() > 0)) {
-      throw new ErrorCodeException(
-          ErrorCode.NO_MEMBER,
-          "the cluster has imported files, which the version of metaserver "
-              + server.getId()
-              + " does not support: upgrade it");
     }
   }
 }

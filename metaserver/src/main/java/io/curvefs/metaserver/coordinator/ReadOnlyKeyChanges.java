@@ -52,7 +52,7 @@ final class ReadOnlyKeyChanges {
     requireDistinct(keys, fileSystem.getObjectStore());
   }
 
-  /** One of the checks of {@link CoordinatorBucketClient}. */
+  /** One of the checks of {@code CoordinatorBucketClient}. */
   interface KeyCheck {
     void run(FileSystem fileSystem, BucketKeys keys) throws IOException;
   }

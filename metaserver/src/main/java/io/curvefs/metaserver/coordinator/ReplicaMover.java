@@ -129,7 +129,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
         BeginMove.newBuilder().setGroup(group).setRemove(from).setAdd(to).setReason(reason);
     return coordinator.read(
         tables -> {
-          ServerJoinLeaveHandler.requireAll(tables, ServerFeatures.MOVES, "replicas can be moved");
+          ServerFeatureGate.requireAll(tables, ServerFeatures.MOVES, "replicas can be moved");
           return coordinator.propose(
               reign,
               CoordinatorChange.newBuilder().setBeginMove(begin),

@@ -121,7 +121,7 @@ public final class ServerDrainer {
   private CompletableFuture<CoordinateReply> begin(
       LeaderTerm leaderTerm, CoordinatorTables tables, int id) {
     String older =
-        ServerJoinLeaveHandler.describeServersWithout(tables, ServerFeatures.REPLICA_MAINTENANCE);
+        ServerFeatureGate.describeServersWithout(tables, ServerFeatures.REPLICA_MAINTENANCE);
     if (!older.isEmpty()) {
       return RpcErrors.failedWith(
           ErrorCode.WRONG_STATE,

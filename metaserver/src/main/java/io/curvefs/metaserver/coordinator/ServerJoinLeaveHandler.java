@@ -11,7 +11,6 @@ import io.curvefs.proto.RegisterServer;
 import io.curvefs.proto.RemoveServer;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.rpc.LeaderClient;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 
@@ -32,9 +31,10 @@ record ServerJoinLeaveHandler(Coordinator coordinator) {
       LeaderTerm leaderTerm, CoordinatorChange.Builder change, ServerInfo server) {
     return coordinator.read(
         tables -> {
-          requireAll(tables, ServerFeatures.RAFT_PEER_NAMES, "servers can join and be removed");
+          ServerFeatureGate.requireAll(
+              tables, ServerFeatures.RAFT_PEER_NAMES, "servers can join and be removed");
           if (change.hasJoinServer()) {
-            ImportSourceRequestHandler.requireSupportedBy(server, tables);
+            ServerFeatureGate.requireImportsSupportedBy(server, tables);
             FormatVersionGate.requireSupportedBy(server, tables);
           }
           return coordinator
@@ -47,44 +47,6 @@ record ServerJoinLeaveHandler(Coordinator coordinator) {
   static CoordinatorChange.Builder register(ServerInfo server) {
     return CoordinatorChange.newBuilder()
         .setRegisterServer(RegisterServer.newBuilder().setServer(server));
-  }
-
-  /** Rejects an operation that needs a feature which some server lacks. */
-  static void requireAll(CoordinatorTables tables, int feature, String what)
-      throws ErrorCodeException {
-    String older = describeServersWithout(tables, feature);
-    if (!older.isEmpty()) {
-      throw new ErrorCodeException(
-          ErrorCode.WRONG_STATE,
-          what + " only when all metaservers run this version: upgrade " + older + " first");
-    }
-  }
-
-  /** Like {@link #requireAll}, but also rejects it while a member has never registered. */
-  static void requireAllReported(CoordinatorTables tables, int feature, String what)
-      throws ErrorCodeException {
-    requireAll(tables, feature, what);
-    Set<Integer> unregistered = tables.serversWithout(feature);
-    if (!unregistered.isEmpty()) {
-      throw new ErrorCodeException(
-          ErrorCode.WRONG_STATE,
-          what
-              + " only when all metaservers have reported their version: start those with the ids "
-              + unregistered
-              + " first");
-    }
-  }
-
-  /** Returns a human-readable list of the servers that lack a feature; empty if there are none. */
-  static String describeServersWithout(CoordinatorTables tables, int feature) {
-    return tables.servers().stream()
-        .filter(server -> server.getFeatures() < feature)
-        .map(ServerJoinLeaveHandler::text)
-        .collect(Collectors.joining(", "));
-  }
-
-  private static String text(ServerInfo server) {
-    return server.getId() + " at " + LeaderClient.address(server);
   }
 
   private ErrorCodeException toError(CoordinatorOutcome outcome, ServerInfo server) {
@@ -114,7 +76,7 @@ record ServerJoinLeaveHandler(Coordinator coordinator) {
                   + id
                   + ", only "
                   + tables.servers().stream()
-                      .map(ServerJoinLeaveHandler::text)
+                      .map(ServerFeatureGate::describe)
                       .collect(Collectors.joining(", ")));
     };
   }

@@ -84,7 +84,7 @@ record SiteRequestHandler(Coordinator coordinator) {
   }
 
   private static void validate(Site site, FileSystem fileSystem) throws ErrorCodeException {
-    CoordinatorJobRunner.requireValidName(site.getName(), "site");
+    ResourceNames.requireValid(site.getName(), "site");
     if (fileSystem.hasVolumeStorage()) {
       throw bad(
           "file system '%s' is on volumes: only a file system in a bucket can have sites"

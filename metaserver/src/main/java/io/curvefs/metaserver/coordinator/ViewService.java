@@ -170,7 +170,7 @@ public final class ViewService {
           boolean isRetried = failure != null && RpcErrors.hasCode(failure, ErrorCode.BUSY);
           coordinator
               .scheduler()
-              .after(isRetried ? Duration.ZERO : HoldService.LEASE)
+              .after(isRetried ? Duration.ZERO : HoldLeases.LEASE)
               .execute(() -> recent.remove(key, view));
         });
     return view;

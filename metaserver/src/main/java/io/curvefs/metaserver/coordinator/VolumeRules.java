@@ -162,7 +162,7 @@ final class VolumeRules {
       if (volume.getUuid().isEmpty()) {
         return "volume " + uri + " has no UUID: format it first";
       }
-      String nameProblem = CoordinatorJobRunner.nameProblem(volume.getPoolSet(), "pool set");
+      String nameProblem = ResourceNames.problem(volume.getPoolSet(), "pool set");
       if (nameProblem != null) {
         return nameProblem;
       }

@@ -59,7 +59,10 @@ class CoordinatorJobsTest extends CoordinatorFixture {
     CreateFsRequest request = CreateFsRequest.newBuilder().setName("a").setUuid("a").build();
     Coordinator.LeaderTerm reign = Objects.requireNonNull(coordinator.leaderTerm());
     List<CompletableFuture<CoordinateReply>> copies =
-        Stream.generate(() -> fileSystems.create(reign, request)).limit(20).toList();
+        Stream.generate(
+                () -> new FileSystemRequestHandler(coordinator, fileSystems).create(reign, request))
+            .limit(20)
+            .toList();
     bucketsAnswer.countDown();
     for (CompletableFuture<CoordinateReply> copy : copies) {
       copy.get(60, TimeUnit.SECONDS);

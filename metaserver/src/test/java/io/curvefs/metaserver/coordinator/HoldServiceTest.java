@@ -61,7 +61,7 @@ class HoldServiceTest {
     long abandoned = holds.placeForSnapshot(term, 1, 8).get();
     holds.expire(term, coordinator.tables());
 
-    advance(HoldService.LEASE.plusSeconds(1), renewed);
+    advance(HoldLeases.LEASE.plusSeconds(1), renewed);
     CoordinatorFixture.until(() -> !ids().contains(abandoned));
     assertThat(ids()).containsExactly(renewed);
     assertThatThrownBy(() -> holds.renew(term, 1, abandoned).get())
