@@ -1,7 +1,7 @@
 <included>
   <!-- Elections, and servers that are lost or return: told once each, also where the rest is told from WARN on. -->
   <logger name="io.curvefs.metaserver.raft.GroupStateMachine" level="${curvefs.log.level:-INFO}"/>
-  <logger name="io.curvefs.metaserver.coordinator.ServerLivenessMonitor" level="${curvefs.log.level:-INFO}"/>
+  <logger name="io.curvefs.metaserver.coordinator.membership.ServerLivenessMonitor" level="${curvefs.log.level:-INFO}"/>
   <!-- Administrative requests are always logged. -->
   <logger name="io.curvefs.metaserver.auth.AdminRequestLog" level="INFO"/>
   <!-- JRaft and bolt report every lost connection with a stack trace; our own code says what it means. -->

@@ -11,7 +11,7 @@ import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.metaserver.backup.BackupWriter;
 import io.curvefs.metaserver.backup.MetadataSnapshot;
-import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
+import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
 import io.curvefs.metaserver.hold.BackupHolds;
 import io.curvefs.proto.BackupHeader;
 import io.curvefs.proto.FileSystem;

@@ -4,7 +4,7 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.metaserver.coordinator.ServerFeatures;
+import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.Client;
 import io.curvefs.proto.Closure;
 import io.curvefs.proto.Grant;

@@ -4,7 +4,7 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.metaserver.coordinator.ServerFeatures;
+import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Grant;

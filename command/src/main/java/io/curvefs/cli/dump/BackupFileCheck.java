@@ -7,7 +7,7 @@ import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.metaserver.backup.BackupReader;
-import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
+import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.objectstore.ObjectStore;

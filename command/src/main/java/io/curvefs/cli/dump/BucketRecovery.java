@@ -6,7 +6,7 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.ServerVersions;
 import io.curvefs.metaserver.backup.BucketBackups;
-import io.curvefs.metaserver.coordinator.ServerFeatures;
+import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.BackupManifest;

@@ -17,7 +17,7 @@ import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.metaserver.backup.MetadataSnapshot;
-import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
+import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.proto.BackupHeader;
 import io.curvefs.proto.FileSystem;

@@ -4,7 +4,7 @@ import io.curvefs.cli.inspect.ObjectStoreCallPool;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.id.InodeId;
-import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
+import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
 import io.curvefs.metaserver.state.InlineBlockRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.objectstore.DataObjectKey;

@@ -12,7 +12,7 @@ import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.metaserver.backup.BucketBackups;
-import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
+import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
 import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.ObjectStore;

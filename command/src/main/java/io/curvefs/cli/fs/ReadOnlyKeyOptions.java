@@ -1,7 +1,7 @@
 package io.curvefs.cli.fs;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.metaserver.coordinator.ServerFeatures;
+import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.ServerInfo;
 import java.io.IOException;

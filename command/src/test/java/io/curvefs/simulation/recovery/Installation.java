@@ -6,7 +6,7 @@ import io.curvefs.metaserver.backup.BackupReader;
 import io.curvefs.metaserver.backup.BackupWriter;
 import io.curvefs.metaserver.backup.DataDirectoryRestorer;
 import io.curvefs.metaserver.backup.MetadataSnapshot;
-import io.curvefs.metaserver.coordinator.UnownedBucketMarker;
+import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
 import io.curvefs.metaserver.hold.BackupHolds;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.store.RowKeys;

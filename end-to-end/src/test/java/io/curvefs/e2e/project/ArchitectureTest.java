@@ -84,6 +84,10 @@ class ArchitectureTest {
   private static final String CSI = "io.curvefs.csi..";
   private static final String OURS = "io.curvefs..";
 
+  private static final String[] COORDINATOR_STATE = {
+    "io.curvefs.metaserver.coordinator.table..", "io.curvefs.metaserver.coordinator.leader.."
+  };
+
   /** The packages of the module {@code command}. */
   private static final String[] COMMAND = {
     "io.curvefs.cli..", "io.curvefs.client.cli", "io.curvefs.localcluster.."
@@ -172,6 +176,17 @@ class ArchitectureTest {
       mayDependOnlyOn(
           new String[] {"io.curvefs.metaserver.balance.."},
           new String[] {"io.curvefs.id..", "io.curvefs.metaserver.balance.."});
+
+  /** With {@link #packagesFormNoCycle}, this also keeps the tables independent of the leader. */
+  @ArchTest
+  static final ArchRule coordinatorStateDoesNotDependOnHandlersOrJobs =
+      noClasses()
+          .that()
+          .resideInAnyPackage(COORDINATOR_STATE)
+          .should()
+          .dependOnClassesThat(
+              resideInAPackage("io.curvefs.metaserver.coordinator..")
+                  .and(not(resideInAnyPackage(COORDINATOR_STATE))));
 
   @ArchTest
   static final ArchRule onlyAdministrativeCommandsDependOnTheMetaserver =

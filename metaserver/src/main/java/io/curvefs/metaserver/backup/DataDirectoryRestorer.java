@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.backup;
 
 import io.curvefs.id.RaftGroupId;
-import io.curvefs.metaserver.coordinator.ServerFeatures;
+import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.hold.RestoredHolds;
 import io.curvefs.metaserver.raft.InitialSnapshotWriter;
 import io.curvefs.metaserver.store.ReplicaRowStore;

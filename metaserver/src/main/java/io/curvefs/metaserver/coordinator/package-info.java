@@ -1,6 +1,6 @@
 /**
- * Raft group 0: file systems, sessions, servers, groups, and the jobs that create and delete file
- * systems.
+ * Raft group 0, the coordinator. This package authorizes its requests and dispatches them to the
+ * subpackages, none of which depends on it.
  */
 @NullMarked
 package io.curvefs.metaserver.coordinator;

@@ -2,7 +2,7 @@ package io.curvefs.metaserver.rebuild;
 
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.backup.DataDirectoryRestorer;
-import io.curvefs.metaserver.coordinator.CoordinatorStateMachine;
+import io.curvefs.metaserver.coordinator.table.CoordinatorStateMachine;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.RaftTags;
 import io.curvefs.metaserver.raft.StoppedReplicas;

@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.server;
 
-import io.curvefs.metaserver.coordinator.RaftPortProbe;
+import io.curvefs.metaserver.coordinator.membership.RaftPortProbe;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.rpc.HostPort;

@@ -1,6 +1,6 @@
 package io.curvefs.metaserver.server;
 
-import io.curvefs.metaserver.coordinator.RaftPortProbe;
+import io.curvefs.metaserver.coordinator.membership.RaftPortProbe;
 import io.curvefs.metaserver.node.DiskSpace;
 import io.curvefs.metaserver.raft.JRaftHost;
 import io.curvefs.metaserver.raft.RaftHost;

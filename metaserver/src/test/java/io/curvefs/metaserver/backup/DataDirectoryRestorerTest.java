@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.id.RaftGroupId;
-import io.curvefs.metaserver.coordinator.ServerFeatures;
+import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;

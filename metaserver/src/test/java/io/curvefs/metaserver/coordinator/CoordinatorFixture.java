@@ -3,6 +3,17 @@ package io.curvefs.metaserver.coordinator;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.coordinator.backup.BucketBackupJob;
+import io.curvefs.metaserver.coordinator.backup.ViewService;
+import io.curvefs.metaserver.coordinator.filesystem.CoordinatorBucketClient;
+import io.curvefs.metaserver.coordinator.filesystem.CoordinatorJobRunner;
+import io.curvefs.metaserver.coordinator.filesystem.SmallWritesJob;
+import io.curvefs.metaserver.coordinator.leader.Coordinator;
+import io.curvefs.metaserver.coordinator.membership.BalanceStepExecutor;
+import io.curvefs.metaserver.coordinator.membership.GroupAdminClient;
+import io.curvefs.metaserver.coordinator.membership.ReplicaMover;
+import io.curvefs.metaserver.coordinator.membership.ServerDrainer;
+import io.curvefs.metaserver.coordinator.session.SessionExpiryJob;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.BackUpNowRequest;
 import io.curvefs.proto.BucketKeys;
@@ -40,6 +51,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
@@ -51,39 +63,41 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A coordinator alone, whose groups and buckets do what a test wants. */
-abstract class CoordinatorFixture {
+public abstract class CoordinatorFixture {
   @TempDir Path directory;
 
   LoneGroup group;
-  Coordinator coordinator;
-  CoordinatorJobRunner fileSystems;
+  public Coordinator coordinator;
+  public CoordinatorJobRunner fileSystems;
   private SessionExpiryJob sessions;
-  SmallWritesJob smallWrites;
-  BucketBackupJob backups;
-  final AtomicLong backupNanos = new AtomicLong();
-  final Queue<Runnable> startedBackups = new ConcurrentLinkedQueue<>();
-  final AtomicLong smallWritesNanos = new AtomicLong();
+  public SmallWritesJob smallWrites;
+  public BucketBackupJob backups;
+  public final AtomicLong backupNanos = new AtomicLong();
+  public final Queue<Runnable> startedBackups = new ConcurrentLinkedQueue<>();
+  public final AtomicLong smallWritesNanos = new AtomicLong();
+  public final ScheduledExecutorService smallWritesThread =
+      Executors.newSingleThreadScheduledExecutor();
   private CoordinatorService service;
 
   /** Groups without a quorum. */
-  final Set<Integer> brokenGroups = ConcurrentHashMap.newKeySet();
+  public final Set<Integer> brokenGroups = ConcurrentHashMap.newKeySet();
 
   /** Sessions of whose end group 2 has heard. */
-  final Set<Integer> heard = ConcurrentHashMap.newKeySet();
+  public final Set<Integer> heard = ConcurrentHashMap.newKeySet();
 
   /** Names of file systems whose buckets refuse everything. */
-  final Set<String> brokenBuckets = ConcurrentHashMap.newKeySet();
+  public final Set<String> brokenBuckets = ConcurrentHashMap.newKeySet();
 
   /** Names of file systems that have an object. */
-  final Set<String> objects = ConcurrentHashMap.newKeySet();
+  public final Set<String> objects = ConcurrentHashMap.newKeySet();
 
   /** Buckets answer once it is open. */
-  volatile CountDownLatch bucketsAnswer = new CountDownLatch(0);
+  public volatile CountDownLatch bucketsAnswer = new CountDownLatch(0);
 
-  final AtomicInteger claims = new AtomicInteger();
+  public final AtomicInteger claims = new AtomicInteger();
 
   /** What happens when rows are dropped. */
-  volatile Runnable whenDropped = () -> {};
+  public volatile Runnable whenDropped = () -> {};
 
   private final CoordinatorBucketClient buckets =
       new CoordinatorBucketClient() {
@@ -141,7 +155,7 @@ abstract class CoordinatorFixture {
         }
       };
 
-  CompletableFuture<ParticipateReply> ask(
+  protected CompletableFuture<ParticipateReply> ask(
       RaftGroupId group, ParticipateRequest request, Deadline deadline) {
     if (brokenGroups.contains(group.value())) {
       return CompletableFuture.failedFuture(
@@ -156,16 +170,16 @@ abstract class CoordinatorFixture {
     return CompletableFuture.completedFuture(ParticipateReply.getDefaultInstance());
   }
 
-  CompletedBackup backUp(FileSystem fileSystem, LongConsumer rows) throws IOException {
+  protected CompletedBackup backUp(FileSystem fileSystem, LongConsumer rows) throws IOException {
     throw new IOException("no backup is expected");
   }
 
-  CompletableFuture<?> upload(RaftGroupId target, int fileSystem, Deadline deadline) {
+  protected CompletableFuture<?> upload(RaftGroupId target, int fileSystem, Deadline deadline) {
     return CompletableFuture.completedFuture(null);
   }
 
   @BeforeEach
-  void start() throws Exception {
+  protected void start() throws Exception {
     coordinator =
         new Coordinator(
             LeasePeriods.DEFAULT.session(), Scheduler.SYSTEM, WallClock.SYSTEM, System::nanoTime);
@@ -209,7 +223,7 @@ abstract class CoordinatorFixture {
             this::upload,
             WallClock.SYSTEM,
             smallWritesNanos::get,
-            Executors.newSingleThreadScheduledExecutor());
+            smallWritesThread);
     backups =
         new BucketBackupJob(
             coordinator,
@@ -254,7 +268,7 @@ abstract class CoordinatorFixture {
   }
 
   @AfterEach
-  void stop() {
+  protected void stop() {
     bucketsAnswer.countDown();
     sessions.close();
     smallWrites.close();
@@ -263,7 +277,7 @@ abstract class CoordinatorFixture {
     group.close();
   }
 
-  static void until(BooleanSupplier condition) {
+  public static void until(BooleanSupplier condition) {
     while (!condition.getAsBoolean()) {
       if (Thread.interrupted()) {
         throw new AssertionError("it has not come to that in time");
@@ -272,17 +286,17 @@ abstract class CoordinatorFixture {
     }
   }
 
-  CoordinateReply ask(CoordinateRequest.Builder request) throws Exception {
+  public CoordinateReply ask(CoordinateRequest.Builder request) throws Exception {
     return service.handle(request.build()).get(60, TimeUnit.SECONDS);
   }
 
-  void create(String name) throws Exception {
+  public void create(String name) throws Exception {
     ask(
         CoordinateRequest.newBuilder()
             .setCreateFs(CreateFsRequest.newBuilder().setName(name).setUuid(name)));
   }
 
-  void create(String name, String cacheCluster) throws Exception {
+  public void create(String name, String cacheCluster) throws Exception {
     ask(
         CoordinateRequest.newBuilder()
             .setCreateFs(
@@ -292,11 +306,11 @@ abstract class CoordinatorFixture {
                     .setCacheCluster(cacheCluster)));
   }
 
-  void delete(String name) throws Exception {
+  public void delete(String name) throws Exception {
     ask(CoordinateRequest.newBuilder().setDeleteFs(DeleteFsRequest.newBuilder().setName(name)));
   }
 
-  int open(String fileSystem) throws Exception {
+  public int open(String fileSystem) throws Exception {
     GetRouting routing = GetRouting.newBuilder().setFileSystem(fileSystem).build();
     String uuid =
         ask(CoordinateRequest.newBuilder().setGetRouting(routing))
@@ -309,13 +323,13 @@ abstract class CoordinatorFixture {
         .getSession();
   }
 
-  void close(int session) throws Exception {
+  public void close(int session) throws Exception {
     ask(
         CoordinateRequest.newBuilder()
             .setCloseSession(CloseSessionRequest.newBuilder().setSession(session)));
   }
 
-  void remove(CacheCluster cluster) throws Exception {
+  public void remove(CacheCluster cluster) throws Exception {
     ask(
         CoordinateRequest.newBuilder()
             .setRemoveCacheCluster(
@@ -324,23 +338,23 @@ abstract class CoordinatorFixture {
                     .setVersion(cluster.getVersion())));
   }
 
-  Routing routing(String fileSystem) throws Exception {
+  public Routing routing(String fileSystem) throws Exception {
     return ask(CoordinateRequest.newBuilder()
             .setGetRouting(GetRouting.newBuilder().setFileSystem(fileSystem)))
         .getRouting();
   }
 
-  long epochOfBeat(int session) throws Exception {
+  public long epochOfBeat(int session) throws Exception {
     return ask(CoordinateRequest.newBuilder()
             .setHeartbeat(HeartbeatRequest.newBuilder().setSession(session)))
         .getRoutingEpoch();
   }
 
-  void setBucket(SetBucketRequest.Builder request) throws Exception {
+  public void setBucket(SetBucketRequest.Builder request) throws Exception {
     ask(CoordinateRequest.newBuilder().setSetBucket(request));
   }
 
-  static Volume volume(int number, long blocks) {
+  public static Volume volume(int number, long blocks) {
     return Volume.newBuilder()
         .setNumber(number)
         .setUri("iscsi://user%secret@host/target/" + number)
@@ -350,7 +364,7 @@ abstract class CoordinatorFixture {
         .build();
   }
 
-  static CreateFsRequest.Builder onVolumes(String name, Volume... volumes) {
+  public static CreateFsRequest.Builder onVolumes(String name, Volume... volumes) {
     return CreateFsRequest.newBuilder()
         .setName(name)
         .setUuid(name)
@@ -361,7 +375,7 @@ abstract class CoordinatorFixture {
                 .addAllVolumes(List.of(volumes)));
   }
 
-  void create(CreateFsRequest.Builder request) throws Exception {
+  public void create(CreateFsRequest.Builder request) throws Exception {
     ask(CoordinateRequest.newBuilder().setCreateFs(request));
   }
 }

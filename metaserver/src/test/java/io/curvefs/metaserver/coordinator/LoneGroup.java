@@ -1,6 +1,8 @@
 package io.curvefs.metaserver.coordinator;
 
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.coordinator.leader.Coordinator;
+import io.curvefs.metaserver.coordinator.table.CoordinatorStateMachine;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
@@ -14,14 +16,14 @@ import java.nio.file.Path;
 import java.util.List;
 
 /** The coordinator's raft group on a real log, with one member, which soon leads. */
-final class LoneGroup implements AutoCloseable {
+public final class LoneGroup implements AutoCloseable {
   private static final RaftSettings SETTINGS = new RaftSettings(200, 3600, 0, 5_000);
 
   private final SharedRocksDbMemory resources = new SharedRocksDbMemory(16 << 20, 16 << 20);
   private final RaftHost host;
   private final RaftGroupReplica<CoordinatorOutcome> raft;
 
-  LoneGroup(Path directory, Coordinator coordinator) throws IOException {
+  public LoneGroup(Path directory, Coordinator coordinator) throws IOException {
     HostPort address = new HostPort("127.0.0.1", FreePorts.one());
     host =
         RaftHosts.start(

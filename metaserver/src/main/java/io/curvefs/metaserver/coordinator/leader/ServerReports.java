@@ -1,0 +1,237 @@
+package io.curvefs.metaserver.coordinator.leader;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.id.ServerId;
+import io.curvefs.metaserver.balance.ClusterPlacementState;
+import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
+import io.curvefs.metaserver.balance.ClusterPlacementState.ServerView;
+import io.curvefs.metaserver.balance.RebalanceStep;
+import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
+import io.curvefs.metaserver.coordinator.table.ServerFeatures;
+import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.GroupLoad;
+import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerInfo;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The latest server and group status from each metaserver's heartbeats. Approximate, and valid for
+ * one term. Thread-safe.
+ */
+public final class ServerReports {
+  private static final int COORDINATOR = 0;
+
+  /** A leadership claim older than this is ignored, because the server may be down. */
+  private static final Duration REPORT_MAX_AGE = Duration.ofSeconds(5);
+
+  /**
+   * Maximum number of log entries by which a member may lag the index in its leader's previous
+   * heartbeat.
+   */
+  private static final long MAX_LAG_ENTRIES = 10_000;
+
+  private final LongSupplier nanoTime;
+  private final long begun;
+
+  @GuardedBy("this")
+  private final Map<Integer, Report> reports = new HashMap<>();
+
+  @GuardedBy("this")
+  private final Map<Integer, GroupLoad> loads = new HashMap<>();
+
+  @GuardedBy("this")
+  private final Map<Integer, MovingAverageRate> operations = new HashMap<>();
+
+  /**
+   * One received heartbeat.
+   *
+   * @param groups the status of the server's replicas
+   * @param before their status in the previous heartbeat
+   */
+  private record Report(
+      long at,
+      ServerBeatRequest heartbeat,
+      Map<Integer, GroupLoad> groups,
+      Map<Integer, GroupLoad> before) {}
+
+  public ServerReports(LongSupplier nanoTime) {
+    this.nanoTime = nanoTime;
+    this.begun = nanoTime.getAsLong();
+  }
+
+  public synchronized void add(ServerBeatRequest heartbeat) {
+    long now = nanoTime.getAsLong();
+    int server = heartbeat.getServer().getId();
+    Report last = reports.get(server);
+    Map<Integer, GroupLoad> groups = new HashMap<>();
+    for (GroupLoad load : heartbeat.getGroupsList()) {
+      int group = load.getGroup();
+      groups.put(group, load);
+      if (load.getLeader()) {
+        loads.put(group, load);
+      }
+      GroupLoad before = last == null ? null : last.groups.get(group);
+      if (last != null && before != null) {
+        long more = load.getRequests() - before.getRequests();
+        operations
+            .computeIfAbsent(group, absent -> new MovingAverageRate())
+            .add(
+                more >= 0 ? more : load.getRequests(), // a restart has reset the counter
+                load.getLeader() ? now - last.at : 0,
+                now);
+      }
+    }
+    reports.put(server, new Report(now, heartbeat, groups, last == null ? Map.of() : last.groups));
+  }
+
+  public synchronized boolean haveAllReported(List<ServerInfo> servers) {
+    return reports.keySet().containsAll(servers.stream().map(ServerInfo::getId).toList());
+  }
+
+  public synchronized boolean hasReported(ServerId server) {
+    return reports.containsKey(server.value());
+  }
+
+  /** Returns whether the server's latest report lists a replica of the group. */
+  public synchronized boolean hasReplica(int server, int group) {
+    Report report = reports.get(server);
+    return report != null && report.groups.containsKey(group);
+  }
+
+  /**
+   * Returns whether all servers that reported recently have the routing of the given epoch or a
+   * later one.
+   */
+  public synchronized boolean allHaveRoutingEpoch(long epoch) {
+    long now = nanoTime.getAsLong();
+    return reports.values().stream()
+        .filter(report -> now - report.at < REPORT_MAX_AGE.toNanos())
+        .allMatch(report -> report.heartbeat.getRoutingEpoch() >= epoch);
+  }
+
+  /** Returns how long this server has been collecting reports. */
+  public Duration collectionTime() {
+    return Duration.ofNanos(nanoTime.getAsLong() - begun);
+  }
+
+  /** Returns the latest load reported by each group's leader. */
+  public synchronized Collection<GroupLoad> loads() {
+    return List.copyOf(loads.values());
+  }
+
+  /**
+   * Builds the balancing policy's view of the cluster.
+   *
+   * @param inFlight see {@link ClusterPlacementState#inFlight}
+   */
+  public synchronized ClusterPlacementState picture(
+      CoordinatorTables tables, List<RebalanceStep> inFlight) {
+    long now = nanoTime.getAsLong();
+    Map<Integer, List<Integer>> members = new TreeMap<>();
+    Set<Integer> eligibleServers = new TreeSet<>();
+    for (GroupInfo group : tables.groups()) {
+      members.put(group.getId(), group.getServersList());
+      eligibleServers.addAll(group.getServersList());
+    }
+    members.put(COORDINATOR, tables.coordinators());
+    eligibleServers.addAll(tables.coordinators());
+    // servers without replicas can be move destinations too
+    if (tables.serversWithout(ServerFeatures.MOVES).isEmpty()) {
+      tables.servers().forEach(server -> eligibleServers.add(server.getId()));
+    }
+    return new ClusterPlacementState(
+        servers(tables).stream()
+            .filter(server -> eligibleServers.contains(server.id().value()))
+            .toList(),
+        members.entrySet().stream()
+            .map(group -> group(group.getKey(), group.getValue(), now))
+            .toList(),
+        inFlight);
+  }
+
+  /** All servers of the cluster. */
+  public synchronized List<ServerView> servers(CoordinatorTables tables) {
+    long now = nanoTime.getAsLong();
+    List<Integer> leaving = tables.cluster().getLeavingServersList();
+    return tables.servers().stream()
+        .map(server -> server(server, leaving.contains(server.getId()), now))
+        .toList();
+  }
+
+  private synchronized ServerView server(ServerInfo server, boolean leaving, long now) {
+    Report last = reports.get(server.getId());
+    ServerBeatRequest heartbeat =
+        last == null ? ServerBeatRequest.getDefaultInstance() : last.heartbeat;
+    return new ServerView(
+        new ServerId(server.getId()),
+        server.getHost(),
+        server.getZone(),
+        leaving,
+        Duration.ofMillis(heartbeat.getUpMillis()),
+        Duration.ofNanos(now - (last == null ? begun : last.at)),
+        heartbeat.getDiskBytes(),
+        heartbeat.getDiskFreeBytes());
+  }
+
+  private synchronized GroupView group(int group, List<Integer> members, long now) {
+    Integer leader = leader(group, members, now);
+    Set<ServerId> behind = new HashSet<>();
+    for (int member : members) {
+      if (leader == null || (member != leader && isBehind(group, member, leader))) {
+        behind.add(new ServerId(member));
+      }
+    }
+    GroupLoad load = loads.getOrDefault(group, GroupLoad.getDefaultInstance());
+    MovingAverageRate average = operations.get(group);
+    return new GroupView(
+        new RaftGroupId(group),
+        members.stream().map(ServerId::new).toList(),
+        leader == null ? null : new ServerId(leader),
+        behind,
+        new ClusterPlacementState.ReplicaCost(
+            average == null ? 0 : average.perSecond(), load.getInodes(), load.getDiskBytes()));
+  }
+
+  /** Returns the member with the highest term among those that claim leadership. */
+  private synchronized @Nullable Integer leader(int group, List<Integer> members, long now) {
+    Integer leader = null;
+    long newest = 0;
+    for (int member : members) {
+      Report report = reports.get(member);
+      GroupLoad replica = replica(member, group);
+      if (report != null
+          && replica.getLeader()
+          && replica.getTerm() >= newest
+          && now - report.at < REPORT_MAX_AGE.toNanos()) {
+        leader = member;
+        newest = replica.getTerm();
+      }
+    }
+    return leader;
+  }
+
+  private synchronized boolean isBehind(int group, int member, int leader) {
+    long has = replica(member, group).getLastIndex();
+    Report report = reports.get(leader);
+    GroupLoad led = report == null ? null : report.before.get(group);
+    return has == 0 || (led != null && has < led.getLastIndex() - MAX_LAG_ENTRIES);
+  }
+
+  private synchronized GroupLoad replica(int server, int group) {
+    Report report = reports.get(server);
+    return report == null
+        ? GroupLoad.getDefaultInstance()
+        : report.groups.getOrDefault(group, GroupLoad.getDefaultInstance());
+  }
+}

@@ -1,0 +1,146 @@
+package io.curvefs.metaserver.coordinator.membership;
+
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.id.ServerId;
+import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.balance.BalanceThresholds;
+import io.curvefs.metaserver.balance.ClusterPlacementState;
+import io.curvefs.metaserver.balance.GroupPlacement;
+import io.curvefs.metaserver.coordinator.leader.Coordinator;
+import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
+import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
+import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
+import io.curvefs.metaserver.coordinator.table.ServerFeatures;
+import io.curvefs.proto.AddPartitions;
+import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FormGroups;
+import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.OpenPartitions;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Expands a cluster that has gained metaservers: creates Raft groups for them, and a partition of
+ * every file system in each group, so that new directories are placed there too. If interrupted,
+ * the next leader resumes from the tables. Not thread-safe.
+ */
+public record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
+  private static final Logger log = LoggerFactory.getLogger(ClusterExpander.class);
+  private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
+
+  /** Creates some of the missing groups. */
+  public void formGroups(LeaderTerm leaderTerm) throws IOException {
+    CoordinatorTables tables = coordinator.tables();
+    if (!mayGrow(leaderTerm, tables)) {
+      return;
+    }
+    ClusterPlacementState picture = leaderTerm.reports().picture(tables, List.of());
+    int last = tables.groups().stream().mapToInt(GroupInfo::getId).max().orElse(0);
+    FormGroups.Builder form = FormGroups.newBuilder();
+    for (List<ServerId> members :
+        GroupPlacement.choose(picture, BalanceStepExecutor.limits(tables))) {
+      form.addGroups(
+          GroupInfo.newBuilder()
+              .setId(++last)
+              .addAllServers(members.stream().map(ServerId::value).sorted().toList()));
+    }
+    if (form.getGroupsCount() > 0) {
+      steps.propose(leaderTerm, CoordinatorChange.newBuilder().setFormGroups(form));
+      log.info("created {} more Raft groups, up to group {}", form.getGroupsCount(), last);
+    }
+  }
+
+  private static boolean mayGrow(LeaderTerm leaderTerm, CoordinatorTables tables) {
+    boolean hasAllReports =
+        leaderTerm.reports().haveAllReported(tables.servers())
+            || leaderTerm
+                    .reports()
+                    .collectionTime()
+                    .compareTo(BalanceThresholds.DEFAULT.silentAfter())
+                >= 0;
+    return hasAllReports
+        && !tables.cluster().hasBalancingPaused()
+        && tables.serversWithout(ServerFeatures.REPLICA_MAINTENANCE).isEmpty()
+        && tables.servers().stream()
+            .allMatch(server -> server.getFeatures() >= ServerFeatures.REPLICA_MAINTENANCE);
+  }
+
+  /**
+   * Adds partitions of a file system to groups that have none, or opens added partitions for new
+   * directories.
+   */
+  public void spread(LeaderTerm leaderTerm, FileSystem fileSystem) throws IOException {
+    if (!addPartitions(leaderTerm, fileSystem) && fileSystem.getOpenPartitions() != 0) {
+      openPartitions(leaderTerm, fileSystem);
+    }
+  }
+
+  private boolean addPartitions(LeaderTerm leaderTerm, FileSystem fileSystem) throws IOException {
+    CoordinatorTables tables = coordinator.tables();
+    Set<Integer> has = Set.copyOf(fileSystem.getPartitionGroupsList());
+    List<Integer> missing =
+        tables.groups().stream()
+            .map(GroupInfo::getId)
+            .filter(group -> !has.contains(group))
+            .sorted()
+            .toList();
+    if (missing.isEmpty() || !mayGrow(leaderTerm, tables)) {
+      return false;
+    }
+    Set<RaftGroupId> led =
+        leaderTerm.reports().picture(tables, List.of()).groups().stream()
+            .filter(group -> group.leader() != null)
+            .map(ClusterPlacementState.GroupView::id)
+            .collect(Collectors.toSet());
+    int first = fileSystem.getPartitionGroupsCount();
+    AddPartitions.Builder add =
+        AddPartitions.newBuilder().setFileSystem(fileSystem.getId()).setFirst(first);
+    for (int group : missing) {
+      if (!led.contains(new RaftGroupId(group))) {
+        break; // skip no group, so that a retry assigns each group the same partition number
+      }
+      steps.createPartition(
+          group, fileSystem.getId(), first + add.getGroupsCount(), REQUEST_TIMEOUT);
+      add.addGroups(group);
+    }
+    if (add.getGroupsCount() == 0) {
+      return false;
+    }
+    steps.propose(leaderTerm, CoordinatorChange.newBuilder().setAddPartitions(add));
+    log.info(
+        "file system '{}' has partitions in {} more Raft groups",
+        fileSystem.getName(),
+        add.getGroupsCount());
+    return true;
+  }
+
+  /**
+   * Opens added partitions once all mounts and metaservers know of them. An older mount finds
+   * nothing in a partition that it does not know, and requests to a metaserver that does not know
+   * it would block.
+   */
+  private void openPartitions(LeaderTerm leaderTerm, FileSystem fileSystem) throws IOException {
+    List<SessionId> sessions =
+        coordinator.tables().sessionsOf(fileSystem.getId()).stream()
+            .map(session -> new SessionId(session.getId()))
+            .toList();
+    long epoch = fileSystem.getPartitionsEpoch();
+    if (leaderTerm.leases().allHaveRoutingEpoch(sessions, epoch)
+        && leaderTerm.reports().allHaveRoutingEpoch(epoch)) {
+      steps.propose(
+          leaderTerm,
+          CoordinatorChange.newBuilder()
+              .setOpenPartitions(
+                  OpenPartitions.newBuilder()
+                      .setFileSystem(fileSystem.getId())
+                      .setPartitions(fileSystem.getPartitionGroupsCount())));
+      log.info("new directories of '{}' are now spread over all Raft groups", fileSystem.getName());
+    }
+  }
+}

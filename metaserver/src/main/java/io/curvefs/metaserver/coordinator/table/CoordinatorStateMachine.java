@@ -1,0 +1,334 @@
+package io.curvefs.metaserver.coordinator.table;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.metaserver.hold.HoldTable;
+import io.curvefs.metaserver.store.HoldKeys;
+import io.curvefs.metaserver.store.LogEntryApplier;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.Cluster;
+import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.CoordinatorOutcome;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FileSystem.State;
+import io.curvefs.proto.FormCluster;
+import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.IssuedToken;
+import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.OpenSession;
+import io.curvefs.proto.PutToken;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.Session;
+import io.curvefs.proto.SetBalancing;
+import io.curvefs.proto.SetObjectStore;
+import io.curvefs.proto.SetTrash;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.auth.ClusterKey;
+import java.util.Arrays;
+import java.util.Objects;
+
+/** The state machine of group 0. Deterministic, stateless. */
+public final class CoordinatorStateMachine implements LogEntryApplier<CoordinatorOutcome> {
+  @Override
+  public CoordinatorOutcome apply(LogEntry entry, long index, WriteSet rows) {
+    if (!entry.hasCoordinator()) {
+      throw new IllegalStateException("not an entry of the coordinator: " + entry.getBodyCase());
+    }
+    CoordinatorChange change = entry.getCoordinator();
+    CoordinatorTables tables = new CoordinatorTables(rows);
+    CoordinatorOutcome outcome = applyChange(entry, index, tables, rows);
+    if (change.getFormatVersion() != 0
+        && outcome.getKind() == CoordinatorOutcome.Kind.DONE
+        && change.getFormatVersion() > tables.cluster().getFormatVersion()) {
+      put(rows, tables.cluster().toBuilder().setFormatVersion(change.getFormatVersion()));
+    }
+    return outcome;
+  }
+
+  private static CoordinatorOutcome applyChange(
+      LogEntry entry, long index, CoordinatorTables tables, WriteSet rows) {
+    CoordinatorChange change = entry.getCoordinator();
+    return switch (change.getKindCase()) {
+      case FORM_CLUSTER -> form(change.getFormCluster(), tables, rows);
+      case REGISTER_SERVER -> register(change.getRegisterServer().getServer(), tables, rows);
+      case CREATE_FILE_SYSTEM ->
+          create(change.getCreateFileSystem().getFileSystem(), entry.getTime(), tables, rows);
+      case ACTIVATE_FILE_SYSTEM ->
+          transition(
+              change.getActivateFileSystem().getId(), State.CREATING, State.ACTIVE, tables, rows);
+      case BEGIN_DELETE_FILE_SYSTEM -> {
+        int id = change.getBeginDeleteFileSystem().getId();
+        yield tables.sessionsOf(id).isEmpty()
+            ? transition(id, State.ACTIVE, State.DELETING, tables, rows)
+            : outcome(CoordinatorOutcome.Kind.MOUNTED);
+      }
+      case FORGET_FILE_SYSTEM ->
+          removeFileSystem(change.getForgetFileSystem().getId(), tables, rows);
+      case OPEN_SESSION -> open(change.getOpenSession(), tables, rows);
+      case CLOSE_SESSION -> close(change.getCloseSession().getId(), rows);
+      case FORGET_SESSION -> {
+        rows.delete(RowKeys.endedSession(change.getForgetSession().getId()));
+        yield done(0);
+      }
+      case PUT_CACHE_CLUSTER -> CacheClusterChanges.put(change.getPutCacheCluster(), tables, rows);
+      case REMOVE_CACHE_CLUSTER ->
+          CacheClusterChanges.remove(change.getRemoveCacheCluster(), tables, rows);
+      case BIND_CACHE_CLUSTER ->
+          CacheClusterChanges.bind(change.getBindCacheCluster(), tables, rows);
+      case ASSIGN_BLOCK_GROUPS ->
+          VolumeEntryApplier.assign(change.getAssignBlockGroups(), index, tables, rows);
+      case RELEASE_BLOCK_GROUPS -> VolumeEntryApplier.release(change.getReleaseBlockGroups(), rows);
+      case PUT_VOLUMES -> VolumeEntryApplier.put(change.getPutVolumes(), tables, rows);
+      case CHANGE_HOLDS -> outcome(HoldTable.apply(change.getChangeHolds(), entry::getTime, rows));
+      case SET_TRASH -> setTrash(change.getSetTrash(), tables, rows);
+      case SET_SMALL_WRITES -> SmallWritesChanges.set(change.getSetSmallWrites(), tables, rows);
+      case ADVANCE_SMALL_WRITES ->
+          SmallWritesChanges.advance(change.getAdvanceSmallWrites(), tables, rows);
+      case SET_SESSION_SUPPORT ->
+          SmallWritesChanges.setSupport(change.getSetSessionSupport(), tables, rows);
+      case UPDATE_BUCKET_BACKUPS ->
+          BucketBackupChanges.apply(change.getUpdateBucketBackups(), tables, rows);
+      case SET_OBJECT_STORE -> setObjectStore(change.getSetObjectStore(), tables, rows);
+      case SET_READ_ONLY_KEYS -> ReadOnlyKeyChanges.set(change.getSetReadOnlyKeys(), tables, rows);
+      case JOIN_SERVER -> ServerTableApplier.join(change.getJoinServer(), tables, rows);
+      case REMOVE_SERVER -> ServerTableApplier.remove(change.getRemoveServer(), tables, rows);
+      case SET_LEAVING -> ServerTableApplier.setLeaving(change.getSetLeaving(), tables, rows);
+      case SET_BALANCING ->
+          setBalancing(change.getSetBalancing(), entry.getTime(), tables.cluster(), rows);
+      case BEGIN_MOVE ->
+          ReplicaMoveApplier.begin(change.getBeginMove(), entry.getTime(), tables, rows);
+      case END_MOVE -> ReplicaMoveApplier.end(change.getEndMove(), entry.getTime(), tables, rows);
+      case SET_LIMITS -> {
+        put(rows, tables.cluster().toBuilder().mergeLimits(change.getSetLimits()));
+        yield done(0);
+      }
+      case FORM_GROUPS -> ClusterExpansionApplier.form(change.getFormGroups(), tables, rows);
+      case ADD_PARTITIONS -> ClusterExpansionApplier.add(change.getAddPartitions(), tables, rows);
+      case OPEN_PARTITIONS ->
+          ClusterExpansionApplier.open(change.getOpenPartitions(), tables, rows);
+      case PUT_TOKEN -> putToken(change.getPutToken(), tables, rows);
+      case PUT_KEY -> putKey(new ClusterKey(change.getPutKey()), tables, rows);
+      case PUT_SOURCE ->
+          ImportSourceChanges.put(change.getPutSource(), entry.getTime(), tables, rows);
+      case REMOVE_SOURCE -> ImportSourceChanges.remove(change.getRemoveSource(), tables, rows);
+      case MOVE_SOURCES -> ImportSourceChanges.move(change.getMoveSources(), tables, rows);
+      case PUT_SITE -> SiteChanges.put(change.getPutSite(), tables, rows);
+      case REMOVE_SITE -> SiteChanges.remove(change.getRemoveSite(), tables, rows);
+      case KIND_NOT_SET ->
+          throw new IllegalStateException("the log contains a change written by a newer version");
+    };
+  }
+
+  static CoordinatorOutcome done(int id) {
+    return CoordinatorOutcome.newBuilder().setId(id).build();
+  }
+
+  static CoordinatorOutcome outcome(CoordinatorOutcome.Kind kind) {
+    return CoordinatorOutcome.newBuilder().setKind(kind).build();
+  }
+
+  static CoordinatorOutcome outcome(CoordinatorOutcome.Kind kind, String detail) {
+    return CoordinatorOutcome.newBuilder().setKind(kind).setDetail(detail).build();
+  }
+
+  private static CoordinatorOutcome form(
+      FormCluster form, CoordinatorTables tables, WriteSet rows) {
+    if (tables.isFormed()) {
+      return outcome(CoordinatorOutcome.Kind.WRONG_STATE);
+    }
+    put(
+        rows,
+        Cluster.newBuilder()
+            .setUuid(form.getUuid())
+            .setNextFileSystem(1)
+            .setNextSession(1)
+            .setRoutingEpoch(1));
+    for (GroupInfo group : form.getGroupsList()) {
+      rows.put(RowKeys.group(group.getId()), group.toByteArray());
+    }
+    return done(0);
+  }
+
+  private static CoordinatorOutcome register(
+      ServerInfo server, CoordinatorTables tables, WriteSet rows) {
+    if (tables.cluster().getRemovedServersList().contains(server.getId())) {
+      // the server was removed after it sent this heartbeat
+      return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
+    }
+    byte[] key = RowKeys.server(server.getId());
+    byte[] value = server.toByteArray();
+    if (!Arrays.equals(value, rows.get(key))) {
+      rows.put(key, value);
+      nextEpoch(tables, rows);
+    }
+    return done(server.getId());
+  }
+
+  private static CoordinatorOutcome create(
+      FileSystem wanted, Timestamp time, CoordinatorTables tables, WriteSet rows) {
+    if (tables.fileSystem(wanted.getName()) != null) {
+      return outcome(CoordinatorOutcome.Kind.NAME_TAKEN);
+    }
+    if (!wanted.getCacheCluster().isEmpty()
+        && tables.cacheCluster(wanted.getCacheCluster()) == null) {
+      return outcome(CoordinatorOutcome.Kind.NO_CACHE_CLUSTER);
+    }
+    if (wanted.hasVolumeStorage()) {
+      String problem = VolumeRules.problem(wanted.getVolumeStorage(), tables.fileSystems());
+      if (problem != null) {
+        return VolumeEntryApplier.badVolumes(problem);
+      }
+    }
+    Cluster cluster = tables.cluster();
+    int id = cluster.getNextFileSystem();
+    put(rows, wanted.toBuilder().setId(id).setState(State.CREATING).setCreated(time));
+    put(rows, cluster.toBuilder().setNextFileSystem(id + 1));
+    nextEpoch(tables, rows);
+    return done(id);
+  }
+
+  private static CoordinatorOutcome transition(
+      int id, State from, State to, CoordinatorTables tables, WriteSet rows) {
+    FileSystem fileSystem = tables.fileSystem(id);
+    if (fileSystem == null) {
+      return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
+    }
+    if (fileSystem.getState() != from && fileSystem.getState() != to) {
+      return outcome(CoordinatorOutcome.Kind.WRONG_STATE);
+    }
+    put(rows, fileSystem.toBuilder().setState(to));
+    nextEpoch(tables, rows);
+    return done(id);
+  }
+
+  /**
+   * Sets the trash retention period. The routing epoch is unchanged: mounts do not need the value,
+   * and metaservers receive it in heartbeat responses.
+   */
+  private static CoordinatorOutcome setTrash(
+      SetTrash set, CoordinatorTables tables, WriteSet rows) {
+    FileSystem fileSystem = tables.fileSystem(set.getFileSystem());
+    if (fileSystem == null) {
+      return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
+    }
+    put(rows, fileSystem.toBuilder().setTrashSeconds(set.getSeconds()));
+    return done(fileSystem.getId());
+  }
+
+  private static CoordinatorOutcome setObjectStore(
+      SetObjectStore set, CoordinatorTables tables, WriteSet rows) {
+    FileSystem fileSystem = tables.fileSystem(set.getFileSystem());
+    if (fileSystem == null) {
+      return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
+    }
+    put(
+        rows,
+        ImportSourceChanges.withInheritedKeys(
+            SmallWritesChanges.disabledIfIneligible(
+                fileSystem.toBuilder()
+                    .setObjectStore(set.getObjectStore())
+                    .clearSites()
+                    .addAllSites(SiteChanges.afterRotation(fileSystem, set.getObjectStore()))
+                    .clearSources()
+                    .addAllSources(
+                        ImportSourceChanges.afterMoves(fileSystem, set.getMovedSourcesList())))));
+    nextEpoch(tables, rows); // mounts need the new configuration
+    return done(fileSystem.getId());
+  }
+
+  private static CoordinatorOutcome setBalancing(
+      SetBalancing set, Timestamp time, Cluster cluster, WriteSet rows) {
+    if (set.getPaused() != cluster.hasBalancingPaused()) {
+      Cluster.Builder next = cluster.toBuilder().clearBalancingPaused();
+      put(rows, (set.getPaused() ? next.setBalancingPaused(time) : next));
+    }
+    return done(0);
+  }
+
+  private static CoordinatorOutcome removeFileSystem(
+      int id, CoordinatorTables tables, WriteSet rows) {
+    if (!VolumeEntryApplier.removeBatch(id, rows)) {
+      return outcome(CoordinatorOutcome.Kind.MORE);
+    }
+    rows.delete(RowKeys.fileSystem(id));
+    rows.forEachRow(HoldKeys.backupReferences(id), row -> rows.delete(row.key()));
+    nextEpoch(tables, rows);
+    return done(0);
+  }
+
+  private static CoordinatorOutcome open(
+      OpenSession open, CoordinatorTables tables, WriteSet rows) {
+    Session session = open.getSession();
+    FileSystem fileSystem = tables.fileSystem(session.getFileSystem());
+    if (fileSystem == null) {
+      return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
+    }
+    if (fileSystem.getState() != State.ACTIVE) {
+      return outcome(CoordinatorOutcome.Kind.WRONG_STATE);
+    }
+    if (!SmallWritesChanges.admits(fileSystem, session.getInlineBlocks())) {
+      return outcome(CoordinatorOutcome.Kind.NOT_DRAINED);
+    }
+    Cluster cluster = tables.cluster();
+    int id = Math.max(cluster.getNextSession(), open.getIdMin());
+    rows.put(RowKeys.liveSession(id), session.toBuilder().setId(id));
+    put(rows, cluster.toBuilder().setNextSession(id + 1));
+    return done(id);
+  }
+
+  private static CoordinatorOutcome close(int id, WriteSet rows) {
+    byte[] session = rows.get(RowKeys.liveSession(id));
+    if (session == null) {
+      return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
+    }
+    rows.delete(RowKeys.liveSession(id));
+    rows.put(RowKeys.endedSession(id), session);
+    return done(id);
+  }
+
+  private static CoordinatorOutcome putToken(
+      PutToken put, CoordinatorTables tables, WriteSet rows) {
+    long id = put.getToken().getGrant().getId();
+    IssuedToken known = Objects.requireNonNullElse(tables.token(id), put.getToken());
+    rows.put(
+        RowKeys.token(id),
+        known.toBuilder().setRevoked(known.getRevoked() || put.getToken().getRevoked()));
+    if (tables.clusterKey() == null) {
+      rows.put(RowKeys.clusterKey(), put.getKey().toByteArray());
+    }
+    return done(0);
+  }
+
+  /** Records a newer key, or the end of the grace period. A repeated entry undoes neither. */
+  private static CoordinatorOutcome putKey(
+      ClusterKey key, CoordinatorTables tables, WriteSet rows) {
+    ClusterKey known = tables.clusterKey();
+    if (known == null
+        || key.generation() > known.generation()
+        || (known.material().hasPrevious() && key.material().equals(known.withoutPrevious()))) {
+      rows.put(RowKeys.clusterKey(), key.material().toByteArray());
+      nextEpoch(tables, rows); // Routing.cache_key may have changed
+    }
+    return done(0);
+  }
+
+  /**
+   * Increments the routing epoch, which makes every mount refresh its routing, and returns the new
+   * epoch.
+   */
+  @CanIgnoreReturnValue
+  static long nextEpoch(CoordinatorTables tables, WriteSet rows) {
+    Cluster cluster = tables.cluster();
+    long epoch = cluster.getRoutingEpoch() + 1;
+    put(rows, cluster.toBuilder().setRoutingEpoch(epoch));
+    return epoch;
+  }
+
+  static void put(WriteSet rows, Cluster.Builder cluster) {
+    rows.put(RowKeys.cluster(), cluster);
+  }
+
+  static void put(WriteSet rows, FileSystem.Builder fileSystem) {
+    rows.put(RowKeys.fileSystem(fileSystem.getId()), fileSystem);
+  }
+}

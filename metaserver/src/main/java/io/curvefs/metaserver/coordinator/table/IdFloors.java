@@ -1,0 +1,59 @@
+package io.curvefs.metaserver.coordinator.table;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.CreateFileSystem;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.runtime.time.WallClock;
+
+/**
+ * Keeps new ids above those of loaded or restored metadata, even if those are ahead of the clock.
+ */
+public final class IdFloors {
+  /** Leaves a million session ids. */
+  private static final int SESSION_FLOOR_MAX = (1 << 30) - (1 << 20);
+
+  /** A loader waits this long for the clock, so that an ordinary load raises no format version. */
+  private static final int WAITED_SECONDS_MAX = 30;
+
+  private IdFloors() {}
+
+  /**
+   * Returns {@code OpenSession.id_min}.
+   *
+   * @param requested see {@code OpenSessionRequest.id_min}
+   * @param now see {@link WallClock#idSeconds}
+   */
+  public static int session(CoordinatorTables tables, int requested, int now)
+      throws ErrorCodeException {
+    if (requested < 0 || requested > SESSION_FLOOR_MAX) {
+      throw new ErrorCodeException(
+          ErrorCode.BAD_REQUEST,
+          "session ids from "
+              + Integer.toUnsignedString(requested)
+              + " on would leave too few ids");
+    }
+    int byClock = Math.min(now + tables.cluster().getSessionIdOffset(), SESSION_FLOOR_MAX);
+    return tables.haveEras() ? Math.max(requested, byClock) : 0;
+  }
+
+  /**
+   * Returns the change that creates a file system.
+   *
+   * @param sliceSecondsMin see {@code CreateFsRequest.slice_seconds_min}
+   */
+  public static CoordinatorChange.Builder create(
+      FileSystem wanted, int sliceSecondsMin, CoordinatorTables tables, int now)
+      throws ErrorCodeException {
+    CoordinatorChange.Builder change =
+        CoordinatorChange.newBuilder()
+            .setCreateFileSystem(CreateFileSystem.newBuilder().setFileSystem(wanted));
+    if (sliceSecondsMin <= now + WAITED_SECONDS_MAX) {
+      return change;
+    }
+    change.getCreateFileSystemBuilder().getFileSystemBuilder().setSliceSecondsMin(sliceSecondsMin);
+    return FormatVersionGate.VERSION_6.raising(
+        change, tables, "a dump with object names from the future can be loaded");
+  }
+}

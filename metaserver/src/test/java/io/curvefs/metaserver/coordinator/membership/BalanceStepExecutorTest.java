@@ -1,0 +1,328 @@
+package io.curvefs.metaserver.coordinator.membership;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.coordinator.leader.Coordinator;
+import io.curvefs.metaserver.coordinator.table.CoordinatorStateMachine;
+import io.curvefs.metaserver.coordinator.table.ServerFeatures;
+import io.curvefs.metaserver.raft.RaftGroupReplica;
+import io.curvefs.metaserver.raft.RaftHost;
+import io.curvefs.metaserver.raft.RaftSettings;
+import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.metaserver.store.SharedRocksDbMemory;
+import io.curvefs.metaserver.testing.RaftHosts;
+import io.curvefs.proto.BalanceLimits;
+import io.curvefs.proto.BalanceReply;
+import io.curvefs.proto.BalanceRequest;
+import io.curvefs.proto.BalanceStep;
+import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.CoordinatorOutcome;
+import io.curvefs.proto.FormCluster;
+import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.GroupLoad;
+import io.curvefs.proto.RegisterServer;
+import io.curvefs.proto.ServerBalance;
+import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.SteerReply;
+import io.curvefs.proto.SteerRequest;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.testing.FreePorts;
+import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.runtime.time.WallClock;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.LockSupport;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The coordinator on a real log; what three metaservers report of six groups is made up. */
+@Timeout(60)
+class BalanceStepExecutorTest {
+  private static final int SERVERS = 3;
+  private static final int GROUPS = 6;
+  private static final int MINUTE = 60;
+
+  @TempDir Path directory;
+
+  private final SharedRocksDbMemory resources = new SharedRocksDbMemory(16 << 20, 16 << 20);
+  private final AtomicLong nanoTime = new AtomicLong();
+  private RaftHost host;
+  private RaftGroupReplica<CoordinatorOutcome> raft;
+  private Coordinator coordinator;
+  private BalanceStepExecutor jobs;
+
+  /** By group; server 1 leads all at first, as after a restart of the others. */
+  private final TreeMap<Integer, Integer> leaders = new TreeMap<>();
+
+  private final Set<Integer> unmovable = new HashSet<>();
+
+  /** Groups that were asked to move, in the order of that. */
+  private final List<Integer> asked = new ArrayList<>();
+
+  /** As the jobs have it: a tick of theirs may be waiting there. */
+  private final ScheduledExecutorService thread = Executors.newSingleThreadScheduledExecutor();
+
+  @BeforeEach
+  void start() throws Exception {
+    HostPort address = new HostPort("127.0.0.1", FreePorts.one());
+    host =
+        RaftHosts.start(
+            address,
+            "test",
+            directory.resolve("logs"),
+            resources,
+            new RaftSettings(200, 3600, 0, 5_000),
+            m -> {});
+    raft =
+        host.startGroup(
+            new RaftGroupId(0),
+            directory,
+            List.of(address),
+            new CoordinatorStateMachine(),
+            kind -> {});
+    coordinator =
+        new Coordinator(
+            LeasePeriods.DEFAULT.session(), Scheduler.SYSTEM, WallClock.SYSTEM, nanoTime::get);
+    coordinator.attachReplica(raft);
+    ScheduledExecutorService idle = Executors.newSingleThreadScheduledExecutor();
+    ReplicaMover moves =
+        new ReplicaMover(coordinator, this::steer, server -> null, nanoTime::get, idle);
+    jobs =
+        new BalanceStepExecutor(
+            coordinator,
+            this::steer,
+            moves,
+            new ServerDrainer(coordinator, moves),
+            WallClock.SYSTEM,
+            thread);
+    while (coordinator.leaderTerm() == null) {
+      LockSupport.parkNanos(100_000);
+    }
+    FormCluster.Builder form = FormCluster.newBuilder().setUuid("some");
+    for (int group = 1; group <= GROUPS; group++) {
+      form.addGroups(GroupInfo.newBuilder().setId(group).addAllServers(List.of(1, 2, 3)));
+      leaders.put(group, 1);
+    }
+    change(CoordinatorChange.newBuilder().setFormCluster(form));
+    for (int id = 1; id <= SERVERS; id++) {
+      register(id, ServerFeatures.CURRENT);
+    }
+  }
+
+  private void register(int id, int features) throws Exception {
+    change(
+        CoordinatorChange.newBuilder()
+            .setRegisterServer(
+                RegisterServer.newBuilder().setServer(server(id).setFeatures(features))));
+  }
+
+  private void change(CoordinatorChange.Builder change) throws Exception {
+    coordinator
+        .propose(Objects.requireNonNull(coordinator.leaderTerm()), change)
+        .get(60, TimeUnit.SECONDS);
+  }
+
+  private static ServerInfo.Builder server(int id) {
+    return ServerInfo.newBuilder().setId(id).setHost("host" + id).setPort(6700);
+  }
+
+  @AfterEach
+  void stop() {
+    jobs.close();
+    raft.close();
+    host.close();
+    resources.close();
+  }
+
+  private CompletableFuture<SteerReply> steer(
+      RaftGroupId group, SteerRequest request, Deadline deadline) {
+    asked.add(group.value());
+    if (unmovable.contains(group.value())) {
+      return CompletableFuture.failedFuture(
+          new ErrorCodeException(ErrorCode.WRONG_STATE, "it is catching up"));
+    }
+    leaders.put(group.value(), request.getLead().getId());
+    return CompletableFuture.completedFuture(SteerReply.getDefaultInstance());
+  }
+
+  /** All servers report every second, and each is asked for one step a second at most. */
+  private void pass(int seconds) throws Exception {
+    for (int second = 0; second < seconds; second++) {
+      nanoTime.addAndGet(TimeUnit.SECONDS.toNanos(1));
+      report();
+      thread.submit(() -> {}).get();
+      int before = asked.size();
+      thread.submit(jobs::tick).get();
+      assertThat(asked.size() - before).isLessThanOrEqualTo(1);
+    }
+  }
+
+  private void report() throws Exception {
+    for (int id = 1; id <= SERVERS; id++) {
+      int reporter = id;
+      Objects.requireNonNull(coordinator.leaderTerm())
+          .reports()
+          .add(
+              ServerBeatRequest.newBuilder()
+                  .setServer(server(id))
+                  .setUpMillis(TimeUnit.NANOSECONDS.toMillis(nanoTime.get()))
+                  .addAllGroups(
+                      IntStream.rangeClosed(1, GROUPS)
+                          .mapToObj(
+                              group ->
+                                  GroupLoad.newBuilder()
+                                      .setGroup(group)
+                                      .setLeader(leaders.get(group) == reporter)
+                                      .setLastIndex(100)
+                                      .setInodes(10)
+                                      .build())
+                          .toList())
+                  .build());
+    }
+  }
+
+  private List<Long> leads() {
+    return IntStream.rangeClosed(1, SERVERS)
+        .mapToObj(id -> leaders.values().stream().filter(leader -> leader == id).count())
+        .toList();
+  }
+
+  private BalanceReply ask(BalanceRequest.Kind kind) throws Exception {
+    return ask(BalanceRequest.newBuilder().setKind(kind));
+  }
+
+  private BalanceReply ask(BalanceRequest.Builder request) throws Exception {
+    return jobs.handle(Objects.requireNonNull(coordinator.leaderTerm()), request.build())
+        .get(60, TimeUnit.SECONDS)
+        .getBalance();
+  }
+
+  private BalanceLimits limits(BalanceLimits.Builder wanted) throws Exception {
+    return new BalanceLimitsHandler(coordinator)
+        .handle(Objects.requireNonNull(coordinator.leaderTerm()), wanted.build())
+        .get(60, TimeUnit.SECONDS)
+        .getBalanceLimits();
+  }
+
+  private static BalanceRequest.Builder lead(int group, int server) {
+    return BalanceRequest.newBuilder()
+        .setKind(BalanceRequest.Kind.LEAD)
+        .setGroup(group)
+        .setServer(server);
+  }
+
+  @Test
+  void leaders_are_spread_without_a_command_and_then_left_alone() throws Exception {
+    pass(MINUTE - 1);
+    assertThat(asked).as("a server that has just been started gets nothing").isEmpty();
+
+    pass(3 * MINUTE);
+    assertThat(leads()).containsExactly(2L, 2L, 2L);
+    BalanceReply reply = ask(BalanceRequest.Kind.SHOW);
+    assertThat(reply.getPlannedList()).isEmpty();
+    assertThat(reply.getHistoryList())
+        .hasSize(4)
+        .allMatch(step -> step.getFrom() == 1 && step.getProblem().isEmpty());
+
+    pass(30 * MINUTE);
+    assertThat(asked).hasSize(4);
+  }
+
+  @Test
+  void while_paused_only_a_command_moves_leaders() throws Exception {
+    pass(1);
+    assertThat(ask(BalanceRequest.Kind.PAUSE).hasPaused()).isTrue();
+    pass(10 * MINUTE);
+    assertThat(asked).isEmpty();
+    assertThat(coordinator.tables().cluster().hasBalancingPaused()).isTrue();
+
+    BalanceReply begun = ask(BalanceRequest.Kind.RUN);
+    assertThat(begun.getPlannedCount()).isEqualTo(4);
+    assertThat(begun.getSpread()).isGreaterThan(begun.getSpreadPlanned());
+    pass(10);
+    assertThat(leads()).containsExactly(2L, 2L, 2L);
+    assertThat(ask(BalanceRequest.Kind.SHOW).getRunning()).isFalse();
+    assertThat(ask(BalanceRequest.Kind.RESUME).hasPaused()).isFalse();
+  }
+
+  @Test
+  void a_group_that_cannot_be_moved_is_let_be_for_a_while_and_holds_up_no_other() throws Exception {
+    unmovable.addAll(List.of(1, 2, 3));
+    pass(4 * MINUTE);
+    assertThat(leads()).containsExactly(3L, 2L, 1L);
+    assertThat(asked).containsOnlyOnce(1, 2, 3);
+    assertThat(ask(BalanceRequest.Kind.SHOW).getHistoryList())
+        .extracting(BalanceStep::getProblem)
+        .contains("it is catching up");
+
+    unmovable.clear();
+    pass(10 * MINUTE);
+    assertThat(leads()).containsExactly(2L, 2L, 2L);
+  }
+
+  @Test
+  void one_group_is_moved_on_command() throws Exception {
+    pass(1);
+    ask(lead(5, 3));
+    assertThat(leaders.get(5)).isEqualTo(3);
+    ask(lead(5, 3)); // asked again, because the answer was lost
+    assertThat(asked).containsExactly(5);
+    assertThatThrownBy(() -> ask(lead(9, 3))).hasMessageContaining("there is no group 9");
+    assertThatThrownBy(() -> ask(lead(5, 4)))
+        .hasMessageContaining("server 4 is not a member of group 5: its members are [1, 2, 3]");
+    unmovable.add(2);
+    assertThatThrownBy(() -> ask(lead(2, 3))).hasMessageContaining("it is catching up");
+  }
+
+  @Test
+  void servers_of_an_earlier_version_are_asked_for_nothing() throws Exception {
+    register(1, 0);
+    pass(10 * MINUTE);
+    assertThat(asked).isEmpty();
+    assertThatThrownBy(() -> ask(lead(5, 3))).hasMessageContaining("upgrade it");
+    assertThatThrownBy(() -> ask(BalanceRequest.Kind.PAUSE)).hasMessageContaining("upgrade [1]");
+    assertThatThrownBy(() -> limits(BalanceLimits.newBuilder().setReplicas(5)))
+        .hasMessageContaining("upgrade [1] first");
+    assertThat(limits(BalanceLimits.newBuilder()).getReplicas()).isEqualTo(3);
+  }
+
+  @Test
+  void each_server_is_told_of_with_how_long_it_is_up_or_silent() throws Exception {
+    register(4, ServerFeatures.CURRENT); // without groups, and never heard of
+    pass(MINUTE);
+    nanoTime.addAndGet(TimeUnit.SECONDS.toNanos(2));
+    List<ServerBalance> servers = ask(BalanceRequest.Kind.SHOW).getServersList();
+    assertThat(servers).extracting(ServerBalance::getServer).containsExactly(1, 2, 3, 4);
+    assertThat(servers.subList(0, 3))
+        .allMatch(
+            server ->
+                server.getUpMillis() == 60_000
+                    && server.getSilentMillis() == 2_000
+                    && !server.getUnheard()
+                    && server.getInodes() == 10 * GROUPS);
+    ServerBalance last = servers.get(3);
+    assertThat(last.getUnheard()).isTrue();
+    assertThat(last.getSilentMillis()).isEqualTo(62_000);
+    assertThat(last.getGroups()).isZero();
+  }
+}

@@ -1,0 +1,224 @@
+package io.curvefs.metaserver.coordinator.membership;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.coordinator.LoneGroup;
+import io.curvefs.metaserver.coordinator.leader.Coordinator;
+import io.curvefs.metaserver.coordinator.table.ServerFeatures;
+import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.proto.ChangeMembers;
+import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.CoordinatorOutcome;
+import io.curvefs.proto.FormCluster;
+import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.GroupLoad;
+import io.curvefs.proto.MoveReplicaRequest;
+import io.curvefs.proto.RegisterServer;
+import io.curvefs.proto.ReplicaMove;
+import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.SteerReply;
+import io.curvefs.proto.SteerRequest;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.runtime.time.WallClock;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executors;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
+import java.util.function.Function;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The coordinator's side of moves, on a real log, with groups that do as the test says. */
+@Timeout(60)
+class ReplicaMoverTest {
+  @TempDir private Path directory;
+
+  private final AtomicLong nanos = new AtomicLong();
+  private LoneGroup group;
+  private Coordinator coordinator;
+  private ReplicaMover moves;
+
+  /** Why no server can be reached. */
+  private volatile String unreachable;
+
+  /** What the leaders of all groups answer. */
+  private volatile Function<ChangeMembers, SteerReply.Builder> groups;
+
+  private CompletableFuture<SteerReply> steer(
+      RaftGroupId group, SteerRequest request, Deadline deadline) {
+    try {
+      return CompletableFuture.completedFuture(groups.apply(request.getChangeMembers()).build());
+    } catch (IllegalStateException e) {
+      return CompletableFuture.failedFuture(e.getCause());
+    }
+  }
+
+  private static SteerReply.Builder refuse(ErrorCode refusal, String why) {
+    throw new IllegalStateException(new ErrorCodeException(refusal, why));
+  }
+
+  @BeforeEach
+  void start() throws Exception {
+    coordinator =
+        new Coordinator(
+            LeasePeriods.DEFAULT.session(), Scheduler.SYSTEM, WallClock.SYSTEM, System::nanoTime);
+    group = new LoneGroup(directory, coordinator);
+    until(() -> coordinator.leaderTerm() != null);
+    FormCluster.Builder form = FormCluster.newBuilder().setUuid("some");
+    for (int group = 1; group <= 2; group++) {
+      form.addGroups(GroupInfo.newBuilder().setId(group).addAllServers(List.of(1, 2, 3)));
+    }
+    propose(CoordinatorChange.newBuilder().setFormCluster(form));
+    for (int server = 1; server <= 5; server++) {
+      propose(
+          CoordinatorChange.newBuilder()
+              .setRegisterServer(
+                  RegisterServer.newBuilder()
+                      .setServer(
+                          ServerInfo.newBuilder()
+                              .setId(server)
+                              .setFeatures(ServerFeatures.CURRENT))));
+    }
+    beat(4, 0, 1, 2);
+    beat(5, 0, 1, 2);
+    startMoves();
+  }
+
+  private void propose(CoordinatorChange.Builder change) {
+    assertThat(coordinator.propose(coordinator.leaderTerm(), change).join().getKind())
+        .isEqualTo(CoordinatorOutcome.Kind.DONE);
+  }
+
+  /** As a server that becomes the coordinator's leader. */
+  private void startMoves() {
+    moves =
+        new ReplicaMover(
+            coordinator,
+            this::steer,
+            server -> unreachable,
+            nanos::get,
+            Executors.newSingleThreadScheduledExecutor());
+    moves.start();
+  }
+
+  @AfterEach
+  void stop() {
+    moves.close();
+    group.close();
+  }
+
+  /** The servers that are to get replicas have begun with them. */
+  private void beat(int server, int... replicas) {
+    ServerBeatRequest.Builder beat =
+        ServerBeatRequest.newBuilder().setServer(ServerInfo.newBuilder().setId(server));
+    IntStream.of(replicas).forEach(group -> beat.addGroups(GroupLoad.newBuilder().setGroup(group)));
+    coordinator.leaderTerm().reports().add(beat.build());
+  }
+
+  private static void until(BooleanSupplier condition) {
+    while (!condition.getAsBoolean()) {
+      LockSupport.parkNanos(1_000_000);
+    }
+  }
+
+  private ReplicaMove begin(int group, int from, int to) {
+    return moves
+        .handle(
+            coordinator.leaderTerm(),
+            MoveReplicaRequest.newBuilder().setGroup(group).setFrom(from).setTo(to).build())
+        .join()
+        .getMove();
+  }
+
+  private ReplicaMove end(int group) {
+    until(() -> coordinator.tables().move(group).getState() != ReplicaMove.State.RUNNING);
+    return coordinator.tables().move(group);
+  }
+
+  @Test
+  void the_next_leader_finishes_what_one_has_begun_and_routing_follows() {
+    groups = change -> refuse(ErrorCode.BUSY, "it is changing its members");
+    ReplicaMove move = begin(1, 2, 4);
+    assertThat(begin(1, 2, 4)).as("asked again").isEqualTo(move);
+    long epoch = coordinator.tables().cluster().getRoutingEpoch();
+    moves.close();
+    assertThat(coordinator.tables().membersOf(1)).containsExactly(1, 2, 3);
+
+    groups =
+        change -> {
+          assertThat(change.getAdded().getId()).isEqualTo(4);
+          assertThat(change.getRemoved().getId()).isEqualTo(2);
+          return SteerReply.newBuilder().setHasAdded(true);
+        };
+    startMoves();
+    assertThat(end(1).getState()).isEqualTo(ReplicaMove.State.DONE);
+    assertThat(coordinator.tables().membersOf(1)).containsExactly(1, 3, 4);
+    assertThat(coordinator.tables().membersOf(2)).containsExactly(1, 2, 3);
+    assertThat(coordinator.tables().coordinators()).containsExactly(1, 2, 3);
+    assertThat(coordinator.tables().cluster().getRoutingEpoch()).isEqualTo(epoch + 1);
+    assertThat(begin(1, 2, 4).getState()).as("asked late").isEqualTo(ReplicaMove.State.DONE);
+  }
+
+  @Test
+  void what_does_not_go_on_is_undone_and_says_why() {
+    groups =
+        change ->
+            change.getLook()
+                ? SteerReply.newBuilder().setLooked(true).setHasRemoved(true)
+                : refuse(ErrorCode.WRONG_STATE, "server 4 does not take it");
+    begin(0, 2, 4);
+    until(
+        () -> {
+          nanos.addAndGet(ReplicaMover.STALL_TIMEOUT.toNanos() / 2);
+          return coordinator.tables().runningMoves().isEmpty();
+        });
+
+    ReplicaMove undone = end(0);
+    assertThat(undone.getState()).isEqualTo(ReplicaMove.State.UNDONE);
+    assertThat(undone.getProblem()).contains("2 minutes", "server 4 does not take it");
+    assertThat(coordinator.tables().coordinators()).containsExactly(1, 2, 3);
+  }
+
+  @Test
+  void nobody_is_asked_to_take_a_server_that_raft_cannot_reach() {
+    groups = change -> SteerReply.newBuilder().setHasAdded(!change.getLook()).setLooked(true);
+    unreachable = "port 6701 is closed";
+    begin(1, 2, 4);
+    until(
+        () -> {
+          nanos.addAndGet(ReplicaMover.STALL_TIMEOUT.toNanos() / 2);
+          return coordinator.tables().runningMoves().isEmpty();
+        });
+    assertThat(end(1).getProblem()).contains("port 6701 is closed");
+  }
+
+  @Test
+  void a_group_has_one_move_at_a_time_and_a_server_gets_one() {
+    groups = change -> refuse(ErrorCode.BUSY, "it is changing its members");
+    begin(1, 2, 4);
+    assertThatThrownBy(() -> begin(1, 1, 5)).hasMessageContaining("from metaserver 2 to");
+    assertThatThrownBy(() -> begin(2, 1, 4)).hasMessageContaining("wait until it has finished");
+    assertThat(begin(2, 2, 5).getState()).isEqualTo(ReplicaMove.State.RUNNING);
+  }
+
+  @Test
+  void what_cannot_be_moved_is_named() {
+    assertThatThrownBy(() -> begin(7, 1, 4)).hasMessageContaining("no Raft group 7");
+    assertThatThrownBy(() -> begin(1, 1, 9)).hasMessageContaining("no metaserver 9");
+    assertThatThrownBy(() -> begin(1, 1, 2)).hasMessageContaining("2 already has a replica");
+    assertThatThrownBy(() -> begin(1, 5, 4)).hasMessageContaining("only metaservers 1, 2, 3 have");
+  }
+}

@@ -1,0 +1,192 @@
+package io.curvefs.metaserver.coordinator.table;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.curvefs.metaserver.coordinator.CoordinatorFixture;
+import io.curvefs.proto.Asker;
+import io.curvefs.proto.BucketKeys;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.CreateFsRequest;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.GetRouting;
+import io.curvefs.proto.Grant;
+import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.JoinServer;
+import io.curvefs.proto.ListFsRequest;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.PutSourceRequest;
+import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.SetBucketRequest;
+import io.curvefs.proto.SetReadOnlyKeysRequest;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+@Timeout(120)
+class ReadOnlyKeyChangesTest extends CoordinatorFixture {
+  private static ObjectStoreConfig.Builder store(String bucket, String user) {
+    return ObjectStoreConfig.newBuilder()
+        .setEndpoint("http://127.0.0.1:9")
+        .setRegion("us-east-1")
+        .setBucket(bucket)
+        .setAccessKey(user)
+        .setSecretKey(user + "-secret");
+  }
+
+  private static ServerInfo.Builder server(int id, int features) {
+    return ServerInfo.newBuilder()
+        .setId(id)
+        .setHost("127.0.0.1")
+        .setPort(2 * id)
+        .setFeatures(features);
+  }
+
+  private void heartbeat(int id, int features) throws Exception {
+    ask(
+        CoordinateRequest.newBuilder()
+            .setServerBeat(ServerBeatRequest.newBuilder().setServer(server(id, features))));
+  }
+
+  private void setKeys(String access, String secret) throws Exception {
+    ask(
+        CoordinateRequest.newBuilder()
+            .setSetReadOnlyKeys(
+                SetReadOnlyKeysRequest.newBuilder()
+                    .setFileSystem("a")
+                    .setKeys(BucketKeys.newBuilder().setAccessKey(access).setSecretKey(secret))));
+  }
+
+  private void removeKeys() throws Exception {
+    ask(
+        CoordinateRequest.newBuilder()
+            .setSetReadOnlyKeys(SetReadOnlyKeysRequest.newBuilder().setFileSystem("a")));
+  }
+
+  private void addSource(String bucket, String user, boolean inherits) throws Exception {
+    ImportSource.Builder source =
+        ImportSource.newBuilder().setStore(store(bucket, user)).setInheritsKeys(inherits);
+    ask(
+        CoordinateRequest.newBuilder()
+            .setPutSource(PutSourceRequest.newBuilder().setFileSystem("a").setSource(source)));
+  }
+
+  private FileSystem seenBy(Grant.Builder grant) throws Exception {
+    return ask(CoordinateRequest.newBuilder()
+            .setGetRouting(GetRouting.newBuilder().setFileSystem("a"))
+            .setAsker(Asker.newBuilder().setGrant(grant)))
+        .getRouting()
+        .getFileSystem();
+  }
+
+  private FileSystem seenByReader() throws Exception {
+    return seenBy(Grant.newBuilder().setReadOnly(true));
+  }
+
+  @BeforeEach
+  void createFileSystem() throws Exception {
+    create(
+        CreateFsRequest.newBuilder()
+            .setName("a")
+            .setUuid("00000000-0000-4000-8000-000000000001")
+            .setObjectStore(store("own", "writer")));
+  }
+
+  @Test
+  void read_only_tokens_get_no_write_keys_and_no_nonces() throws Exception {
+    addSource("inherited", "stale", true);
+    addSource("copied", "writer", false);
+    addSource("separate", "other", false);
+    int session = open("a");
+    long before = epochOfBeat(session);
+
+    setKeys("reader", "reader-secret");
+
+    assertThat(epochOfBeat(session)).isGreaterThan(before);
+    FileSystem seen = seenByReader();
+    assertThat(seen.toString()).doesNotContain("writer", "nonce");
+    assertThat(seen.getObjectStore()).isEqualTo(store("own", "reader").build());
+    assertThat(seen.getSourcesList())
+        .extracting(source -> source.getStore().getSecretKey())
+        .containsExactlyInAnyOrder("reader-secret", "reader-secret", "other-secret");
+    Grant.Builder own = Grant.newBuilder().setFileSystem(seen.getId()).setFileSystemName("a");
+    assertThat(seenBy(own).getObjectStore()).isEqualTo(store("own", "writer").build());
+    assertThat(seenBy(own.setReadOnly(true))).isEqualTo(seen);
+
+    FileSystem listed =
+        ask(CoordinateRequest.newBuilder().setListFs(ListFsRequest.getDefaultInstance()))
+            .getFileSystems(0)
+            .getFileSystem();
+    assertThat(listed.hasReadOnlyKeys()).isTrue();
+    assertThat(listed.toString()).doesNotContain("secret", "reader", "writer");
+  }
+
+  @Test
+  void empty_keys_survive_new_write_keys_until_they_are_removed() throws Exception {
+    setKeys("", "");
+    setBucket(
+        SetBucketRequest.newBuilder().setFileSystem("a").setAccessKey("next").setSecretKey("new"));
+    assertThat(seenByReader().getObjectStore().getAccessKey()).isEmpty();
+    assertThat(seenByReader().getObjectStore().getSecretKey()).isEmpty();
+
+    removeKeys();
+
+    assertThat(seenByReader().getObjectStore().getSecretKey()).isEqualTo("new");
+    assertThat(routing("a").getFormatVersion()).isEqualTo(6);
+  }
+
+  @Test
+  void unusable_keys_are_rejected_and_leave_the_format_version() throws Exception {
+    assertThatThrownBy(() -> setKeys("reader", "wrong")).hasMessageContaining("access denied");
+    assertThatThrownBy(() -> setKeys("reader", "")).hasMessageContaining("need both");
+    assertThatThrownBy(() -> setKeys("writer", "any")).hasMessageContaining("must differ");
+    removeKeys();
+    assertThat(routing("a").getFormatVersion()).isZero();
+
+    setKeys("reader", "reader-secret");
+    SetBucketRequest.Builder same =
+        SetBucketRequest.newBuilder().setFileSystem("a").setAccessKey("reader").setSecretKey("any");
+    assertThatThrownBy(() -> setBucket(same)).hasMessageContaining("must differ");
+  }
+
+  @Test
+  void a_file_system_is_created_with_its_read_only_keys_or_not_at_all() throws Exception {
+    CreateFsRequest.Builder request =
+        CreateFsRequest.newBuilder()
+            .setName("b")
+            .setUuid("00000000-0000-4000-8000-000000000002")
+            .setObjectStore(store("own", "writer"));
+    request.getReadOnlyKeysBuilder().setAccessKey("writer").setSecretKey("wrong");
+    assertThatThrownBy(() -> create(request)).hasMessageContaining("must differ");
+    request.getReadOnlyKeysBuilder().setAccessKey("reader");
+    assertThatThrownBy(() -> create(request)).hasMessageContaining("cannot read the bucket");
+    request.getReadOnlyKeysBuilder().setSecretKey("list-only");
+    assertThatThrownBy(() -> create(request)).hasMessageContaining("cannot read the bucket");
+    assertThatThrownBy(() -> routing("b")).hasMessageContaining("'b'");
+    assertThat(routing("a").getFormatVersion()).isZero();
+
+    request.getReadOnlyKeysBuilder().setSecretKey("reader-secret");
+    create(request);
+
+    assertThat(routing("b").getFileSystem().getReadOnlyKeys()).isEqualTo(request.getReadOnlyKeys());
+    assertThat(routing("b").getFormatVersion()).isEqualTo(6);
+  }
+
+  @Test
+  void read_only_keys_and_older_metaservers_exclude_each_other() throws Exception {
+    heartbeat(1, ServerFeatures.CURRENT);
+    heartbeat(2, ServerFeatures.IMPORTS);
+    assertThatThrownBy(() -> setKeys("reader", "reader-secret"))
+        .hasMessageContaining("upgrade 2 at 127.0.0.1:4 first");
+
+    heartbeat(2, ServerFeatures.FORMAT_6);
+    setKeys("reader", "reader-secret");
+
+    assertThatThrownBy(() -> heartbeat(2, ServerFeatures.IMPORTS))
+        .hasMessageContaining("format version 6");
+    JoinServer.Builder join = JoinServer.newBuilder().setServer(server(3, ServerFeatures.IMPORTS));
+    assertThatThrownBy(() -> ask(CoordinateRequest.newBuilder().setJoinServer(join)))
+        .hasMessageContaining("format version 6");
+  }
+}
