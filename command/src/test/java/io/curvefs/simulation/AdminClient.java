@@ -1,7 +1,7 @@
 package io.curvefs.simulation;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.client.meta.RpcFutures;
+import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;

@@ -6,8 +6,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.meta.NamespaceMutator;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceMutator;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.simulation.EntryHook.Step;

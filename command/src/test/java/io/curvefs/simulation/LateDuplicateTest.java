@@ -5,9 +5,9 @@ import static io.curvefs.simulation.ScriptedCluster.name;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.client.meta.MetaClient;
-import io.curvefs.client.meta.NamespaceMutator;
-import io.curvefs.client.meta.RpcFutures;
+import io.curvefs.client.meta.namespace.NamespaceMutator;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

@@ -3,6 +3,7 @@ package io.curvefs.simulation;
 import static io.curvefs.simulation.ScriptedCluster.name;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.simulation.SimulatedRaft.Uncommitted;
 import io.curvefs.proto.FileType;
@@ -53,7 +54,7 @@ class LateQuotaUpdateTest {
 
   private static void setAndRecount(ScriptedCluster test, InodeId top, Quota quota)
       throws Exception {
-    var quotas = test.observer.meta().quotas();
+    var quotas = new QuotaClient(test.observer.meta());
     quotas.set(top, quota);
     test.until(
         "the recount ends", () -> !quotas.count(List.of(), Scenario.LIVENESS_BOUND).isRecounting());

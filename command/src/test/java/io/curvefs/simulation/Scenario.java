@@ -1,7 +1,7 @@
 package io.curvefs.simulation;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.session.LeasePeriods;

@@ -2,7 +2,7 @@ package io.curvefs.simulation;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.simulation.SimulatedRaft.Uncommitted;

@@ -1,8 +1,8 @@
 package io.curvefs.simulation;
 
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.Session;

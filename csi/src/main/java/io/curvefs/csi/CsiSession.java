@@ -2,9 +2,9 @@ package io.curvefs.csi;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.meta.BatchClient;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.paths.DirectoryPathResolver;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.remove.RemoveJob;

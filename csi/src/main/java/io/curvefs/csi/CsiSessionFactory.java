@@ -1,6 +1,6 @@
 package io.curvefs.csi;
 
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import java.io.IOException;
 import java.util.Map;
 

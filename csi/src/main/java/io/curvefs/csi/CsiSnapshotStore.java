@@ -2,7 +2,7 @@ package io.curvefs.csi;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.meta.BatchClient;
+import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.tree.snapshot.SnapshotDirectory;
 import io.curvefs.client.tree.snapshot.SnapshotLayout;
 import io.curvefs.csi.proto.Csi.Snapshot;

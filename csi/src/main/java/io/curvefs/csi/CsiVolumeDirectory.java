@@ -2,7 +2,8 @@ package io.curvefs.csi;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.csi.proto.Csi.VolumeContentSource;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -101,7 +102,7 @@ final class CsiVolumeDirectory implements AutoCloseable {
   }
 
   private void mark(InodeId directory, Quota quota) throws IOException {
-    namespace.meta().quotas().set(directory, quota);
+    new QuotaClient(namespace.meta()).set(directory, quota);
     session.setAttribute(directory, MARK, handle.toString());
   }
 
@@ -125,7 +126,8 @@ final class CsiVolumeDirectory implements AutoCloseable {
     requireMark(directory, Status.Code.FAILED_PRECONDITION);
     Quota quota = quota(directory);
     if (quota.getBytesMax() != 0 && quota.getBytesMax() < bytesMax) {
-      namespace.meta().quotas().set(directory, quota.toBuilder().setBytesMax(bytesMax).build());
+      new QuotaClient(namespace.meta())
+          .set(directory, quota.toBuilder().setBytesMax(bytesMax).build());
     }
     return Math.max(bytesMax, quota.getBytesMax());
   }

@@ -9,7 +9,7 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.objectstore.ObjectStore;

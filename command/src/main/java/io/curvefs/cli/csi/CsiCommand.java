@@ -3,7 +3,7 @@ package io.curvefs.cli.csi;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.MetaServerRequestCommand;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.csi.CsiDriver;

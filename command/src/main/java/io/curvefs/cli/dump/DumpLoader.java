@@ -9,7 +9,7 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.terminal.TerminalProgressBar;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;

@@ -1,11 +1,12 @@
 package io.curvefs.cli.dump;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.BatchClient;
-import io.curvefs.client.meta.BatchWriter;
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.bulk.BatchWriter;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -402,7 +403,7 @@ public final class DumpTreeImporter {
   private void created(PendingDirectory directory, InodeId id) throws ErrorCodeException {
     InodeExtras extras = directory.inode.getExtras();
     if (extras.hasQuota()) {
-      namespace.meta().quotas().set(id, extras.getQuota());
+      new QuotaClient(namespace.meta()).set(id, extras.getQuota());
     }
     directory.id = id;
   }

@@ -1,6 +1,6 @@
 package io.curvefs.cli.dump;
 
-import io.curvefs.client.meta.BatchClient;
+import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;

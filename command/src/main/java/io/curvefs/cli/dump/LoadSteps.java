@@ -1,7 +1,7 @@
 package io.curvefs.cli.dump;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.BatchClient;
+import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;

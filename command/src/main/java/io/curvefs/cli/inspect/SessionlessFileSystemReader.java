@@ -1,7 +1,7 @@
 package io.curvefs.cli.inspect;
 
 import io.curvefs.cli.support.AdminClient;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;

@@ -1,8 +1,8 @@
 package io.curvefs.cli.inspect;
 
 import io.curvefs.client.inspect.UncachedInodeReader;
-import io.curvefs.client.meta.InlineBlockDrain;
-import io.curvefs.client.meta.RpcFutures;
+import io.curvefs.client.meta.bulk.InlineBlockDrain;
+import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

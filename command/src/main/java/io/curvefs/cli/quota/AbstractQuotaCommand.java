@@ -7,10 +7,10 @@ import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.inspect.UncachedInodeReader;
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.meta.QuotaClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.paths.DirectoryPathResolver;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
@@ -84,7 +84,7 @@ public abstract class AbstractQuotaCommand extends FileSystemArgumentCommand {
   }
 
   static QuotaClient.QuotaUsageReport fetchUsage(MetaClient meta) throws ErrorCodeException {
-    return meta.quotas().count(List.of(), AdminClient.DEFAULT_TIMEOUT);
+    return new QuotaClient(meta).count(List.of(), AdminClient.DEFAULT_TIMEOUT);
   }
 
   /**

@@ -6,7 +6,8 @@ import io.curvefs.cli.quota.QuotaUsageScan.MischargedDirectory;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -84,7 +85,7 @@ final class QuotaCheckCommand extends AbstractQuotaCommand {
 
   private static void recount(MetaClient meta, InodeId directory) throws ErrorCodeException {
     try {
-      meta.quotas().recount(directory);
+      new QuotaClient(meta).recount(directory);
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) { // ENOENT: the directory was removed concurrently
         throw e;

@@ -4,8 +4,9 @@ import com.google.protobuf.ByteString;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.TextTable;
-import io.curvefs.client.meta.MetaClient;
-import io.curvefs.client.meta.QuotaClient.QuotaUsageReport;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.usage.QuotaClient;
+import io.curvefs.client.meta.usage.QuotaClient.QuotaUsageReport;
 import io.curvefs.client.paths.DirectoryPathResolver;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.TerminalEscaper;
@@ -126,7 +127,7 @@ public final class QuotaCommand {
         if (inodes != null) {
           quota.setInodesMax(inodes);
         }
-        meta.quotas().set(directory, quota.build());
+        new QuotaClient(meta).set(directory, quota.build());
 
         QuotaUse use = requireQuota(awaitUsage(meta, directory).get(directory), path);
         print(Map.of(displayPath(path), use), false);
@@ -196,7 +197,7 @@ public final class QuotaCommand {
       try (MetaClient meta = open("remove")) {
         InodeId directory = directory(meta, path);
         requireQuota(fetchUsage(meta).uses().get(directory), path);
-        meta.quotas().set(directory, null);
+        new QuotaClient(meta).set(directory, null);
       }
       System.out.println(TerminalEscaper.escape(displayPath(path)) + " no longer has a quota");
       return 0;

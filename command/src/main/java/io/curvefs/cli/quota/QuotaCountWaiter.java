@@ -1,6 +1,6 @@
 package io.curvefs.cli.quota;
 
-import io.curvefs.client.meta.QuotaClient.QuotaUsageReport;
+import io.curvefs.client.meta.usage.QuotaClient.QuotaUsageReport;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.QuotaUse;
 import java.io.IOException;

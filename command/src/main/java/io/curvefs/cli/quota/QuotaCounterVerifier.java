@@ -2,9 +2,9 @@ package io.curvefs.cli.quota;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.quota.QuotaUsageScan.MischargedDirectory;
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.QuotaUse;
 import java.io.IOException;

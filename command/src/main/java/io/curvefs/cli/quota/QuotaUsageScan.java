@@ -2,9 +2,9 @@ package io.curvefs.cli.quota;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.meta.PagedTreeWalker;
-import io.curvefs.client.meta.PagedTreeWalker.Cursor;
+import io.curvefs.client.meta.bulk.PagedTreeWalker;
+import io.curvefs.client.meta.bulk.PagedTreeWalker.Cursor;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

@@ -1,7 +1,7 @@
 package io.curvefs.cli.support;
 
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.mount.KnownClusters;
 import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountSourceAddress;

@@ -11,9 +11,10 @@ import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.MountedTrash;
 import io.curvefs.cli.tree.TreeJobRunner;
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
@@ -286,7 +287,7 @@ public final class TrashCommand {
             new TrashRestorer(
                 tree(meta),
                 selection.build(),
-                TrashRestorer.Linker.unchecked(meta.trash()),
+                TrashRestorer.Linker.unchecked(new TrashClient(meta)),
                 (path, reason) -> reportFailure(FileNameCodec.of(path), reason.code(), name));
         restorer.run();
         System.out.println("restored " + formatTotals(restorer.restored()));
@@ -406,7 +407,7 @@ public final class TrashCommand {
         TrashPathFinder tree = tree(meta);
         TrashPurger emptier =
             new TrashPurger(
-                meta.trash(),
+                new TrashClient(meta),
                 olderThan == null ? Long.MAX_VALUE : Instant.now().toEpochMilli() - age);
         TrashPathFinder.SameNameVisitor purge =
             same -> {

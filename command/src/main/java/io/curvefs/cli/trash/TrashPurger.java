@@ -1,6 +1,6 @@
 package io.curvefs.cli.trash;
 
-import io.curvefs.client.meta.TrashClient;
+import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.trash.TrashEntry;
 import io.curvefs.client.trash.TrashTotals;
 import io.curvefs.error.ErrorCodeException;

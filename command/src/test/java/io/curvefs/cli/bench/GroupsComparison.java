@@ -3,7 +3,7 @@ package io.curvefs.cli.bench;
 import com.google.protobuf.ByteString;
 import com.sun.management.OperatingSystemMXBean;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cli.inspect.InspectionFixture;
 import io.curvefs.client.inspect.TaskProgressListener;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.testing.ImportedDataset;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.id.InodeId;

@@ -7,9 +7,10 @@ import io.curvefs.cli.check.LeakedObjectSweep.ObjectDisposition;
 import io.curvefs.cli.inspect.InspectionFixture;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
 import io.curvefs.client.inspect.TaskProgressListener;
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.client.vfs.OpenMode;
@@ -158,7 +159,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
 
     assertThat(delete(reads).count(ObjectDisposition.USED).objects()).isEqualTo(1);
 
-    mount.meta.trash().restore(root, List.of(file));
+    new TrashClient(mount.meta).restore(root, List.of(file));
     assertThat(read(file)).isEqualTo(random(1, 500));
   }
 

@@ -5,9 +5,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.inspect.InspectionFixture;
-import io.curvefs.client.meta.BatchClient;
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.tuple;
 import com.google.protobuf.Parser;
 import io.curvefs.cli.tree.JobResults;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.testing.LocalVolumeMount;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
@@ -249,9 +250,7 @@ class InfoAndSummaryTest extends InspectionFixture {
   private InodeId withQuota(InodeId parent, String name, long bytes, long inodes)
       throws IOException {
     InodeId directory = directory(parent, name);
-    mount
-        .meta
-        .quotas()
+    new QuotaClient(mount.meta)
         .set(directory, Quota.newBuilder().setBytesMax(bytes).setInodesMax(inodes).build());
     return directory;
   }

@@ -3,7 +3,7 @@ package io.curvefs.cli.quota;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.client.meta.QuotaClient;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.QuotaUse;
 import java.io.IOException;

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatIOException;
 
 import io.curvefs.cli.fs.BucketResolver;
 import io.curvefs.cli.inspect.InspectionFixture;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.S3Credentials;

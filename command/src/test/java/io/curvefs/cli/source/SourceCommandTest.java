@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.inspect.InspectionFixture;
-import io.curvefs.client.meta.BatchRemover;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.bulk.BatchRemover;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cli.inspect.InspectionFixture;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.testing.ImportedDataset;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;

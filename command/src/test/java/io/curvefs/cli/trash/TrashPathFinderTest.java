@@ -5,9 +5,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -107,7 +108,7 @@ class TrashPathFinderTest {
     return new TrashRestorer(
         tree,
         TrashSelection.newBuilder().setSinceMillis(since.toEpochMilli()).build(),
-        TrashRestorer.Linker.unchecked(meta.trash()),
+        TrashRestorer.Linker.unchecked(new TrashClient(meta)),
         (path, reason) -> left.add(path.toStringUtf8() + " " + reason));
   }
 
@@ -181,7 +182,7 @@ class TrashPathFinderTest {
       Crowd.make(others.size(), i -> vfs.entries().unlink(directory, others.get(i)));
     } while (!page.last());
     vfs.entries().removeDirectory(parent, name(name));
-    while (meta.trash().named(parent, name(name)).isEmpty()) {
+    while (new TrashClient(meta).named(parent, name(name)).isEmpty()) {
       Thread.sleep(5); // one raft group hears of it a moment after the other has answered
     }
   }
@@ -255,8 +256,8 @@ class TrashPathFinderTest {
     Map<String, String> before = whole(root, "");
     removeAll(root, "tree");
     // What a killed restorer has done: the directory, and one in it.
-    meta.trash().restore(root, List.of(top));
-    meta.trash().restore(top, List.of(tree.at(name("/tree/d3")).get(0).id()));
+    new TrashClient(meta).restore(root, List.of(top));
+    new TrashClient(meta).restore(top, List.of(tree.at(name("/tree/d3")).get(0).id()));
 
     assertThat(tree.at(name("/tree"))).isEmpty();
     assertThat(listed("/tree")).contains("/tree/d2", "/tree/d3/f").doesNotContain("/tree/d2/f");
@@ -290,7 +291,7 @@ class TrashPathFinderTest {
   void a_name_that_is_taken_keeps_no_other_from_coming_back() throws Exception {
     InodeId top = makeTree(20);
     removeAll(root, "tree");
-    meta.trash().restore(root, List.of(top));
+    new TrashClient(meta).restore(root, List.of(top));
     write(top, "n7", "new");
     TrashRestorer restorer = restorer();
     tree.visitBelow(name("/tree"), same -> restorer.restore(same.get(0), top));
@@ -340,12 +341,12 @@ class TrashPathFinderTest {
     vfs.entries().unlink(root, name("f"));
     TrashEntry first = tree.at(name("/f")).get(0);
     long until = first.inode().getTrashed().getTime();
-    TrashPurger early = new TrashPurger(meta.trash(), until - 1);
+    TrashPurger early = new TrashPurger(new TrashClient(meta), until - 1);
     early.add(first);
     assertThat(early.finish()).isEqualTo(TrashTotals.NONE);
     assertThat(listed("/")).hasSize(1);
 
-    TrashPurger emptier = new TrashPurger(meta.trash(), until);
+    TrashPurger emptier = new TrashPurger(new TrashClient(meta), until);
     emptier.add(first);
     assertThat(emptier.finish()).isEqualTo(new TrashTotals(1, 0, 7));
     assertThat(listed("/")).isEmpty();
@@ -379,7 +380,7 @@ class TrashPathFinderTest {
       InodeId group = away;
       cluster.inHaste(() -> write(other.vfs, group, "newer", content));
 
-      assertThat(other.meta.trash().named(home, name("old"))).isEmpty();
+      assertThat(new TrashClient(other.meta).named(home, name("old"))).isEmpty();
       String seen = read(other.vfs, other.vfs.paths().child(away, name("newer")));
       assertThat(seen.equals(ByteString.copyFrom(content).toStringUtf8())).isTrue();
     }

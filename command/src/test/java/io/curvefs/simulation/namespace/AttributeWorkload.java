@@ -3,8 +3,8 @@ package io.curvefs.simulation.namespace;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.OpenedInode;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

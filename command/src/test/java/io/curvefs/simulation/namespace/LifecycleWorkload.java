@@ -2,9 +2,10 @@ package io.curvefs.simulation.namespace;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.meta.BatchRemover;
-import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.meta.TrashClient;
+import io.curvefs.client.meta.bulk.BatchRemover;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.trash.TrashClient;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -49,7 +50,8 @@ public final class LifecycleWorkload extends NamespaceWorkload {
 
   @Override
   void populate() throws ErrorCodeException {
-    observer.namespace().meta().quotas().set(root, Quota.newBuilder().setInodesMax(1000).build());
+    new QuotaClient(observer.namespace().meta())
+        .set(root, Quota.newBuilder().setInodesMax(1000).build());
     directories = createDirectories(3);
   }
 
@@ -160,7 +162,7 @@ public final class LifecycleWorkload extends NamespaceWorkload {
 
   private void emptyTrash(Kernel kernel) {
     InodeId directory = pick(directories);
-    TrashClient trash = kernel.namespace().meta().trash();
+    TrashClient trash = new TrashClient(kernel.namespace().meta());
     attempt(
         "empty trash",
         directory,

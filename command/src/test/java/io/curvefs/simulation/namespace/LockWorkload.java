@@ -4,12 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.DelegatingLockClient;
-import io.curvefs.client.meta.HeldFileLocks;
-import io.curvefs.client.meta.LockClient;
-import io.curvefs.client.meta.LockContention;
-import io.curvefs.client.meta.MetadataReader;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.locks.DelegatingLockClient;
+import io.curvefs.client.meta.locks.LockClient;
+import io.curvefs.client.meta.locks.LockContention;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.HeldFileLocks;
+import io.curvefs.client.meta.session.MetadataReader;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -92,7 +92,7 @@ public final class LockWorkload extends NamespaceWorkload {
   void step(Kernel kernel) {
     LockedFile file = pick(files);
     DelegatingLockClient locks =
-        clients.computeIfAbsent(kernel, host -> new DelegatingLockClient(host.namespace()));
+        clients.computeIfAbsent(kernel, host -> new DelegatingLockClient(host.namespace().locks()));
     switch (choose(6)) {
       case 0 -> list(locks, file);
       case 1 -> changeWithoutLock(kernel, file);

@@ -2,6 +2,7 @@ package io.curvefs.simulation.namespace;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -84,7 +85,10 @@ public final class MoveWorkload extends NamespaceWorkload {
     if (simulation.chance(0.15)) {
       InodeId directory = pick(directories);
       Quota quota = simulation.chance(0.7) ? QUOTA : null;
-      attempt("quota", directory, () -> kernel.namespace().meta().quotas().set(directory, quota));
+      attempt(
+          "quota",
+          directory,
+          () -> new QuotaClient(kernel.namespace().meta()).set(directory, quota));
       return;
     }
     Item item = pick(items);

@@ -1,7 +1,7 @@
 package io.curvefs.simulation.namespace;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.client.meta.LockClient;
+import io.curvefs.client.meta.locks.LockClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

@@ -3,7 +3,7 @@ package io.curvefs.simulation.namespace;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.QuotaClient;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Dentry;
@@ -73,7 +73,7 @@ record Subtree(List<Node> nodes) {
 
   /** Waits for all recounts, and compares a quota's usage with the contents of its directory. */
   static void checkQuota(Scenario scenario, InodeId directory) throws Exception {
-    QuotaClient quotas = scenario.observer().meta().quotas();
+    QuotaClient quotas = new QuotaClient(scenario.observer().meta());
     Duration timeout = Duration.ofMinutes(1);
     scenario.await("all recounts end", () -> !quotas.count(List.of(), timeout).isRecounting());
     Map<InodeId, Long> lengths = new HashMap<>();

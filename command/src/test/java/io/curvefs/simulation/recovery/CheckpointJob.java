@@ -1,7 +1,7 @@
 package io.curvefs.simulation.recovery;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.NamespaceMutator;
+import io.curvefs.client.meta.namespace.NamespaceMutator;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.runtime.simulation.SimulatedProcess;

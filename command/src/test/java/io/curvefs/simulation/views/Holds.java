@@ -2,7 +2,7 @@ package io.curvefs.simulation.views;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.meta.TreeView;
+import io.curvefs.client.meta.bulk.TreeView;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.simulation.EntryHook;

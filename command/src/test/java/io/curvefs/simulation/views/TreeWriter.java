@@ -1,7 +1,7 @@
 package io.curvefs.simulation.views;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.NamespaceMutator;
+import io.curvefs.client.meta.namespace.NamespaceMutator;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;

@@ -3,9 +3,9 @@ package io.curvefs.e2e.consistency;
 import static io.curvefs.e2e.fixture.MountAgent.DONE;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.QuotaClient;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.InProcessCommand;
@@ -439,7 +439,7 @@ class ThreeHostsModelTest {
             ? null
             : Quota.newBuilder().setBytesMax(QUOTA_BYTES_MIN + random.nextInt(1000)).build();
     history.add("quota of " + directory.id + (directory.quota == null ? " removed" : " set"));
-    admin.quotas().set(new InodeId(directory.id), directory.quota);
+    new QuotaClient(admin).set(new InodeId(directory.id), directory.quota);
   }
 
   private FileLock.Builder wanted(int owner, FileLock.Type type) {
@@ -521,12 +521,13 @@ class ThreeHostsModelTest {
           "the sums of quotas",
           SOON,
           () ->
-              admin
-                  .quotas()
+              new QuotaClient(admin)
                   .count(List.of(), SOON)
                   .equals(new QuotaClient.QuotaUsageReport(expected, false)));
     } finally {
-      assertThat(admin.quotas().count(List.of(), SOON).uses()).as(this::story).isEqualTo(expected);
+      assertThat(new QuotaClient(admin).count(List.of(), SOON).uses())
+          .as(this::story)
+          .isEqualTo(expected);
     }
     for (Place place :
         places(root, ".").filter(at -> at.node() != null && !at.node().isDirectory).toList()) {

@@ -2,7 +2,7 @@ package io.curvefs.e2e.performance;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.meta.MetadataReader;
+import io.curvefs.client.meta.session.MetadataReader;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;

@@ -404,13 +404,44 @@ class ArchitectureTest {
               ".*client.file.object.(UncommittedFileWrites|PendingBlock|SealedBlockQueue|BlockJournalState|BlockUploader|BlockSink|CommitPolicy|FileExtentCache|DirtyBlock|DirtyBlocks)");
 
   @ArchTest
+  static final ArchRule sharedMetadataTypesDoNotDependOnTheirUsers =
+      noClasses()
+          .that()
+          .resideInAPackage("io.curvefs.client.meta")
+          .should()
+          .dependOnClassesThat()
+          .resideInAPackage("io.curvefs.client.meta.*..");
+
+  /** Others only pass a {@code ListingState} from one page of a listing to the next. */
+  @ArchTest
+  static final ArchRule onlyTheNamespaceClientUsesTheMetadataCache =
+      noClasses()
+          .that()
+          .resideOutsideOfPackages(
+              "io.curvefs.client.meta.cache", "io.curvefs.client.meta.namespace")
+          .should()
+          .dependOnClassesThat(
+              resideInAPackage("io.curvefs.client.meta.cache")
+                  .and(not(nameMatching(".*[.]ListingState"))));
+
+  /** A mutation sent from elsewhere would leave the metadata cache stale. */
+  @ArchTest
+  static final ArchRule onlyTheMetadataClientSendsMutations =
+      noClasses()
+          .that()
+          .resideOutsideOfPackage("io.curvefs.client.meta..")
+          .should()
+          .dependOnClassesThat()
+          .haveNameMatching(".*client.meta.session.Mutation(Sender|Channel)");
+
+  @ArchTest
   static final ArchRule partsOfTheMetadataCacheDoNotDependOnTheirOwners =
       noClasses()
           .that()
-          .haveNameMatching(".*client.meta.(DirectoryListingCache|CacheExpiry|Cached).*")
+          .haveNameMatching(".*client.meta.cache.(DirectoryListingCache|CacheExpiry|Cached).*")
           .should()
           .dependOnClassesThat()
-          .haveNameMatching(".*client.meta.(MetadataCache|NamespaceClient|MetaClient).*");
+          .haveNameMatching(".*client.meta.[a-z]+.(MetadataCache|NamespaceClient|MetaClient).*");
 
   @ArchTest
   static final ArchRule siblingPrefetchDoesNotDependOnFileData =

@@ -1,6 +1,6 @@
 package io.curvefs.client.inspect;
 
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;

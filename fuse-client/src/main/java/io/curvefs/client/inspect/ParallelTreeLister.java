@@ -2,8 +2,8 @@ package io.curvefs.client.inspect;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.InodeBitmap;
-import io.curvefs.client.meta.PagedTreeWalker;
-import io.curvefs.client.meta.PagedTreeWalker.Cursor;
+import io.curvefs.client.meta.bulk.PagedTreeWalker;
+import io.curvefs.client.meta.bulk.PagedTreeWalker.Cursor;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

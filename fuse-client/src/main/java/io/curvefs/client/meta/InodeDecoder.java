@@ -14,7 +14,7 @@ import java.io.IOException;
  * Decodes attributes directly from a serialized {@link Inode}. A listing contains thousands of
  * inodes, and building the messages first takes several times as long. Not thread-safe.
  */
-final class InodeDecoder {
+public final class InodeDecoder {
   private final CodedInputStream in;
   private long id;
   private FileType type = FileType.FILE_TYPE_UNKNOWN;
@@ -46,7 +46,7 @@ final class InodeDecoder {
   }
 
   /** Equivalent to parsing the bytes and calling {@link Attributes#of}. */
-  static Attributes attributes(ByteString inode) {
+  public static Attributes attributes(ByteString inode) {
     InodeDecoder read = new InodeDecoder(inode);
     try {
       for (int tag = read.in.readTag(); tag != 0; tag = read.in.readTag()) {

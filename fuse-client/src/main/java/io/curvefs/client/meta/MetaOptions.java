@@ -103,7 +103,7 @@ public record MetaOptions(
    * Whether the timeouts are long enough for prefetched metadata to stay valid until it is used,
    * even without a lease.
    */
-  boolean hasLongTimeouts() {
+  public boolean hasLongTimeouts() {
     return attributeTimeout.compareTo(LONG_TIMEOUT) >= 0
         && entryTimeout.compareTo(LONG_TIMEOUT) >= 0
         && openCache.compareTo(LONG_TIMEOUT) >= 0;

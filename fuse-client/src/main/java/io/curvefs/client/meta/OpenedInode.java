@@ -3,7 +3,7 @@ package io.curvefs.client.meta;
 import io.curvefs.proto.FileChunks;
 
 /**
- * An inode that stays open until {@link NamespaceClient#close}, with the metadata needed for the
+ * An inode that stays open until {@code NamespaceClient.close}, with the metadata needed for the
  * first reads.
  *
  * @param chunks the first chunks

@@ -1,6 +1,7 @@
 /**
- * The metadata client of one mounted file system: metaserver requests, the session and the metadata
- * caches. Independent of file handles and file data.
+ * The metadata client of one mounted file system, which is independent of file handles and file
+ * data. This package has the options and values that its subpackages share, and depends on none of
+ * them.
  */
 @NullMarked
 package io.curvefs.client.meta;

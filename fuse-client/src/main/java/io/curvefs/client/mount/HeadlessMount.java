@@ -9,7 +9,7 @@ import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.object.BlockSinkProvider;
 import io.curvefs.client.file.object.BucketBlockLoader;
 import io.curvefs.client.file.object.ObjectFileIoProvider;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.KernelCacheTracker;

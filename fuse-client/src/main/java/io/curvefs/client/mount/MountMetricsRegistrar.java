@@ -13,7 +13,7 @@ import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.BucketBlockLoader;
 import io.curvefs.client.file.object.SmallWritePolicy;
 import io.curvefs.client.file.prefetch.DirectoryPrefetcher;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.mount.options.WritebackOptions;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.objectstore.ObjectStoreMetrics;

@@ -2,9 +2,9 @@ package io.curvefs.client.mount;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.text.FileNameCodec;

@@ -21,7 +21,7 @@ import io.curvefs.client.file.object.ImportedBlockLoader;
 import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.file.writeback.Writeback;
 import io.curvefs.client.file.writeback.journal.Journal;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.state.MountState;

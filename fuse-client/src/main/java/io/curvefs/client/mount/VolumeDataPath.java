@@ -7,7 +7,7 @@ import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.volume.RegisteredVolumeOpener;
 import io.curvefs.client.file.volume.VolumeFileIoProvider;
 import io.curvefs.client.file.volume.VolumeMeters;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.state.MountState;
 import io.curvefs.runtime.rpc.Deadline;

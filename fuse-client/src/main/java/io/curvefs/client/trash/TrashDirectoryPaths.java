@@ -2,8 +2,8 @@ package io.curvefs.client.trash;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.meta.BatchClient;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

@@ -2,9 +2,9 @@ package io.curvefs.client.trash;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.meta.TrashClient;
-import io.curvefs.client.meta.TrashEntryIterator;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.trash.TrashClient;
+import io.curvefs.client.meta.trash.TrashEntryIterator;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -48,7 +48,7 @@ public final class TrashPathFinder {
               .formatted(latest.getName(), latest.getName()));
     }
     this.namespace = namespace;
-    this.trash = namespace.meta().trash();
+    this.trash = new TrashClient(namespace.meta());
     this.scope = scope;
     this.retentionMillis = 1000L * latest.getTrashSeconds();
   }

@@ -1,7 +1,7 @@
 package io.curvefs.client.trash;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.TrashClient;
+import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

@@ -1,6 +1,6 @@
 package io.curvefs.client.tree;
 
-import io.curvefs.client.meta.DeleterScope;
+import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Deleter;
 import java.io.IOException;

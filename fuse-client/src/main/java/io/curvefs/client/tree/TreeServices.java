@@ -1,6 +1,6 @@
 package io.curvefs.client.tree;
 
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.objectstore.s3.SourcePolicy;
 

@@ -3,7 +3,7 @@ package io.curvefs.client.vfs;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

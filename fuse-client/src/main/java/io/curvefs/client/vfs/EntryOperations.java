@@ -2,8 +2,8 @@ package io.curvefs.client.vfs;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.ListingFilter;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.ListingFilter;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;

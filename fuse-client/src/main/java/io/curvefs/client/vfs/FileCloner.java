@@ -2,8 +2,8 @@ package io.curvefs.client.vfs;
 
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.InlineBlockDrain;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.bulk.InlineBlockDrain;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

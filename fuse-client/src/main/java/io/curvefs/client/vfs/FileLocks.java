@@ -3,10 +3,11 @@ package io.curvefs.client.vfs;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.DelegatingLockClient;
-import io.curvefs.client.meta.LockClient;
-import io.curvefs.client.meta.LockContention;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.locks.DelegatingLockClient;
+import io.curvefs.client.meta.locks.LockClient;
+import io.curvefs.client.meta.locks.LockContention;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.LockedFile;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -77,11 +78,11 @@ public final class FileLocks implements AutoCloseable {
   FileLocks(NamespaceClient namespace, OpenFiles files, KernelCacheTracker seen, boolean isStrict) {
     this.isStrict = isStrict;
     this.namespace = namespace;
-    this.client = new DelegatingLockClient(namespace);
+    this.client = new DelegatingLockClient(namespace.locks());
     this.files = files;
     this.seen = seen;
     this.walGuard = new SqliteWalGuard(files, seen);
-    for (LockClient.LockedFile inherited : client.takeInherited()) {
+    for (LockedFile inherited : client.takeInherited()) {
       locked.put(
           inherited.saved().inode(),
           new HostFileLocks(inherited, namespace, client, files, walGuard));

@@ -2,8 +2,8 @@ package io.curvefs.client.vfs;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.NamespaceClient;
 import io.curvefs.client.meta.OpenedInode;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.vfs.OpenFiles.HandleOwner;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;

@@ -4,13 +4,14 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.DelegatingLockClient;
-import io.curvefs.client.meta.FileLockRecord;
-import io.curvefs.client.meta.FileLockRecord.HandleLock;
-import io.curvefs.client.meta.HeldFileLocks;
-import io.curvefs.client.meta.LockClient;
-import io.curvefs.client.meta.LockContention;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.locks.DelegatingLockClient;
+import io.curvefs.client.meta.locks.LockClient;
+import io.curvefs.client.meta.locks.LockContention;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.FileLockRecord;
+import io.curvefs.client.meta.session.FileLockRecord.HandleLock;
+import io.curvefs.client.meta.session.HeldFileLocks;
+import io.curvefs.client.meta.session.LockedFile;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -88,7 +89,7 @@ final class HostFileLocks {
 
   /** Continues with an earlier worker's locks. An owner whose handle is gone has departed. */
   HostFileLocks(
-      LockClient.LockedFile inherited,
+      LockedFile inherited,
       NamespaceClient namespace,
       DelegatingLockClient client,
       OpenFiles files,

@@ -2,7 +2,7 @@ package io.curvefs.client.vfs;
 
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.id.InodeId;
 import java.time.Duration;
 import java.util.Set;

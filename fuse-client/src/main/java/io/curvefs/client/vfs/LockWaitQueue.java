@@ -2,7 +2,7 @@ package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.LockClient;
+import io.curvefs.client.meta.locks.LockClient;
 import io.curvefs.client.vfs.FileLocks.LockWaiter;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;

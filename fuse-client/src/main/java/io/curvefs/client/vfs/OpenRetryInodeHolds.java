@@ -5,7 +5,7 @@ import com.github.benmanes.caffeine.cache.Caffeine;
 import com.github.benmanes.caffeine.cache.RemovalCause;
 import com.github.benmanes.caffeine.cache.Scheduler;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCodeException;

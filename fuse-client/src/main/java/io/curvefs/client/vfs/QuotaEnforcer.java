@@ -7,9 +7,10 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.FileSystemUsage;
-import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.meta.RpcFutures;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.RpcFutures;
+import io.curvefs.client.meta.usage.FileSystemUsage;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -160,7 +161,7 @@ final class QuotaEnforcer {
     }
     FileSystemUsage least = whole;
     for (QuotaUse use :
-        namespace.meta().quotas().count(directories, QUERY_TIMEOUT).uses().values()) {
+        new QuotaClient(namespace.meta()).count(directories, QUERY_TIMEOUT).uses().values()) {
       Quota quota = use.getQuota();
       if (remaining(quota.getBytesMax(), use.getBytes())
           < remaining(least.bytesMax(), least.bytes())) {
@@ -281,9 +282,7 @@ final class QuotaEnforcer {
       try {
         long uncommitted = uncommitted(); // first, so that data committed meanwhile is not missed
         QuotaUse committed =
-            namespace
-                .meta()
-                .quotas()
+            new QuotaClient(namespace.meta())
                 .count(List.of(directory), QUERY_TIMEOUT)
                 .uses()
                 .getOrDefault(new InodeId(directory), QuotaUse.getDefaultInstance());

@@ -5,7 +5,7 @@ import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;

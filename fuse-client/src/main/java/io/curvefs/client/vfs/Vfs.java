@@ -2,9 +2,9 @@ package io.curvefs.client.vfs;
 
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
-import io.curvefs.client.meta.FileSystemUsage;
-import io.curvefs.client.meta.ListingFilter;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.ListingFilter;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.usage.FileSystemUsage;
 import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

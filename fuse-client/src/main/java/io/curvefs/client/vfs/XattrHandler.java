@@ -2,9 +2,9 @@ package io.curvefs.client.vfs;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.ImportedDataReader;
-import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.meta.SnapshotDirectoryRule;
+import io.curvefs.client.meta.bulk.ImportedDataReader;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;

@@ -2,8 +2,8 @@ package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.NamespaceClient.EntryWithAttributes;
-import io.curvefs.client.meta.NamespaceClient.PageWithAttributes;
+import io.curvefs.client.meta.namespace.NamespaceClient.EntryWithAttributes;
+import io.curvefs.client.meta.namespace.NamespaceClient.PageWithAttributes;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
 import java.util.HashMap;

@@ -3,7 +3,7 @@ package io.curvefs.client.warmup;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.NamespaceClient.PageWithAttributes;
+import io.curvefs.client.meta.namespace.NamespaceClient.PageWithAttributes;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.util.Collection;

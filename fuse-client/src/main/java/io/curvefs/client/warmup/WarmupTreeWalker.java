@@ -2,10 +2,10 @@ package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.NamespaceClient.EntryWithAttributes;
-import io.curvefs.client.meta.NamespaceClient.PageWithAttributes;
-import io.curvefs.client.meta.PagedTreeWalker;
-import io.curvefs.client.meta.PagedTreeWalker.Cursor;
+import io.curvefs.client.meta.bulk.PagedTreeWalker;
+import io.curvefs.client.meta.bulk.PagedTreeWalker.Cursor;
+import io.curvefs.client.meta.namespace.NamespaceClient.EntryWithAttributes;
+import io.curvefs.client.meta.namespace.NamespaceClient.PageWithAttributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

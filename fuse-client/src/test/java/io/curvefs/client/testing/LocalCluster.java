@@ -1,8 +1,8 @@
 package io.curvefs.client.testing;
 
 import com.google.protobuf.MessageLite;
-import io.curvefs.client.meta.MetaClient;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;

@@ -7,8 +7,8 @@ import static io.curvefs.proto.FileLock.Type.SHARED;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.client.meta.HeldFileLocks;
-import io.curvefs.client.meta.LockClient;
+import io.curvefs.client.meta.locks.LockClient;
+import io.curvefs.client.meta.session.HeldFileLocks;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;

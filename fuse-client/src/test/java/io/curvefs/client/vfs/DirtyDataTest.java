@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
-import io.curvefs.client.meta.HeldFileLocks;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.session.HeldFileLocks;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;

@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.DirectoryPage;
-import io.curvefs.client.meta.ListingState;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.MetadataReader;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.cache.ListingState;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetadataReader;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalCluster;

@@ -3,7 +3,7 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.MetadataReader;
+import io.curvefs.client.meta.session.MetadataReader;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCode;

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.MetadataReader;
+import io.curvefs.client.meta.session.MetadataReader;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalMount;

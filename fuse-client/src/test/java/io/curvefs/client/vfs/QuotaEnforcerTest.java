@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.ServerId;
@@ -26,7 +27,7 @@ class QuotaEnforcerTest extends OnLocalMount {
 
   private void limit(Quota.Builder quota) throws IOException {
     tree = make(root, "tree", FileType.DIRECTORY);
-    mount.meta.quotas().set(tree, quota.build());
+    new QuotaClient(mount.meta).set(tree, quota.build());
     mount.namespace.freshAttributes(tree);
   }
 

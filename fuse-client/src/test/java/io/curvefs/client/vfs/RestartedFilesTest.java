@@ -11,7 +11,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileIoProvider;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;

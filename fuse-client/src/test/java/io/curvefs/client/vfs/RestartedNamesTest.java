@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.MetadataReader;
+import io.curvefs.client.meta.session.MetadataReader;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.testing.Crowd;

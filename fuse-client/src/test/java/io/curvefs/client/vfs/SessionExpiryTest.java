@@ -12,7 +12,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.MessageLite;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.FaultyLink.Loss;
 import io.curvefs.client.testing.LocalCluster;

@@ -14,6 +14,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
@@ -383,7 +384,7 @@ class SessionResumeTest {
   @Test
   void a_resent_create_is_not_rejected_by_the_quota_that_it_has_filled() throws Exception {
     InodeId tree = mkdir(ROOT, "tree");
-    mount.meta.quotas().set(tree, Quota.newBuilder().setInodesMax(1).build());
+    new QuotaClient(mount.meta).set(tree, Quota.newBuilder().setInodesMax(1).build());
     mount.namespace.freshAttributes(tree);
     killDuring(KindCase.CREATE, Loss.REPLY, () -> mkdir(tree, "only"));
     start();

@@ -1,7 +1,7 @@
 package io.curvefs.cli.volume.defrag;
 
 import io.curvefs.client.file.volume.FragmentCounter;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileChunks;

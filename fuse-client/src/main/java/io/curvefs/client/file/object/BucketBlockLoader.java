@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectKeys;

@@ -2,7 +2,7 @@ package io.curvefs.client.file.object;
 
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;

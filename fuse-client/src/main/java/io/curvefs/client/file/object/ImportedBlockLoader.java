@@ -2,7 +2,7 @@ package io.curvefs.client.file.object;
 
 import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.SliceBlockId;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.text.ShellQuoter;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCodeException;

@@ -9,7 +9,7 @@ import io.curvefs.client.file.FileIoRegistry;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.FileChunks;

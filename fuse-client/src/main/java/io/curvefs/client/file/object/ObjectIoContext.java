@@ -3,7 +3,7 @@ package io.curvefs.client.file.object;
 import io.curvefs.cache.BlockCache;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.DirtyMemoryLimiter;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.runtime.time.Scheduler;

@@ -1,6 +1,6 @@
 package io.curvefs.client.file.volume;
 
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Volume;
 import io.curvefs.runtime.time.Scheduler;

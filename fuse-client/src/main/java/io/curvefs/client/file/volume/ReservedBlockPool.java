@@ -1,7 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.client.meta.BlockReservationClient;
+import io.curvefs.client.meta.session.BlockReservationClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

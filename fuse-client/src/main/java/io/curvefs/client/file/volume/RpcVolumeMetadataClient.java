@@ -2,9 +2,9 @@ package io.curvefs.client.file.volume;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.BlockReservationClient;
-import io.curvefs.client.meta.MetaClient;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.BlockReservationClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

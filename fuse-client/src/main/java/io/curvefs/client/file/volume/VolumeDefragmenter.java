@@ -1,6 +1,6 @@
 package io.curvefs.client.file.volume;
 
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

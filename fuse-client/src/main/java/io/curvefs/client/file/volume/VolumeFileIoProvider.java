@@ -6,7 +6,7 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.FileIoRegistry;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.time.Scheduler;

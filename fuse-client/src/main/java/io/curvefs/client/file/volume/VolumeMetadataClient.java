@@ -135,7 +135,7 @@ interface VolumeMetadataClient {
   /** Whether the session's lease is certainly valid now, so that it still owns its reservations. */
   boolean isCurrent(SessionId session);
 
-  /** See {@link io.curvefs.client.meta.LockClient#requireLocksHeld}. */
+  /** See {@link io.curvefs.client.meta.locks.LockClient#requireLocksHeld}. */
   void requireLocks(InodeId inode) throws ErrorCodeException;
 
   /** Whether there is a session whose lease is certainly valid now. */

@@ -2,7 +2,7 @@ package io.curvefs.client.file.writeback;
 
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.object.SliceIdGenerator;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;

@@ -3,7 +3,7 @@ package io.curvefs.client.fuse.jnr;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.DeleterScope;
+import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.client.vfs.KernelNodes;
 import io.curvefs.client.vfs.NameResolver;
 import io.curvefs.client.vfs.SnapshotCachePolicy;

@@ -5,7 +5,7 @@ import com.kenai.jffi.PageManager;
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.FileSystemUsage;
+import io.curvefs.client.meta.usage.FileSystemUsage;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;
 import io.curvefs.client.state.StateRecord;

@@ -2,8 +2,8 @@ package io.curvefs.client.tree.clone;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.meta.BatchWriter;
-import io.curvefs.client.meta.ImportedDataReader;
+import io.curvefs.client.meta.bulk.BatchWriter;
+import io.curvefs.client.meta.bulk.ImportedDataReader;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;

@@ -1,8 +1,8 @@
 package io.curvefs.client.tree.clone;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.meta.TreeReader;
+import io.curvefs.client.meta.bulk.TreeReader;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.vfs.TreeSupport;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

@@ -2,7 +2,7 @@ package io.curvefs.client.tree.clone;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.meta.SnapshotDirectoryRule;
+import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.copy.CopyRules;
 import io.curvefs.proto.Chunk;

@@ -1,10 +1,10 @@
 package io.curvefs.client.tree.clone;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.ImportedDataReader;
-import io.curvefs.client.meta.InlineBlockDrain;
-import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.meta.TreeReader;
+import io.curvefs.client.meta.bulk.ImportedDataReader;
+import io.curvefs.client.meta.bulk.InlineBlockDrain;
+import io.curvefs.client.meta.bulk.TreeReader;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.vfs.CallerIdentity;

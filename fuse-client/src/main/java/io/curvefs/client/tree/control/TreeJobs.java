@@ -6,7 +6,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.curvefs.client.job.JobScheduler;
 import io.curvefs.client.job.JobScheduler.JobQueue;
-import io.curvefs.client.meta.DeleterScope;
+import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.client.state.HandoverParticipant;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;

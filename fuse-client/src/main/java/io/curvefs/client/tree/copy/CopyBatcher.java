@@ -5,7 +5,7 @@ import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.file.SliceUploader.SliceUpload;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.BatchWriter;
+import io.curvefs.client.meta.bulk.BatchWriter;
 import io.curvefs.client.tree.TreeJobException;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;

@@ -2,7 +2,7 @@ package io.curvefs.client.tree.copy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;

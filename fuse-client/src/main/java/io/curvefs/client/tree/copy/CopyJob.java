@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.ImportedDataReader;
+import io.curvefs.client.meta.bulk.ImportedDataReader;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeServices;

@@ -1,7 +1,7 @@
 package io.curvefs.client.tree.diff;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.MetadataReader;
+import io.curvefs.client.meta.session.MetadataReader;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.clone.CloneTemplate;
 import io.curvefs.error.ErrorCodeException;

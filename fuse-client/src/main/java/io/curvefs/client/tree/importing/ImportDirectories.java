@@ -5,7 +5,7 @@ import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.BatchRemover.NamedInode;
+import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.tree.copy.CopyContext;
 import io.curvefs.client.tree.copy.CopyDirectory;
 import io.curvefs.client.vfs.CallerIdentity;

@@ -4,7 +4,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.BatchRemover.NamedInode;
+import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.copy.CopyRules;
 import io.curvefs.error.ErrorCode;

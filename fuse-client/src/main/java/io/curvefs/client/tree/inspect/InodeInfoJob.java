@@ -4,7 +4,7 @@ import io.curvefs.client.inspect.MetadataConnection;
 import io.curvefs.client.inspect.SourceObjectRange;
 import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.proto.FileSystem;

@@ -2,8 +2,9 @@ package io.curvefs.client.tree.inspect;
 
 import io.curvefs.client.inspect.MetadataConnection;
 import io.curvefs.client.inspect.UncachedInodeReader;
-import io.curvefs.client.meta.MetaClient;
-import io.curvefs.client.meta.QuotaClient.QuotaUsageReport;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.usage.QuotaClient;
+import io.curvefs.client.meta.usage.QuotaClient.QuotaUsageReport;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.id.InodeId;
@@ -29,7 +30,7 @@ public record QuotaLookupJob(MetaClient meta) implements TreeJob {
   @Override
   public void run(TreeJobContext job) throws IOException {
     Inode start = new UncachedInodeReader(MetadataConnection.of(meta)).inode(job.directory());
-    QuotaUsageReport all = meta.quotas().count(List.of(), TIMEOUT);
+    QuotaUsageReport all = new QuotaClient(meta).count(List.of(), TIMEOUT);
     List<QuotaUse> innermostFirst = new ArrayList<>();
     for (long directory : start.getExtras().getTreesList()) {
       QuotaUse use = all.uses().get(new InodeId(directory));

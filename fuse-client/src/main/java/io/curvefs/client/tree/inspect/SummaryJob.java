@@ -4,7 +4,7 @@ import io.curvefs.client.inspect.MetadataConnection;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.inspect.UsageScan;
-import io.curvefs.client.meta.MetaClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import java.io.IOException;

@@ -1,7 +1,8 @@
 package io.curvefs.client.tree.restore;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeServices;
@@ -55,7 +56,7 @@ public record RollbackJob(TreeServices mount, InodeId snapshot, RollBackTree req
     if (directories.isEmpty()) {
       return;
     }
-    plan.requireQuotas(namespace.meta().quotas());
+    plan.requireQuotas(new QuotaClient(namespace.meta()));
     for (DirectoryChanges directory : directories) {
       job.count(
           RestoreCounts.CHANGES,

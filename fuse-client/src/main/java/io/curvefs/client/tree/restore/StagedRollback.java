@@ -1,9 +1,9 @@
 package io.curvefs.client.tree.restore;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.BatchClient;
-import io.curvefs.client.meta.BatchWriter;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.bulk.BatchWriter;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;

@@ -1,6 +1,6 @@
 package io.curvefs.client.tree.snapshot;
 
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;

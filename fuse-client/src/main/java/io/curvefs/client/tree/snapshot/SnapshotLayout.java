@@ -1,7 +1,7 @@
 package io.curvefs.client.tree.snapshot;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.SnapshotDirectoryRule;
+import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.FileType;

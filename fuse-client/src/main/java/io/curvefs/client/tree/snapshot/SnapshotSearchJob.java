@@ -2,9 +2,9 @@ package io.curvefs.client.tree.snapshot;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.meta.BatchClient;
 import io.curvefs.client.meta.DirectoryPage;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;

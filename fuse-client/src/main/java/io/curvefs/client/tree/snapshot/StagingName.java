@@ -1,10 +1,10 @@
 package io.curvefs.client.tree.snapshot;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.BatchClient;
-import io.curvefs.client.meta.HeldFileLocks;
-import io.curvefs.client.meta.LockClient;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.locks.LockClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.HeldFileLocks;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;

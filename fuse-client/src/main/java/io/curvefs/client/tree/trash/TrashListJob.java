@@ -1,7 +1,7 @@
 package io.curvefs.client.tree.trash;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.trash.TrashScope;
 import io.curvefs.client.tree.TreeJob;

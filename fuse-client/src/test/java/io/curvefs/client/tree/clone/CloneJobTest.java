@@ -9,7 +9,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.BatchClient;
+import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;

@@ -8,6 +8,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.tree.TreeJob;
@@ -652,7 +653,7 @@ class ImportJobTest {
     mount();
     cluster.setTrash(0);
     importAndEdit();
-    mount.namespace.meta().trash().restore(destination, removeAll());
+    new TrashClient(mount.namespace.meta()).restore(destination, removeAll());
 
     assertThatOnlyUneditedFilesFollowTheSource();
   }

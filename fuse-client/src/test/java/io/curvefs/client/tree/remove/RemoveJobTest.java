@@ -6,7 +6,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.meta.NamespaceMutator;
+import io.curvefs.client.meta.namespace.NamespaceMutator;
+import io.curvefs.client.meta.trash.TrashClient;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -170,7 +172,7 @@ class RemoveJobTest {
   void links_from_other_groups_and_quotas_are_updated() throws Exception {
     mount(0);
     InodeId tree = directory(ROOT, "tree", 0);
-    mount.meta.quotas().set(ROOT, Quota.newBuilder().setInodesMax(1000).build());
+    new QuotaClient(mount.meta).set(ROOT, Quota.newBuilder().setInodesMax(1000).build());
     List<InodeId> kept = new ArrayList<>();
     for (int i = 0; i < 8; i++) {
       InodeId file = mount.vfs.paths().child(directory(ROOT, "out" + i, 1), name("f0"));
@@ -213,8 +215,8 @@ class RemoveJobTest {
 
     remove();
 
-    assertThat(mount.meta.trash().named(inner, name("f39"))).hasSize(1);
-    while (mount.meta.trash().named(ROOT, name("tree")).isEmpty()) {
+    assertThat(new TrashClient(mount.meta).named(inner, name("f39"))).hasSize(1);
+    while (new TrashClient(mount.meta).named(ROOT, name("tree")).isEmpty()) {
       Thread.sleep(10);
     }
   }

@@ -7,7 +7,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.meta.SnapshotDirectoryRule;
+import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;

@@ -8,10 +8,12 @@ import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.BatchRemover.NamedInode;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.meta.NamespaceClient;
-import io.curvefs.client.meta.NamespaceMutator;
+import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.namespace.NamespaceMutator;
+import io.curvefs.client.meta.trash.TrashClient;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -275,8 +277,9 @@ class SnapshotDirectoryTest {
         () -> names.rename(ROOT, sub, top, NEW),
         () -> names.rename(snapshots.id(), V1, snapshots.id(), NEW),
         () -> names.exchange(ROOT, f0, snapshots.id(), V1),
-        () -> namespace.meta().trash().restore(top, List.of(trashed)),
-        () -> namespace.meta().quotas().set(top, Quota.newBuilder().setInodesMax(1).build()),
+        () -> new TrashClient(namespace.meta()).restore(top, List.of(trashed)),
+        () ->
+            new QuotaClient(namespace.meta()).set(top, Quota.newBuilder().setInodesMax(1).build()),
         () -> namespace.commit(CommitExtents.newBuilder().setInode(id).setLength(20)),
         () -> namespace.setAttributes(SetAttributes.newBuilder().setInode(id).setLength(0)),
         () ->
@@ -352,14 +355,19 @@ class SnapshotDirectoryTest {
 
   @Test
   void a_snapshot_is_charged_no_bytes_and_its_marks_are_not_cached() throws IOException {
-    namespace.meta().quotas().set(snapshots.id(), Quota.newBuilder().setBytesMax(1).build());
+    new QuotaClient(namespace.meta())
+        .set(snapshots.id(), Quota.newBuilder().setBytesMax(1).build());
     InodeId top = publish();
     InodeId file = namespace.fetchChild(top, name("f0"));
     namespace
         .forSnapshotJob()
         .commit(CommitExtents.newBuilder().setInode(file.value()).setLength(99));
 
-    assertThat(namespace.meta().quotas().count(List.of(), Duration.ofMinutes(1)).uses().values())
+    assertThat(
+            new QuotaClient(namespace.meta())
+                .count(List.of(), Duration.ofMinutes(1))
+                .uses()
+                .values())
         .singleElement()
         .extracting(QuotaUse::getBytes, QuotaUse::getInodes)
         .containsExactly(0L, FILES + 2L);
@@ -399,7 +407,7 @@ class SnapshotDirectoryTest {
     assertThat(snapshots.delete(job, V1)).isFalse();
     assertThat(job.status().getCountsMap())
         .containsEntry(SnapshotDirectory.REMOVED, 2 * (FILES + 2L));
-    assertThat(namespace.meta().trash().directories()).isEmpty();
+    assertThat(new TrashClient(namespace.meta()).directories()).isEmpty();
   }
 
   @Test

@@ -6,7 +6,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.meta.DeleterScope;
+import io.curvefs.client.meta.session.DeleterScope;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.tree.TreeJobContext;
@@ -282,7 +283,7 @@ class TrashJobsTest {
   void a_restore_stays_within_the_quota() throws IOException {
     deleteNewFile(ALICE, top, "a");
     deleteNewFile(ALICE, top, "b");
-    mount.meta.quotas().set(top, Quota.newBuilder().setInodesMax(1).build());
+    new QuotaClient(mount.meta).set(top, Quota.newBuilder().setInodesMax(1).build());
     mount.namespace.invalidateAll();
 
     assertThatThrownBy(() -> restore(ALICE, select("")))

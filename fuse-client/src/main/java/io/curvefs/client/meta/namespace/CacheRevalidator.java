@@ -1,0 +1,182 @@
+package io.curvefs.client.meta.namespace;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.DirectoryPage;
+import io.curvefs.client.meta.cache.MetadataCache;
+import io.curvefs.client.meta.lease.MetadataReadLeaseTracker.LeaseStamp;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.session.ReadResponse;
+import io.curvefs.client.meta.session.RpcFutures;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.InodeRanges;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.GetVersions;
+import io.curvefs.proto.InodeRange;
+import io.curvefs.proto.RangeVersions;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.runtime.rpc.Deadline;
+import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Puts cached metadata whose lease was lost under the group's current lease, one segment of inode
+ * numbers at a time, when the segment is next used.
+ *
+ * <p>Invariant: a record gets a new epoch only if the leader has leased its inode in that epoch, at
+ * a version that the inode already had when the record was read. Versions never repeat, so nothing
+ * has changed in between. Skipping a revalidation only causes cache misses. Thread-safe.
+ */
+final class CacheRevalidator {
+  private static final int SEGMENT_INODES = InodeRanges.SIZE * InodeRanges.PER_REQUEST_MAX;
+
+  /** A segment that is forgotten costs one more scan of its cached records. */
+  private static final int SEGMENTS_MAX = 1 << 14;
+
+  private final MetaClient meta;
+  private final MetadataCache cache;
+  private final boolean usesLeases;
+  private final Map<Segment, Revalidation> latest = new ConcurrentHashMap<>();
+
+  /** The inodes from the same position on in each of a group's partitions, which fill together. */
+  private record Segment(RaftGroupId group, long start) {
+    static long startOf(InodeId inode) {
+      return inode.value() & ((1L << InodeId.PARTITION_SHIFT) - SEGMENT_INODES);
+    }
+  }
+
+  private record Revalidation(int epoch, CompletableFuture<@Nullable Void> ended) {}
+
+  CacheRevalidator(MetaClient meta, MetadataCache cache, boolean usesLeases) {
+    this.meta = meta;
+    this.cache = cache;
+    this.usesLeases = usesLeases;
+  }
+
+  /** Revalidates an inode's segment once in each epoch. Concurrent callers wait for the first. */
+  void beforeUse(InodeId inode) throws ErrorCodeException {
+    if (!usesLeases) {
+      return;
+    }
+    Segment segment = new Segment(meta.groupOf(inode), Segment.startOf(inode));
+    Revalidation last = latest.get(segment);
+    if (last != null && meta.leases().isHeld(last.epoch, inode, 0)) {
+      RpcFutures.await(meta.scheduler(), last.ended);
+      return;
+    }
+    int epoch = meta.leases().stamp(segment.group).epochForEntries(inode);
+    if (!meta.leases().isHeld(epoch, inode, 0)) {
+      return;
+    }
+    if (latest.size() >= SEGMENTS_MAX) {
+      latest.clear();
+    }
+    Revalidation own = new Revalidation(epoch, new CompletableFuture<>());
+    Revalidation first = latest.merge(segment, own, (old, next) -> old.epoch < epoch ? next : old);
+    if (!own.equals(first)) {
+      RpcFutures.await(meta.scheduler(), first.ended);
+      return;
+    }
+    try {
+      revalidate(segment, epoch);
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.BAD_REQUEST) { // which an older metaserver returns
+        latest.remove(segment, own);
+        throw e;
+      }
+    } finally {
+      own.ended.complete(null);
+    }
+  }
+
+  /** Revalidates a directory and the inodes in a cached page, which is served only with them. */
+  void beforeListing(InodeId directory, ByteString after) throws ErrorCodeException {
+    beforeUse(directory);
+    DirectoryPage page = usesLeases ? cache.directories().page(directory, after, 0) : null;
+    if (page != null) {
+      for (DirectoryEntry entry : page.entries()) {
+        beforeUse(new InodeId(entry.getDentry().getChild()));
+      }
+    }
+  }
+
+  private void revalidate(Segment segment, int epoch) throws ErrorCodeException {
+    List<InodeRange> lost = lostLeases(segment, epoch);
+    Deadline deadline = Deadline.in(meta.scheduler(), meta.reads().operationTimeout());
+    for (int from = 0; from < lost.size(); from += InodeRanges.PER_REQUEST_MAX) {
+      List<InodeRange> ranges =
+          lost.subList(from, Math.min(lost.size(), from + InodeRanges.PER_REQUEST_MAX));
+      ReadRequest.Builder request =
+          ReadRequest.newBuilder().setGetVersions(GetVersions.newBuilder().addAllRanges(ranges));
+      ReadResponse response =
+          RpcFutures.await(
+              meta.scheduler(), meta.reads().readLeased(segment.group, request, 0, deadline));
+      for (int i = 0; i < ranges.size(); i++) {
+        apply(ranges.get(i), response.reply().getVersions(i), response);
+      }
+    }
+  }
+
+  /** Returns the inodes of a segment that have records from earlier epochs. */
+  private List<InodeRange> lostLeases(Segment segment, int epoch) {
+    Map<Long, BitSet> offsets = new TreeMap<>();
+    Consumer<InodeId> add =
+        inode ->
+            offsets
+                .computeIfAbsent(inode.value() & -InodeRanges.SIZE, first -> new BitSet())
+                .set((int) (inode.value() % InodeRanges.SIZE));
+    List<Integer> groups = meta.fileSystem().getPartitionGroupsList();
+    BitSet partitions = new BitSet();
+    for (int partition = 0; partition < groups.size(); partition++) {
+      if (groups.get(partition) == segment.group.value()) {
+        partitions.set(partition);
+        long start = ((long) partition << InodeId.PARTITION_SHIFT) + segment.start;
+        for (long first = start; first < start + SEGMENT_INODES; first += InodeRanges.SIZE) {
+          cache.forEachLostLease(first, epoch, add);
+        }
+      }
+    }
+    cache
+        .directories()
+        .forEachLostLease(
+            id -> Segment.startOf(id) == segment.start && partitions.get(id.partition()),
+            epoch,
+            add);
+    List<InodeRange> ranges = new ArrayList<>();
+    offsets.forEach(
+        (first, bits) ->
+            ranges.add(
+                InodeRange.newBuilder()
+                    .setFirst(first)
+                    .setOffsets(ByteString.copyFrom(bits.toByteArray()))
+                    .build()));
+    return ranges;
+  }
+
+  private void apply(InodeRange range, RangeVersions runs, ReadResponse response) {
+    BitSet requested = BitSet.valueOf(range.getOffsets().toByteArray());
+    long version = 0;
+    int offset = 0;
+    for (int run = 0; run < runs.getLengthsCount(); run++) {
+      version += runs.getDeltas(run);
+      for (int end = offset + runs.getLengths(run); offset < end; offset++) {
+        if (version != 0 && requested.get(offset)) {
+          InodeId inode = new InodeId(range.getFirst() + offset);
+          LeaseStamp leased = response.leased(inode);
+          if (leased != null) {
+            cache.revalidate(inode, version, leased);
+          }
+        }
+      }
+    }
+  }
+}

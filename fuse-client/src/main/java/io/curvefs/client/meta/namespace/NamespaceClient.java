@@ -1,0 +1,647 @@
+package io.curvefs.client.meta.namespace;
+
+import com.github.benmanes.caffeine.cache.Cache;
+import com.github.benmanes.caffeine.cache.Caffeine;
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.DirectoryPage;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.OpenedInode;
+import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.bulk.BatchRemover;
+import io.curvefs.client.meta.cache.DirectoryListingCache;
+import io.curvefs.client.meta.cache.ListingState;
+import io.curvefs.client.meta.cache.MetadataCache;
+import io.curvefs.client.meta.lease.KernelNameTracker;
+import io.curvefs.client.meta.locks.FileAttributeCache;
+import io.curvefs.client.meta.locks.LockClient;
+import io.curvefs.client.meta.session.FetchedAttributes;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.session.MetadataReader;
+import io.curvefs.client.meta.session.MutationChannel;
+import io.curvefs.client.meta.session.MutationSender;
+import io.curvefs.client.meta.session.ReadResponse;
+import io.curvefs.client.meta.usage.FileSystemUsage;
+import io.curvefs.client.meta.usage.UsageAggregator;
+import io.curvefs.client.state.MountState;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.proto.CommitBlocks;
+import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.Promise;
+import io.curvefs.proto.PunchHole;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.RemoveXattr;
+import io.curvefs.proto.ReplaceExtents;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetXattr;
+import io.curvefs.proto.ShareChunks;
+import io.curvefs.proto.Timestamp;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Provides the directory entries and attributes of the mounted file system, from the cache where
+ * allowed. This mount sees its own changes immediately. Thread-safe.
+ */
+public final class NamespaceClient implements FileAttributeCache {
+  private static final int REMOVED_KEPT = 10_000;
+
+  private final MetaClient meta;
+  private final MetaOptions options;
+  private final MutationChannel changes;
+  private final MetadataCache cache;
+  private final CacheRevalidator revalidator;
+  private final DirectoryReader directories;
+  private final DirectoryListingCache directoryNames;
+  private final FileOpener files;
+  private final OwnChunkChanges ownChunks;
+  private final NamespaceMutator mutator;
+  private final LockClient locks;
+  private final BatchClient batches;
+  private final BatchRemover remover;
+
+  /**
+   * FIFOs, devices, symbolic links and directories that this mount removed, or {@linkplain
+   * #keepAfterRemoval keeps} in case another one does. A process may still have one open or use it
+   * as its working directory, but the metaservers retain only open regular files.
+   */
+  private final Cache<InodeId, Attributes> removed;
+
+  public NamespaceClient(MetaClient meta, MetaOptions options) {
+    this(
+        meta,
+        options,
+        new MetadataCache(options, meta.leases(), meta.scheduler()::nanoTime, meta.scheduler()));
+    meta.addLeaseListener(cache::endLease);
+    addChangeListener(cache::invalidateChunks);
+  }
+
+  /** Uses a cache that the caller has registered as a lease listener. */
+  NamespaceClient(MetaClient meta, MetaOptions options, MetadataCache cache) {
+    this.meta = meta;
+    this.options = options;
+    this.changes = new MutationChannel(meta.mutations(), false);
+    this.removed = Caffeine.newBuilder().maximumSize(REMOVED_KEPT).build();
+    this.cache = cache;
+    this.directories =
+        new DirectoryReader(
+            meta.reads(), options, cache, inode -> removed.getIfPresent(inode) != null);
+    this.revalidator = new CacheRevalidator(meta, cache, options.leases());
+    this.directoryNames = cache.directories();
+    this.files = new FileOpener(meta.reads(), meta.opens(), options, cache);
+    this.ownChunks = new OwnChunkChanges(cache);
+    this.locks = new LockClient(meta, this);
+    this.mutator = new NamespaceMutator(meta, changes, cache, removed, options);
+    this.batches = new BatchClient(meta, changes, mutator);
+    this.remover = new BatchRemover(meta, batches, mutator);
+  }
+
+  private NamespaceClient(NamespaceClient shared, MutationChannel changes) {
+    this.changes = changes;
+    this.meta = shared.meta;
+    this.options = shared.options;
+    this.removed = shared.removed;
+    this.cache = shared.cache;
+    this.directories = shared.directories;
+    this.revalidator = shared.revalidator;
+    this.directoryNames = shared.directoryNames;
+    this.files = shared.files;
+    this.ownChunks = shared.ownChunks;
+    this.locks = shared.locks;
+    this.mutator = new NamespaceMutator(meta, changes, cache, removed, options);
+    this.batches = new BatchClient(meta, changes, mutator);
+    this.remover = new BatchRemover(meta, batches, mutator);
+  }
+
+  /**
+   * Returns a client with the same caches that can change snapshots, and nothing else. Every inode
+   * that it creates must have a {@code SnapshotMark}, and its removals bypass the trash. The
+   * cluster must have format version 7.
+   */
+  public NamespaceClient forSnapshotJob() {
+    return new NamespaceClient(this, new MutationChannel(meta.mutations(), true));
+  }
+
+  public boolean isForSnapshotJob() {
+    return changes.isSnapshotJob();
+  }
+
+  public MetaClient meta() {
+    return meta;
+  }
+
+  /** Returns the state that survives this process. */
+  public MountState state() {
+    return meta.state();
+  }
+
+  public MetaOptions options() {
+    return options;
+  }
+
+  // ---- directory entries ----
+
+  /**
+   * Resolves a name to its inode.
+   *
+   * @throws ErrorCodeException ENOENT if the name does not exist; ESTALE if the directory no longer
+   *     exists
+   */
+  public InodeId child(InodeId parent, ByteString name) throws ErrorCodeException {
+    revalidator.beforeUse(parent);
+    return directories.child(parent, name);
+  }
+
+  /** Like {@link #child}, but bypasses the cache. */
+  public InodeId fetchChild(InodeId parent, ByteString name) throws ErrorCodeException {
+    return directories.fetchChild(parent, name);
+  }
+
+  /** Like {@link #fetchChild}, but returns null if the name does not exist. */
+  public @Nullable InodeId fetchChildOrNull(InodeId parent, ByteString name)
+      throws ErrorCodeException {
+    try {
+      return fetchChild(parent, name);
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) {
+        throw e;
+      }
+      return null;
+    }
+  }
+
+  /** Whether a lease guarantees that the cached result of {@link #child} is current. */
+  public boolean isLeased(InodeId parent, ByteString name) {
+    return cache.leasedName(parent, name) != null;
+  }
+
+  /**
+   * Extends the lease on a name to the kernel's cache. Sends no request.
+   *
+   * @param beforeCheck runs before the lease is checked, unless pinning is paused
+   * @return whether no other mount can change the name within {@link
+   *     KernelNameTracker#LIFETIME_NANOS}
+   */
+  public boolean pinName(InodeId parent, ByteString name, InodeId child, Runnable beforeCheck) {
+    KernelNameTracker tracker = meta.kernelNames();
+    if (tracker == null || !tracker.add(child)) {
+      return false;
+    }
+    beforeCheck.run();
+    return cache.staysLeased(parent, name, child, KernelNameTracker.LIFETIME_NANOS);
+  }
+
+  /** Like {@link #pinName}, for whichever names an inode has. */
+  public boolean pinInode(InodeId inode) {
+    KernelNameTracker tracker = meta.kernelNames();
+    return tracker != null
+        && tracker.add(inode)
+        && cache.staysLeased(inode, KernelNameTracker.LIFETIME_NANOS);
+  }
+
+  /** See {@link KernelNameTracker#pause}. */
+  public void pausePinning() {
+    KernelNameTracker tracker = meta.kernelNames();
+    if (tracker != null) {
+      tracker.pause();
+    }
+  }
+
+  /**
+   * Keeps the attributes of an inode other than a regular file available if another mount removes
+   * it. A directory is then listed as empty.
+   */
+  public void keepAfterRemoval(Attributes inode) {
+    removed.put(inode.id(), inode.unlinked());
+  }
+
+  @Override
+  public @Nullable Attributes leasedAttributes(InodeId inode) {
+    return cache.leasedAttributes(inode);
+  }
+
+  /** Invalidates a cached entry and its directory's cached listing. */
+  public void invalidateName(InodeId parent, ByteString name) {
+    directoryNames.invalidate(parent, name);
+  }
+
+  /** Returns a counter that changes whenever this mount modifies the directory's entries. */
+  public long changeCount(InodeId directory) {
+    return directoryNames.changeCount(directory);
+  }
+
+  /** Starts an iteration over a directory. */
+  public ListingState beginListing() {
+    return cache.newListing();
+  }
+
+  /**
+   * Lists the entries after {@code after}, and caches their attributes for the stat calls that
+   * follow.
+   *
+   * @throws ErrorCodeException ESTALE if another mount has removed the directory; its name may now
+   *     refer to another directory
+   */
+  public DirectoryPage list(InodeId directory, ByteString after, ListingState listing)
+      throws ErrorCodeException {
+    revalidator.beforeListing(directory, after);
+    return directories.list(directory, after, listing);
+  }
+
+  /**
+   * Returns the attributes that a listing supplied for an entry, or null if they have expired or
+   * this mount has changed them. They remain available for a later lookup.
+   */
+  public @Nullable Attributes listedAttributes(
+      InodeId parent, ByteString name, InodeId child, ListingState listing) {
+    return directories.listed(parent, name, child, listing);
+  }
+
+  /**
+   * A directory entry with its attributes.
+   *
+   * @param attributes null if the inode has since been deleted
+   */
+  public record EntryWithAttributes(ByteString name, @Nullable Attributes attributes) {}
+
+  /** One page of a directory with all attributes. */
+  public record PageWithAttributes(List<EntryWithAttributes> entries, boolean last) {
+    /** The name after which the next page starts, or null if there is no next page. */
+    public @Nullable ByteString resumeAfter() {
+      return last || entries.isEmpty() ? null : entries.get(entries.size() - 1).name();
+    }
+  }
+
+  /**
+   * Lists the entries after {@code after} with all their attributes, using one request plus one for
+   * each other Raft group that stores children. The entries, attributes and page are then cached
+   * for the mount's timeouts, so listing the directory needs no request.
+   */
+  public PageWithAttributes listWithAttributes(InodeId directory, ByteString after)
+      throws ErrorCodeException {
+    revalidator.beforeListing(directory, after);
+    return directories.listWithAttributes(directory, after);
+  }
+
+  // ---- attributes ----
+
+  /**
+   * Returns an inode's attributes, from the cache if possible.
+   *
+   * @throws ErrorCodeException ENOENT if the inode no longer exists
+   */
+  @Override
+  public Attributes attributes(InodeId inode) throws ErrorCodeException {
+    revalidator.beforeUse(inode);
+    Attributes known = cache.attributes(inode);
+    return known != null ? known : freshAttributes(inode);
+  }
+
+  /** Whether an inode's attributes are cached, and are leased or have not expired. */
+  public boolean hasValidAttributes(InodeId inode) {
+    return cache.attributes(inode) != null;
+  }
+
+  /** Returns an inode's attributes, or the last cached ones if no metaserver responds. */
+  public Attributes attributesOrLast(InodeId inode) throws ErrorCodeException {
+    return attributesOrLast(inode, meta.reads().operationTimeout());
+  }
+
+  /**
+   * Returns an inode's attributes, or the last cached ones after a timeout.
+   *
+   * @param max how long to wait for the metaservers
+   */
+  public Attributes attributesOrLast(InodeId inode, Duration max) throws ErrorCodeException {
+    Attributes last = cache.lastAttributes(inode);
+    if (last != null && !meta.hasSession()) {
+      return last;
+    }
+    try {
+      Attributes known = cache.attributes(inode);
+      return known != null
+          ? known
+          : freshAttributes(inode, last == null ? meta.reads().operationTimeout() : max);
+    } catch (ErrorCodeException e) {
+      if (last == null || !MutationSender.isInDoubt(e)) {
+        throw e;
+      }
+      return last;
+    }
+  }
+
+  @Override
+  public Attributes freshAttributes(InodeId inode) throws ErrorCodeException {
+    return freshAttributes(inode, meta.reads().operationTimeout());
+  }
+
+  private Attributes freshAttributes(InodeId inode, Duration max) throws ErrorCodeException {
+    long requestSequence = cache.currentSequence();
+    List<FetchedAttributes> found = meta.reads().inodes(List.of(inode), max);
+    if (found.isEmpty()) {
+      cache.invalidate(inode);
+      Attributes last = removed.getIfPresent(inode);
+      if (last != null) {
+        return last;
+      }
+      throw new ErrorCodeException(ErrorCode.ENOENT);
+    }
+    FetchedAttributes fetched = found.get(0);
+    cache.putRead(fetched.attributes(), fetched.leased(), requestSequence);
+    return fetched.attributes();
+  }
+
+  @Override
+  public void cacheIfNewer(Attributes file) {
+    Attributes last = cache.lastAttributes(file.id());
+    if (last == null || last.version() < file.version()) {
+      cache.put(file);
+    }
+  }
+
+  /**
+   * Returns the last cached attributes regardless of age, and fetches them if there are none. Under
+   * close-to-open consistency, an open file keeps the length that it had at its last open.
+   */
+  public Attributes lastKnown(InodeId inode) throws ErrorCodeException {
+    Attributes last = lastCached(inode);
+    return last != null ? last : attributes(inode);
+  }
+
+  /** Returns the last cached attributes regardless of age, or null if there are none. */
+  public @Nullable Attributes lastCached(InodeId inode) {
+    return cache.lastAttributes(inode);
+  }
+
+  /**
+   * Returns the poolset that supplies blocks for a file, or for files created in a directory.
+   * Applies only to volumes.
+   */
+  public String poolSetOf(InodeId inode) throws ErrorCodeException {
+    String own = lastKnown(inode).poolSet();
+    return own.isEmpty() ? meta.fileSystem().getVolumeStorage().getPoolSet() : own;
+  }
+
+  /** Returns the usage of the file system; on volumes, that of the inode's poolset. */
+  public FileSystemUsage usage(InodeId inode) throws ErrorCodeException {
+    return UsageAggregator.of(meta, meta.fileSystem().hasVolumeStorage() ? poolSetOf(inode) : "");
+  }
+
+  // ---- files ----
+
+  /**
+   * Opens a file for reading from cached metadata that is leased or younger than {@code
+   * open_cache}. Otherwise sends a request.
+   */
+  public OpenedInode openCached(InodeId inode) throws ErrorCodeException {
+    revalidator.beforeUse(inode);
+    return files.openCached(inode);
+  }
+
+  /**
+   * Opens a file for writing, from the cache only under a lease. On volumes it always sends a
+   * request: a writer overwrites blocks in place, so the leader must not move them.
+   */
+  public OpenedInode openForWriting(InodeId inode) throws ErrorCodeException {
+    return meta.fileSystem().hasVolumeStorage() ? open(inode) : files.openForWriting(inode);
+  }
+
+  /** Opens a file with one request, bypassing the cache. */
+  public OpenedInode open(InodeId inode) throws ErrorCodeException {
+    return files.open(inode, FileOpener.OpenKind.UNLEASED);
+  }
+
+  public void close(InodeId inode) {
+    meta.opens().closed(inode);
+  }
+
+  /** Like {@link MetadataReader#chunks}, and also caches the attributes in the response. */
+  public ReadReply chunks(InodeId inode, int first, int count) throws ErrorCodeException {
+    long requestSequence = cache.currentSequence();
+    ReadResponse response = meta.reads().fetchChunks(inode, first, count);
+    cache.put(
+        Attributes.of(response.reply().getInodes(0)), response.leased(inode), requestSequence);
+    cache.invalidateChunksIfReplaced(inode, response.reply().getChunksList());
+    return response.reply();
+  }
+
+  /**
+   * Fetches the given inodes with their first chunks in as few requests as possible, skipping those
+   * that do not exist, and caches their attributes. The files are not opened, so their extents may
+   * be deleted before they are used.
+   *
+   * @param chunks the number of chunks per file, 1 to 64
+   */
+  public List<FileChunks> files(Collection<InodeId> inodes, int chunks) throws ErrorCodeException {
+    List<FileChunks> found = new ArrayList<>();
+    files.fetch(inodes, chunks, found);
+    return found;
+  }
+
+  /**
+   * Like {@link #files} with one chunk, but from the cache where possible. Only the id and the
+   * length of each inode are certain to be set.
+   */
+  public List<FileChunks> filesToPrefetch(Collection<InodeId> inodes) throws ErrorCodeException {
+    return files.cachedOrFetched(inodes);
+  }
+
+  // ---- mutations ----
+
+  public LockClient locks() {
+    return locks;
+  }
+
+  public BatchRemover remover() {
+    return remover;
+  }
+
+  public BatchClient batches() {
+    return batches;
+  }
+
+  public NamespaceMutator mutator() {
+    return mutator;
+  }
+
+  private static MutateRequest.Builder mutation() {
+    return MutateRequest.newBuilder();
+  }
+
+  public Attributes setAttributes(SetAttributes.Builder set) throws ErrorCodeException {
+    return cache.putMutated(
+        changes.change(new InodeId(set.getInode()), mutation().setSetAttributes(set)));
+  }
+
+  /** Like {@link #setAttributes(SetAttributes.Builder)}; not repeated for a resent FUSE request. */
+  public Attributes setAttributesOnce(SetAttributes.Builder set) throws ErrorCodeException {
+    return cache.putMutated(
+        changes.changeOnce(new InodeId(set.getInode()), mutation().setSetAttributes(set)));
+  }
+
+  /**
+   * Whether the current FUSE request is resent, and an earlier worker has applied its mutation. The
+   * checks that precede the mutation must then be skipped, because they would see its effect.
+   */
+  public boolean isAlreadyApplied() {
+    return meta.isAlreadyApplied();
+  }
+
+  /**
+   * Commits attributes that this mount has already exposed to applications.
+   *
+   * @param changed the time of the change
+   */
+  public void setAttributes(SetAttributes attributes, Timestamp changed) throws ErrorCodeException {
+    InodeId inode = new InodeId(attributes.getInode());
+    cache.putMutated(
+        changes.change(inode, mutation().setTime(changed).setSetAttributes(attributes)));
+  }
+
+  /**
+   * Sets ACLs and capabilities. Like the next two methods, requires {@link
+   * MetaClient#supportsExtendedFeatures}.
+   */
+  public void setAcl(SetRights.Builder set) throws ErrorCodeException {
+    cache.putMutated(changes.changeOnce(new InodeId(set.getInode()), mutation().setSetRights(set)));
+  }
+
+  public Attributes preallocate(Promise.Builder promise) throws ErrorCodeException {
+    return cache.putMutated(
+        changes.change(new InodeId(promise.getInode()), mutation().setPromise(promise)));
+  }
+
+  public void share(ShareChunks.Builder share) throws ErrorCodeException {
+    changes.change(new InodeId(share.getInode()), mutation().setShareChunks(share));
+  }
+
+  /**
+   * Replaces a chunk's extents with ones that hold the same data in other objects.
+   *
+   * @param session the session that wrote the objects; after it ends they may be collected as
+   *     leaked
+   * @throws ErrorCodeException CHANGED if the chunk now starts with different extents
+   */
+  public void compact(ReplaceExtents.Builder replace, SessionId session) throws ErrorCodeException {
+    InodeId inode = new InodeId(replace.getInode());
+    ownChunks.replace(
+        replace, () -> changes.changeIn(session, inode, mutation().setCompact(replace)));
+  }
+
+  /** Frees whole blocks of a file on volumes. */
+  public Attributes punchHole(PunchHole.Builder punch) throws ErrorCodeException {
+    return cache.putMutated(
+        changes.change(new InodeId(punch.getInode()), mutation().setPunchHole(punch)));
+  }
+
+  /** {@link #commit(CommitExtents.Builder, SetAttributes)} without attributes. */
+  public Attributes commit(CommitExtents.Builder commit) throws ErrorCodeException {
+    return commit(commit, SetAttributes.getDefaultInstance());
+  }
+
+  /**
+   * Commits slices to a file.
+   *
+   * @param attributes attributes to change atomically with the commit: only mode, owner and access
+   *     time
+   * @throws ErrorCodeException CHANGED if the session was lost and later changes to the file make
+   *     it impossible to determine whether this commit was applied; for journaled slices, if the
+   *     commit was already applied
+   */
+  public Attributes commit(CommitExtents.Builder commit, SetAttributes attributes)
+      throws ErrorCodeException {
+    if (!commit.getRepeated()) { // a retry keeps the version that its first attempt knew
+      Attributes last = cache.lastAttributes(new InodeId(commit.getInode()));
+      commit.setKnownVersion(last == null ? 0 : last.dataVersion());
+    }
+    MutateRequest.Builder request = with(attributes, commit.getChanged()).setCommit(commit);
+    return ownChunks.commit(commit, () -> changes.change(new InodeId(commit.getInode()), request));
+  }
+
+  /**
+   * Returns a request builder that also carries attribute changes. If the metaservers do not
+   * support that, sends the attributes in a separate request first.
+   *
+   * @param changed the time at which they were set, or later
+   */
+  private MutateRequest.Builder with(SetAttributes attributes, Timestamp changed)
+      throws ErrorCodeException {
+    if (attributes.equals(SetAttributes.getDefaultInstance())) {
+      return mutation();
+    }
+    if (!meta.supportsAttributesInCommits()) {
+      setAttributes(attributes, changed);
+      return mutation();
+    }
+    return mutation().setAttributes(attributes).setTime(changed);
+  }
+
+  /**
+   * Commits volume blocks to a file.
+   *
+   * @param attributes attributes to change atomically with the commit: only mode, owner and access
+   *     time
+   * @param session the session that reserved the blocks, or null if no reserved blocks are needed
+   */
+  public Attributes commit(
+      CommitBlocks.Builder commit, SetAttributes attributes, @Nullable SessionId session)
+      throws ErrorCodeException {
+    InodeId inode = new InodeId(commit.getInode());
+    MutateRequest.Builder request = with(attributes, commit.getChanged()).setCommitBlocks(commit);
+    return cache.putMutated(
+        session == null
+            ? changes.change(inode, request)
+            : changes.changeIn(session, inode, request));
+  }
+
+  public void setXattr(SetXattr.Builder set) throws ErrorCodeException {
+    cache.putMutated(changes.changeOnce(new InodeId(set.getInode()), mutation().setSetXattr(set)));
+  }
+
+  public void removeXattr(InodeId inode, ByteString name) throws ErrorCodeException {
+    cache.putMutated(
+        changes.changeOnce(
+            inode,
+            mutation()
+                .setRemoveXattr(RemoveXattr.newBuilder().setInode(inode.value()).setName(name))));
+  }
+
+  /**
+   * Registers a listener for leased inodes that another mount is probably about to change. It must
+   * not block.
+   */
+  public void addChangeListener(Consumer<InodeId> listener) {
+    meta.leases().addChangeListener(listener);
+  }
+
+  /** See {@link MetadataCache#awaitsLease}. */
+  public boolean awaitsLease(Attributes file) {
+    return cache.awaitsLease(file) && leasedAttributes(file.id()) == null;
+  }
+
+  /** See {@link MetadataCache#limitTimeoutUntilLeased}. */
+  public void limitTimeoutUntilLeased(Duration timeout) {
+    cache.limitTimeoutUntilLeased(timeout.toNanos());
+  }
+
+  /** Makes the next open of a file, and the next use of its attributes, send a request. */
+  public void expire(InodeId file) {
+    cache.expire(file);
+    cache.invalidateChunks(file);
+  }
+
+  /** Invalidates all cached metadata that can be fetched again. */
+  public void invalidateAll() {
+    cache.invalidateAll();
+  }
+}

@@ -1,0 +1,458 @@
+package io.curvefs.client.meta.session;
+
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.lease.KernelNameTracker;
+import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
+import io.curvefs.client.state.MountState;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.id.SessionId;
+import io.curvefs.proto.CacheServer;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.JobLoadReport;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.Session;
+import io.curvefs.proto.SiteReads;
+import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.rpc.ClientCredentials;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.Network;
+import io.curvefs.runtime.rpc.RpcTransport;
+import io.curvefs.runtime.time.Scheduler;
+import io.micrometer.core.instrument.MeterRegistry;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.function.Consumer;
+import java.util.function.LongSupplier;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A connection to the metaserver cluster: owns the session, the routing table and the leases, and
+ * creates the clients that send requests through them. Each request goes to the leader of its Raft
+ * group, is retried across leader changes, and completes within the operation timeout. Caches no
+ * metadata. Thread-safe.
+ */
+public final class MetaClient implements AutoCloseable {
+
+  /** A connection stays on one thread, so more threads than metaservers would be idle. */
+  private static final int IO_THREADS =
+      Math.max(1, Math.min(8, Runtime.getRuntime().availableProcessors() / 4));
+
+  private static final int DELEGATION_THREADS = 16;
+
+  private final ClientCredentials credentials;
+  private final RpcTransport rpc;
+  private final ScheduledExecutorService timer;
+  private final MountRoutingTable routes;
+  private final MemcachedMembership cacheServers = new MemcachedMembership();
+  private final SessionKeeper sessions;
+  private final OpenFileReporter reporter;
+  private final KernelNameTracker kernelNames;
+  private final MetadataReadLeaseTracker leases;
+
+  /** Null if this client does not use leases. */
+  private final @Nullable MetadataLeaseRenewer leaseRenewer;
+
+  private final MetadataReader reads;
+  private final MutationSender mutations;
+  private final OpenFileClient opens;
+  private final InheritedMutations inheritedMutations;
+  private final InheritedLocks inheritedLocks = new InheritedLocks();
+  private final LockReclaimer reclaimer;
+  private final ExecutorService delegationReturns;
+  private final BlockReservationClient space;
+  private final ViewConnection views;
+  private final Duration operationTimeout;
+  private final MountState state;
+  private final Scheduler scheduler;
+
+  private MetaClient(
+      List<HostPort> servers,
+      String fileSystem,
+      Session description,
+      MetaOptions options,
+      Scheduler scheduler,
+      Network network,
+      MeterRegistry registry,
+      MountState state) {
+    this.state = state;
+    this.scheduler = scheduler;
+    this.leases = new MetadataReadLeaseTracker(scheduler::bootNanos);
+    this.reclaimer = new LockReclaimer(scheduler);
+    this.delegationReturns = scheduler.newElasticPool("lock-returns", DELEGATION_THREADS);
+    this.credentials =
+        ClientCredentials.of(
+            Objects.requireNonNullElse(options.tokens(), TokenSource.of(null)), fileSystem);
+    this.rpc = network.connect(IO_THREADS, credentials);
+    this.timer = scheduler.newScheduledPool("meta-timer", 1);
+    this.routes = new MountRoutingTable(servers);
+    LeaderClient leaders = new LeaderClient(rpc, routes::members, timer);
+    MetaRequestMetrics requests = new MetaRequestMetrics(scheduler, registry);
+    OpenFileTracker openFiles = new OpenFileTracker(state);
+    this.kernelNames =
+        new KernelNameTracker(
+            scheduler::bootNanos,
+            Math.max(options.knownFiles() / 2, MetaOptions.KNOWN_FILES),
+            state.origin() != MountState.Origin.MOUNT);
+    this.reporter =
+        new OpenFileReporter(leaders, routes, openFiles, requests, leases, kernelNames, state);
+    this.sessions =
+        new SessionKeeper(
+            leaders,
+            routes,
+            cacheServers,
+            requests,
+            new MountTokenAcquirer(network, credentials, routes, timer),
+            fileSystem,
+            description.toBuilder().setLeases(options.leases()).build(),
+            this::onHeartbeat,
+            scheduler.newScheduledPool("meta-session", 1),
+            state);
+    this.leaseRenewer =
+        options.leases()
+            ? new MetadataLeaseRenewer(leases, leaders, reporter, openFiles, sessions, timer)
+            : null;
+    this.operationTimeout = options.operationMax();
+    this.inheritedMutations = new InheritedMutations(state, sessions, openFiles);
+    this.mutations =
+        new MutationSender(
+            leaders,
+            routes,
+            requests,
+            sessions,
+            leases,
+            this::use,
+            operationTimeout,
+            state,
+            inheritedMutations,
+            description.getHost());
+    this.reads =
+        new MetadataReader(leaders, routes, requests, leases, leaseRenewer, operationTimeout);
+    this.opens =
+        new OpenFileClient(routes, sessions, openFiles, reporter, reads, mutations, this::use);
+    this.space = new BlockReservationClient(this, openFiles, sessions);
+    this.views = new ViewConnection(rpc, leaders, routes, timer);
+  }
+
+  /**
+   * Looks up a file system and registers a session with its cluster.
+   *
+   * @param servers addresses of metaservers, at least one
+   * @param description describes the mount; its id and file system are filled in
+   * @throws ErrorCodeException NO_SUCH_FILE_SYSTEM, or UNREACHABLE if the connect timeout expires
+   */
+  public static MetaClient connect(
+      List<HostPort> servers,
+      String fileSystem,
+      Session description,
+      MetaOptions options,
+      Duration connectTimeout,
+      Scheduler scheduler,
+      Network network,
+      MeterRegistry registry)
+      throws ErrorCodeException {
+    return connect(
+        servers,
+        fileSystem,
+        description,
+        options,
+        connectTimeout,
+        scheduler,
+        network,
+        registry,
+        MountState.inMemory());
+  }
+
+  /** Connects for a mount whose worker may have predecessors and successors. */
+  public static MetaClient connect(
+      List<HostPort> servers,
+      String fileSystem,
+      Session description,
+      MetaOptions options,
+      Duration connectTimeout,
+      Scheduler scheduler,
+      Network network,
+      MeterRegistry registry,
+      MountState state)
+      throws ErrorCodeException {
+    MetaClient client =
+        new MetaClient(
+            servers, fileSystem, description, options, scheduler, network, registry, state);
+    boolean connected = false;
+    try {
+      client.sessions.start(Deadline.in(scheduler, connectTimeout), options.operationMax());
+      if (state.origin() != MountState.Origin.MOUNT) {
+        client.resume();
+      }
+      connected = true;
+      return client;
+    } finally {
+      if (!connected && state.origin() == MountState.Origin.MOUNT) {
+        client.close();
+      } else if (!connected) {
+        client.detach();
+      }
+    }
+  }
+
+  /** Continues where the previous worker stopped. Nothing may be cached or changed before. */
+  private void resume() throws ErrorCodeException {
+    inheritedMutations.resolve(mutations);
+    // Their leaders may be waiting for a report, or for the acknowledgement of a recall.
+    reporter.groupsEverUsed().forEach(this::use);
+    inheritedLocks.restore(this);
+    sessions.heartbeatNow();
+  }
+
+  /** Whether the current FUSE request is resent, and an earlier worker has applied its mutation. */
+  public boolean isAlreadyApplied() {
+    return inheritedMutations.isApplied();
+  }
+
+  /** Returns the locks of earlier workers to the first caller, and none to later callers. */
+  public List<LockedFile> takeInheritedLocks() {
+    return inheritedLocks.take();
+  }
+
+  private void onHeartbeat(SessionKeeper.ClientSession session) {
+    reclaimer.start(session.id, mutations, routes);
+    reporter.report(session);
+  }
+
+  /** Returns the state that survives this process. */
+  public MountState state() {
+    return state;
+  }
+
+  public MetadataReadLeaseTracker leases() {
+    return leases;
+  }
+
+  /** Returns null unless all metaservers wait for the names that kernels cache. */
+  public @Nullable KernelNameTracker kernelNames() {
+    return routes.current().getKernelNames() ? kernelNames : null;
+  }
+
+  /** Registers a cache for as long as this client exists, unless it uses no leases. */
+  public void addLeaseListener(MetadataReadLeaseTracker.LeaseListener listener) {
+    if (leaseRenewer != null) {
+      leases.addListener(listener);
+    }
+  }
+
+  /** Returns the source of time, threads and waits for everything that uses this client. */
+  public Scheduler scheduler() {
+    return scheduler;
+  }
+
+  /** Returns the threads that return lock delegations. */
+  public Executor delegationReturns() {
+    return delegationReturns;
+  }
+
+  public LockReclaimer reclaimer() {
+    return reclaimer;
+  }
+
+  /** Returns the age of the last heartbeat that the coordinator acknowledged. Never waits. */
+  public double heartbeatAgeSeconds() {
+    return sessions.heartbeatAgeSeconds();
+  }
+
+  /** Returns the round-trip time to the coordinator; 0 until the first heartbeat. */
+  public double roundTripSeconds() {
+    return sessions.roundTripSeconds();
+  }
+
+  /** Whether there is a session whose lease is certain to be valid now. */
+  public boolean hasSession() {
+    return sessions.currentNow() != null;
+  }
+
+  /**
+   * Returns the last received description of the file system, including the settings for accessing
+   * its bucket.
+   */
+  public FileSystem fileSystem() {
+    return routes.fileSystem();
+  }
+
+  /** Returns the last received routing, which contains secrets. */
+  public Routing routing() {
+    return routes.current();
+  }
+
+  /** Whether all metaservers understand {@code MutateRequest.attributes}. */
+  public boolean supportsAttributesInCommits() {
+    return routes.current().getAttributesWithCommits();
+  }
+
+  /** Whether all metaservers support locks, ACLs, quotas, preallocation and shared objects. */
+  public boolean supportsExtendedFeatures() {
+    return routes.current().getOneHost();
+  }
+
+  /** Whether all metaservers understand the requests of {@code BatchClient}. */
+  public boolean supportsBatches() {
+    return routes.current().getBatches();
+  }
+
+  /** Whether all metaservers honour {@code NewEntry.ctime}. */
+  public boolean supportsChangeTimesInBatches() {
+    return routes.current().getBatchCtimes();
+  }
+
+  /** Whether all metaservers support imported files. */
+  public boolean supportsImports() {
+    return routes.current().getImports();
+  }
+
+  /** Returns all data groups of the file system. */
+  public List<RaftGroupId> groups() {
+    return routes.groups();
+  }
+
+  /** Returns the Raft group that stores an inode and allocates its blocks. */
+  public RaftGroupId groupOf(InodeId inode) throws ErrorCodeException {
+    return routes.groupOf(inode);
+  }
+
+  /** Returns the UUID of the file system's cluster. */
+  public String cluster() {
+    return routes.cluster();
+  }
+
+  /**
+   * Fetches the current description of the file system. {@link #fileSystem} lags by a few seconds.
+   */
+  public FileSystem latestFileSystem() throws ErrorCodeException {
+    return sessions.latestRouting(Deadline.in(scheduler, operationTimeout)).getFileSystem();
+  }
+
+  /** Updates {@link #fileSystem} now, instead of after the next heartbeat. */
+  public void refreshFileSystem() throws ErrorCodeException {
+    routes.refresh();
+  }
+
+  /**
+   * Sets the listener for the memcached servers that the file system's mounts share, replacing any
+   * previous listener. It is called immediately with the current list, which is empty if there are
+   * no servers, and again a few seconds after each change by {@code curvefs cachecluster}. Calls
+   * are made in order on the heartbeat thread, so the listener must return within a few seconds.
+   */
+  public void onCacheServers(Consumer<List<CacheServer>> listener) {
+    cacheServers.listen(listener);
+  }
+
+  /**
+   * Like {@link #onCacheServers}, for the key that signs memcached values. Called once
+   * authentication is enabled.
+   */
+  public void onCacheKey(Consumer<byte[]> listener) {
+    cacheServers.listenForKey(listener);
+  }
+
+  /**
+   * Sets the source of the write-back journal size reported in each heartbeat. The supplier must
+   * not block.
+   */
+  public void reportJournalBytes(LongSupplier bytes) {
+    sessions.reportJournalBytes(bytes);
+  }
+
+  /** Sets the source of the job loads reported in each heartbeat. The supplier must not block. */
+  public void reportJobLoads(Supplier<JobLoadReport> loads) {
+    sessions.reportJobLoads(loads);
+  }
+
+  /** Sets the source of the counters that are added to the site's. The supplier must not block. */
+  public void reportSiteReads(Supplier<SiteReads> counters) {
+    sessions.reportSiteReads(counters);
+  }
+
+  public MetadataReader reads() {
+    return reads;
+  }
+
+  public MutationSender mutations() {
+    return mutations;
+  }
+
+  public OpenFileClient opens() {
+    return opens;
+  }
+
+  /** Returns the client for the space requests of mounts that use volumes. */
+  public BlockReservationClient space() {
+    return space;
+  }
+
+  public ViewConnection views() {
+    return views;
+  }
+
+  /** Returns the id of a current session, which forms the upper half of new slice ids. */
+  public SessionId session() throws ErrorCodeException {
+    return sessions.current(Deadline.in(scheduler, operationTimeout)).id;
+  }
+
+  /** Returns the session for the slice ids of one cycle of the mount's slice counter. */
+  public SessionId sliceSession(long cycle) throws ErrorCodeException {
+    SessionId own = session();
+    return cycle == 0
+        ? own
+        : sessions.sliceSession(cycle, Deadline.in(scheduler, operationTimeout));
+  }
+
+  /**
+   * Sends a heartbeat now, to receive the coordinator's updates without waiting for the next one.
+   */
+  public void heartbeatNow() {
+    sessions.heartbeatNow();
+  }
+
+  /**
+   * Marks a group as used before it admits the session. From then on, each new leader of the group
+   * waits for this session's report.
+   */
+  public void use(RaftGroupId group) {
+    if (leaseRenewer != null) {
+      leaseRenewer.use(group);
+    } else {
+      reporter.markUsed(group);
+    }
+  }
+
+  /**
+   * Closes this client but leaves its session to a successor, as the death of the process would.
+   */
+  public void detach() {
+    sessions.detach();
+    close();
+  }
+
+  /** Whether the cluster has accepted a token of this client. */
+  public boolean isAuthenticated() {
+    return credentials.isBoundToCluster();
+  }
+
+  @Override
+  public void close() {
+    if (leaseRenewer != null) {
+      leaseRenewer.close();
+    }
+    reclaimer.close();
+    delegationReturns.shutdownNow();
+    sessions.close();
+    timer.shutdownNow();
+    rpc.close();
+  }
+}

@@ -1,0 +1,24 @@
+package io.curvefs.client.meta.session;
+
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
+import io.curvefs.proto.MutateRequest;
+
+/** Passes the mutations of one {@code NamespaceClient} to the mount's sender. Thread-safe. */
+public record MutationChannel(MutationSender sender, boolean isSnapshotJob) {
+  public MutationSender.MutationResult change(InodeId where, MutateRequest.Builder request)
+      throws ErrorCodeException {
+    return sender.change(where, request.setSnapshotJob(isSnapshotJob));
+  }
+
+  public MutationSender.MutationResult changeOnce(InodeId where, MutateRequest.Builder request)
+      throws ErrorCodeException {
+    return sender.changeOnce(where, request.setSnapshotJob(isSnapshotJob));
+  }
+
+  public MutationSender.MutationResult changeIn(
+      SessionId owner, InodeId where, MutateRequest.Builder request) throws ErrorCodeException {
+    return sender.changeIn(owner, where, request.setSnapshotJob(isSnapshotJob));
+  }
+}

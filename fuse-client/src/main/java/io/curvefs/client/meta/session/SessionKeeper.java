@@ -1,0 +1,588 @@
+package io.curvefs.client.meta.session;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.id.SessionId;
+import io.curvefs.proto.CloseSessionRequest;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.GetRouting;
+import io.curvefs.proto.HeartbeatRequest;
+import io.curvefs.proto.JobLoadReport;
+import io.curvefs.proto.MountWorker;
+import io.curvefs.proto.OpenSessionRequest;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.Session;
+import io.curvefs.proto.SiteReads;
+import io.curvefs.runtime.metrics.BuildVersion;
+import io.curvefs.runtime.rpc.ClusterIdTag;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.runtime.rpc.RpcMethod;
+import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.slice.Sites;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
+import java.util.function.LongSupplier;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Keeps the mount's session with the coordinator alive. The session is current while its lease is
+ * valid. Once the lease may have expired, no requests are sent until there is a current session
+ * again; callers wait for one until their deadline. A worker resumes its predecessor's session.
+ * Thread-safe.
+ */
+public final class SessionKeeper implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(SessionKeeper.class);
+
+  /** Heartbeats per lease period, so that several can be lost. */
+  private static final int HEARTBEATS_PER_LEASE = 5;
+
+  /**
+   * The fraction of the lease after which it is treated as expired, because a heartbeat response is
+   * already old when it arrives.
+   */
+  private static final double USABLE_LEASE_FRACTION = 0.9;
+
+  private static final Duration HEARTBEAT_TIMEOUT = Duration.ofSeconds(8);
+
+  private static final int ROUND_TRIP_SAMPLES = 8;
+
+  /** The words of {@link RecordKind#SESSION}. */
+  private static final int FIRST_SEQUENCE = 0;
+
+  private static final int SESSION_ID = 1;
+
+  private final Scheduler scheduler;
+  private final MountState state;
+  private final StateRecord saved;
+  private final LeaderClient leaders;
+  private final MountRoutingTable routes;
+  private final MemcachedMembership cacheServers;
+  private final MetaRequestMetrics requests;
+  private final MountTokenAcquirer token;
+  private final String fileSystem;
+  private final Session description;
+  private final Consumer<ClientSession> onHeartbeat;
+  private final ScheduledExecutorService thread;
+
+  private volatile LongSupplier stagedBytes = () -> 0;
+  private volatile Supplier<JobLoadReport> jobLoads = JobLoadReport::getDefaultInstance;
+  private final SiteReadReporter siteReads = new SiteReadReporter();
+
+  /** The {@link Scheduler#bootNanos} time at which a session was last opened or renewed. */
+  private volatile long renewedAt;
+
+  /** Held while the routing is replaced, not while it is requested. */
+  private final Object refreshing = new Object();
+
+  /** The number of times the routing has been replaced. */
+  @GuardedBy("refreshing")
+  private long refreshes;
+
+  private volatile @Nullable ClientSession current; // written under the lock
+
+  /**
+   * The permanent error that callers get instead of waiting for a session: the file system was
+   * deleted or the token was rejected.
+   */
+  @GuardedBy("this")
+  private @Nullable ErrorCodeException fatalError;
+
+  @GuardedBy("this")
+  private boolean closed;
+
+  /** How long the last heartbeats took. */
+  @GuardedBy("this")
+  private final long[] roundTripNanos = new long[ROUND_TRIP_SAMPLES];
+
+  @GuardedBy("this")
+  private long heartbeats;
+
+  @GuardedBy("this")
+  private final ChangeSignal changes = new ChangeSignal();
+
+  /** See {@link #sliceSession}. */
+  private final AtomicReference<@Nullable SliceSession> sliceSession = new AtomicReference<>();
+
+  private record SliceSession(long cycle, SessionId id) {}
+
+  /** One registration with the coordinator, under which requests are sent. */
+  public final class ClientSession {
+    public final SessionId id;
+    private final Duration lease;
+    private final Map<RaftGroupId, SessionRequestSlots> slots = new ConcurrentHashMap<>();
+    private volatile long leaseEnd;
+
+    ClientSession(SessionId id, Duration lease, long sentAt) {
+      this.id = id;
+      this.lease = lease;
+      renewed(sentAt);
+    }
+
+    /** Extends the lease, counting from the time the acknowledged heartbeat was sent. */
+    private void renewed(long sentAt) {
+      leaseEnd = sentAt + (long) (lease.toNanos() * USABLE_LEASE_FRACTION);
+      renewedAt = sentAt;
+    }
+
+    boolean isCurrent() {
+      return leaseEnd - scheduler.bootNanos() > 0;
+    }
+
+    /**
+     * Returns the {@link Scheduler#bootNanos} time at which the session may expire unless it is
+     * renewed.
+     */
+    long leaseEnd() {
+      return leaseEnd;
+    }
+
+    SessionRequestSlots slots(RaftGroupId group) {
+      return slots.computeIfAbsent(
+          group, g -> new SessionRequestSlots(scheduler, state, id, g, saved.get(FIRST_SEQUENCE)));
+    }
+  }
+
+  /**
+   * @param onHeartbeat called on the keeper's thread after each acknowledged heartbeat, and with
+   *     each new session before it is used
+   * @param thread a dedicated executor, shut down when this keeper is closed
+   */
+  SessionKeeper(
+      LeaderClient leaders,
+      MountRoutingTable routes,
+      MemcachedMembership cacheServers,
+      MetaRequestMetrics requests,
+      MountTokenAcquirer token,
+      String fileSystem,
+      Session description,
+      Consumer<ClientSession> onHeartbeat,
+      ScheduledExecutorService thread,
+      MountState state) {
+    this.scheduler = leaders.scheduler();
+    this.renewedAt = scheduler.bootNanos();
+    this.state = state;
+    this.saved =
+        state.inheritOrAdd(
+            RecordKind.SESSION, SessionRequestSlots.randomFirstSequence(scheduler.random()));
+    this.leaders = leaders;
+    this.routes = routes;
+    this.cacheServers = cacheServers;
+    this.requests = requests;
+    this.fileSystem = fileSystem;
+    this.token = token;
+    this.description =
+        description.toBuilder().setVersion(BuildVersion.text()).setBucketOptions(true).build();
+    this.onHeartbeat = onHeartbeat;
+    this.thread = thread;
+  }
+
+  /**
+   * Resumes or registers a session, and starts sending heartbeats.
+   *
+   * @param operationTimeout how long an operation waits for a routing refresh
+   */
+  void start(Deadline deadline, Duration operationTimeout) throws ErrorCodeException {
+    refreshRouting(deadline);
+    routes.setRefresher(() -> refreshRouting(Deadline.in(scheduler, operationTimeout)));
+    ClientSession session = resumeOrRegister(deadline);
+    begin(session);
+    long period = session.lease.toMillis() / HEARTBEATS_PER_LEASE;
+    thread.scheduleWithFixedDelay(this::heartbeat, period, period, TimeUnit.MILLISECONDS);
+  }
+
+  private void refreshRouting(Deadline deadline) throws ErrorCodeException {
+    long before;
+    synchronized (refreshing) {
+      before = refreshes;
+    }
+    Routing latest = latestRouting(deadline);
+    synchronized (refreshing) {
+      // Among concurrent replies, the higher epoch wins. A later refresh always wins, because a
+      // restore lowers the epoch.
+      if (refreshes == before || latest.getEpoch() > routes.epoch()) {
+        refreshes++;
+        routes.update(latest);
+        cacheServers.update(latest);
+      }
+    }
+  }
+
+  /**
+   * Fetches the current routing without applying it.
+   *
+   * @throws ErrorCodeException NO_SUCH_FILE_SYSTEM if the file system was deleted, even if another
+   *     now has its name
+   */
+  Routing latestRouting(Deadline deadline) throws ErrorCodeException {
+    Routing latest =
+        callCoordinator(
+                CoordinateRequest.newBuilder()
+                    .setGetRouting(
+                        GetRouting.newBuilder()
+                            .setFileSystem(fileSystem)
+                            .setSite(description.getSite())),
+                deadline)
+            .getRouting();
+    String uuid = routes.fileSystem().getUuid();
+    if (!uuid.isEmpty() && !uuid.equals(latest.getFileSystem().getUuid())) {
+      throw new ErrorCodeException(
+          ErrorCode.NO_SUCH_FILE_SYSTEM,
+          "file system '"
+              + fileSystem
+              + "' was deleted and recreated under the same name: unmount the old one");
+    }
+    String cacheCluster = Sites.cacheCluster(latest.getFileSystem(), description.getSite());
+    if (latest.hasCacheCluster() && !latest.getCacheCluster().getName().equals(cacheCluster)) {
+      latest = latest.toBuilder().clearCacheCluster().build(); // older servers ignore the site
+    }
+    return routes.withFormerTokens(latest);
+  }
+
+  private ClientSession resumeOrRegister(Deadline deadline) throws ErrorCodeException {
+    if (saved.get(SESSION_ID) != 0) {
+      SessionId id = new SessionId((int) saved.get(SESSION_ID));
+      long sentAt = scheduler.bootNanos();
+      try {
+        CoordinateReply reply = sendHeartbeat(id, deadline);
+        log.info("resumed session {} of the previous worker", id);
+        return new ClientSession(id, Duration.ofMillis(reply.getLeaseMillis()), sentAt);
+      } catch (ErrorCodeException e) {
+        if (e.errorCode() != ErrorCode.SESSION_EXPIRED) {
+          throw e;
+        }
+        log.warn("session {} of the previous worker has expired; registering a new one", id);
+      }
+    }
+    return register(deadline);
+  }
+
+  private ClientSession register(Deadline deadline) throws ErrorCodeException {
+    long sentAt = scheduler.bootNanos();
+    CoordinateReply reply = openSession(deadline);
+    saved.set(SESSION_ID, reply.getSession());
+    return new ClientSession(
+        new SessionId(reply.getSession()), Duration.ofMillis(reply.getLeaseMillis()), sentAt);
+  }
+
+  private CoordinateReply openSession(Deadline deadline) throws ErrorCodeException {
+    return callCoordinator(
+        CoordinateRequest.newBuilder()
+            .setOpenSession(
+                OpenSessionRequest.newBuilder()
+                    .setFileSystem(fileSystem)
+                    .setUuid(routes.fileSystem().getUuid())
+                    .setInlineBlocks(true)
+                    .setSession(description)),
+        deadline);
+  }
+
+  /**
+   * Returns an additional session that only provides slice ids, for one cycle of the slice counter.
+   * Replacing the mount's own session would release its locks and open files. The additional one is
+   * kept alive, because {@code curvefs gc} keeps the uncommitted objects of live sessions.
+   */
+  SessionId sliceSession(long cycle, Deadline deadline) throws ErrorCodeException {
+    while (true) {
+      SliceSession known = sliceSession.get();
+      if (known != null && known.cycle == cycle) {
+        return known.id;
+      }
+      SessionId id = new SessionId(openSession(deadline).getSession());
+      if (sliceSession.compareAndSet(known, new SliceSession(cycle, id))) {
+        log.info("session {} provides this mount's next slice ids", id);
+        return id;
+      }
+      closeSession(id);
+    }
+  }
+
+  private void renewSliceSession() {
+    SliceSession known = sliceSession.get();
+    if (known == null) {
+      return;
+    }
+    try {
+      sendHeartbeat(known.id, Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
+    } catch (ErrorCodeException e) {
+      log.warn("cannot renew session {}, which provides slice ids: {}", known.id, e.getMessage());
+      if (e.errorCode() == ErrorCode.SESSION_EXPIRED) {
+        sliceSession.compareAndSet(known, null);
+      }
+    }
+  }
+
+  private void begin(ClientSession session) {
+    synchronized (this) {
+      current = session;
+      fatalError = null;
+      changes.signalAll();
+    }
+    log.info("session {} of file system '{}'", session.id, fileSystem);
+  }
+
+  /**
+   * Returns the current session, waiting for one if necessary.
+   *
+   * @throws ErrorCodeException BUSY if the lease was lost and there is no new session by the
+   *     deadline; NO_SUCH_FILE_SYSTEM if there will never be one
+   */
+  ClientSession current(Deadline deadline) throws ErrorCodeException {
+    while (true) {
+      CompletableFuture<Boolean> change;
+      synchronized (this) {
+        if (current != null && current.isCurrent()) {
+          return current;
+        }
+        if (fatalError != null) {
+          throw new ErrorCodeException(
+              fatalError.errorCode(), String.valueOf(fatalError.getMessage()));
+        }
+        if (closed || deadline.left().toMillis() <= 0) {
+          throw new ErrorCodeException(
+              ErrorCode.BUSY, "the session with the metaservers at " + routes + " is lost");
+        }
+        change = changes.next();
+      }
+      try {
+        ChangeSignal.await(scheduler, change, deadline);
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+        throw new ErrorCodeException(ErrorCode.EINTR);
+      }
+    }
+  }
+
+  /** Returns the age of the last acknowledged heartbeat. Never waits. */
+  double heartbeatAgeSeconds() {
+    long since = renewedAt;
+    return (double) (scheduler.bootNanos() - since) / 1e9;
+  }
+
+  /**
+   * Returns the time of the fastest recent heartbeat, which load affects least; 0 before the first.
+   */
+  synchronized double roundTripSeconds() {
+    return (double) Arrays.stream(roundTripNanos).limit(heartbeats).min().orElse(0) / 1e9;
+  }
+
+  /** Returns the current session without waiting, or null if there is none. */
+  @Nullable ClientSession currentNow() {
+    ClientSession session = current;
+    return session != null && session.isCurrent() ? session : null;
+  }
+
+  /** Whether this session's lease is certain to be valid now. */
+  synchronized boolean isCurrent(SessionId id) {
+    return current != null && current.id.equals(id) && current.isCurrent();
+  }
+
+  /**
+   * Whether this session has ended. A session whose lease may have expired has not ended until a
+   * metaserver confirms it; an acknowledged heartbeat resumes it.
+   */
+  synchronized boolean hasEnded(SessionId id) {
+    return current == null || !current.id.equals(id);
+  }
+
+  /**
+   * Returns the session with this id even if its lease may have expired, or null if it has ended.
+   */
+  synchronized @Nullable ClientSession find(SessionId id) {
+    return hasEnded(id) ? null : current;
+  }
+
+  /** Marks the session as expired and triggers the registration of a new one. */
+  synchronized void markExpired(SessionId id) {
+    if (current != null && current.id.equals(id)) {
+      log.warn("session {} has expired; registering a new one", id);
+      current.slots.values().forEach(SessionRequestSlots::expire);
+      current = null;
+      heartbeatNow();
+    }
+  }
+
+  void reportJournalBytes(LongSupplier bytes) {
+    stagedBytes = bytes;
+  }
+
+  void reportJobLoads(Supplier<JobLoadReport> loads) {
+    jobLoads = loads;
+  }
+
+  void reportSiteReads(Supplier<SiteReads> counters) {
+    siteReads.follow(counters);
+  }
+
+  /** Sends a heartbeat as soon as possible, ahead of schedule. */
+  void heartbeatNow() {
+    try {
+      thread.execute(this::heartbeat);
+    } catch (RejectedExecutionException e) {
+      // already closed; ending the session makes the report unnecessary
+    }
+  }
+
+  private void heartbeat() {
+    ClientSession session;
+    synchronized (this) {
+      if (closed) {
+        return;
+      }
+      session = current;
+    }
+    try {
+      if (session == null) {
+        refreshRouting(Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
+        ClientSession next = register(Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
+        // The metaservers have dropped the previous session's open files. Report them before any
+        // removal can be sent.
+        onHeartbeat.accept(next);
+        begin(next);
+        return;
+      }
+      long sentAt = scheduler.bootNanos();
+      CoordinateReply reply = sendHeartbeat(session.id, Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
+      session.renewed(sentAt);
+      synchronized (this) {
+        roundTripNanos[(int) (heartbeats++ % ROUND_TRIP_SAMPLES)] = scheduler.bootNanos() - sentAt;
+        fatalError = null;
+        changes.signalAll();
+      }
+      if (reply.getClosing()) {
+        token.acquire(fileSystem, description, HEARTBEAT_TIMEOUT);
+      }
+      if (reply.getOldToken()) {
+        token.credentials().reload();
+      }
+      if (reply.getClosing() || reply.getRoutingEpoch() != routes.epoch()) {
+        refreshRouting(Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
+      }
+      onHeartbeat.accept(session);
+      renewSliceSession();
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() == ErrorCode.SESSION_EXPIRED && session != null) {
+        markExpired(session.id);
+      } else {
+        log.warn("no response to a heartbeat: {}", e.getMessage());
+      }
+      if (e.errorCode() == ErrorCode.NO_SUCH_FILE_SYSTEM || RpcErrors.isAuthFailure(e)) {
+        synchronized (this) {
+          fatalError = e;
+          changes.signalAll();
+        }
+      }
+    } catch (RuntimeException e) {
+      log.error("a heartbeat failed", e);
+    }
+  }
+
+  private CoordinateReply sendHeartbeat(SessionId id, Deadline deadline) throws ErrorCodeException {
+    SiteReads reads = siteReads.take();
+    try {
+      return sendHeartbeat(id, reads, deadline);
+    } catch (ErrorCodeException e) {
+      siteReads.putBack(reads);
+      throw e;
+    }
+  }
+
+  private CoordinateReply sendHeartbeat(SessionId id, SiteReads reads, Deadline deadline)
+      throws ErrorCodeException {
+    boolean isMain = id.value() == saved.get(SESSION_ID);
+    return callCoordinator(
+        CoordinateRequest.newBuilder()
+            .setHeartbeat(
+                HeartbeatRequest.newBuilder()
+                    .setSession(id.value())
+                    .setRoutingEpoch(routes.epoch())
+                    .setStagedBytes(isMain ? stagedBytes.getAsLong() : 0)
+                    .setJobLoads(isMain ? jobLoads.get() : JobLoadReport.getDefaultInstance())
+                    .setSiteReads(reads)
+                    .setWorker(
+                        MountWorker.newBuilder()
+                            .setHost(description.getHost())
+                            .setPid(description.getPid())
+                            .setVersion(description.getVersion())
+                            .setCsiVolume(description.getCsiVolume())
+                            .setSite(description.getSite())
+                            .setInlineBlocks(true)
+                            .setCrashes(state.crashes())
+                            .setUpgrades(state.upgrades()))),
+        deadline);
+  }
+
+  private CoordinateReply callCoordinator(CoordinateRequest.Builder request, Deadline deadline)
+      throws ErrorCodeException {
+    request.setCluster(ClusterIdTag.of(routes.cluster()));
+    return RpcFutures.await(
+        scheduler,
+        requests.send(
+            request.getKindCase(),
+            () ->
+                leaders.call(
+                    MountRoutingTable.COORDINATOR,
+                    RpcMethod.COORDINATE,
+                    request.build(),
+                    CoordinateReply.class,
+                    deadline)));
+  }
+
+  /** Stops sending heartbeats and leaves the session to a successor, even after {@link #close}. */
+  synchronized void detach() {
+    closed = true;
+    current = null;
+    changes.signalAll();
+  }
+
+  /** Closes the session, so that other mounts need not wait for its lease to expire. */
+  @Override
+  public void close() {
+    ClientSession session;
+    synchronized (this) {
+      closed = true;
+      session = current;
+      changes.signalAll();
+    }
+    thread.shutdownNow();
+    if (session != null) {
+      closeSession(session.id);
+    }
+    SliceSession additional = sliceSession.getAndSet(null);
+    if (additional != null) {
+      closeSession(additional.id);
+    }
+  }
+
+  private void closeSession(SessionId id) {
+    try {
+      callCoordinator(
+          CoordinateRequest.newBuilder()
+              .setCloseSession(
+                  CloseSessionRequest.newBuilder()
+                      .setSession(id.value())
+                      .setSiteReads(siteReads.take())),
+          Deadline.in(scheduler, Duration.ofSeconds(3)));
+    } catch (ErrorCodeException e) {
+      log.info("cannot close session {}; it will expire: {}", id, e.getMessage());
+    }
+  }
+}

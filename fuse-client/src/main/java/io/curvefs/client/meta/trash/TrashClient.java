@@ -1,0 +1,114 @@
+package io.curvefs.client.meta.trash;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.session.RpcFutures;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.proto.EmptyTrash;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ListTrash;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Restore;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
+
+/** Lists, restores and empties the file system's trash across all Raft groups. Thread-safe. */
+public final class TrashClient {
+  /** The maximum number of inodes in one mutation. */
+  public static final int INODES_MAX = 500;
+
+  private final MetaClient meta;
+
+  public TrashClient(MetaClient meta) {
+    this.meta = meta;
+  }
+
+  private CompletableFuture<ReadReply> send(RaftGroupId group, ListTrash.Builder list) {
+    return meta.reads().send(group, ReadRequest.newBuilder().setListTrash(list), 0);
+  }
+
+  /**
+   * Returns the directories from which entries were moved to the trash, including those that are in
+   * the trash themselves or no longer exist.
+   */
+  public List<InodeId> directories() throws ErrorCodeException {
+    Set<Long> found = new TreeSet<>();
+    for (RaftGroupId group : meta.groups()) {
+      ByteString after = ByteString.EMPTY;
+      do {
+        ReadReply reply =
+            RpcFutures.await(meta.scheduler(), send(group, ListTrash.newBuilder().setAfter(after)));
+        reply.getInodesList().forEach(inode -> found.add(inode.getTrashed().getParent()));
+        after = reply.getTrashAfter();
+      } while (!after.isEmpty());
+    }
+    return found.stream().map(InodeId::new).toList();
+  }
+
+  /** Returns the trashed entries of a directory, which need not exist any more. */
+  public TrashEntryIterator names(InodeId directory) {
+    return names(ListTrash.newBuilder().setParent(directory.value()));
+  }
+
+  /**
+   * Returns the trashed inodes that had a given name in a directory, most recently removed first.
+   */
+  public List<Inode> named(InodeId directory, ByteString name) throws ErrorCodeException {
+    return names(ListTrash.newBuilder().setParent(directory.value()).setName(name)).next();
+  }
+
+  private TrashEntryIterator names(ListTrash.Builder list) {
+    List<TrashEntryIterator.GroupCursor> pages = new ArrayList<>();
+    for (RaftGroupId group : meta.groups()) {
+      pages.add(
+          new TrashEntryIterator.GroupCursor(
+              meta.scheduler(), after -> send(group, list.clone().setAfter(after))));
+    }
+    return new TrashEntryIterator(pages);
+  }
+
+  /**
+   * Restores inodes under their former names in this directory, either all or none. Directories are
+   * restored empty.
+   *
+   * @param inodes at most {@link #INODES_MAX}; those of one Raft group are restored in one step
+   * @throws ErrorCodeException EEXIST if a name is in use, ESTALE if the directory does not exist,
+   *     ENOENT if an inode is no longer in the trash
+   */
+  public void restore(InodeId directory, Collection<InodeId> inodes) throws ErrorCodeException {
+    Restore.Builder restore = Restore.newBuilder().setParent(directory.value());
+    inodes.forEach(inode -> restore.addInodes(inode.value()));
+    meta.mutations().change(directory, MutateRequest.newBuilder().setRestore(restore));
+  }
+
+  /**
+   * Purges inodes before their retention period ends. Inodes restored since they were listed are
+   * kept.
+   *
+   * @param inodes between 1 and {@link #INODES_MAX} inodes of one Raft group
+   */
+  public void empty(List<Inode> inodes) throws ErrorCodeException {
+    EmptyTrash.Builder empty = EmptyTrash.newBuilder();
+    for (Inode inode : inodes) {
+      empty
+          .addInodes(inode.getId())
+          .setUntil(Math.max(empty.getUntil(), inode.getTrashed().getTime()));
+    }
+    meta.mutations()
+        .change(
+            new InodeId(inodes.get(0).getId()), MutateRequest.newBuilder().setEmptyTrash(empty));
+  }
+
+  /** Returns the Raft group that stores an inode. */
+  public RaftGroupId groupOf(InodeId inode) throws ErrorCodeException {
+    return meta.groupOf(inode);
+  }
+}
