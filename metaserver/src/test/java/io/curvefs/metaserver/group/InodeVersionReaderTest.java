@@ -8,6 +8,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.InodeRanges;
 import io.curvefs.id.SessionId;
+import io.curvefs.metaserver.session.InodeChange;
 import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.session.RecallCounters;
@@ -83,7 +84,7 @@ class InodeVersionReaderTest {
   @Test
   void a_change_by_the_same_mount_makes_only_its_range_be_read_again() throws ErrorCodeException {
     reader.read(request(MOUNT, RANGES).build());
-    InodeLeaseTable.InodeChange change = leases.begin(FILE_SYSTEM, List.of(FILE), MOUNT);
+    InodeChange change = leases.begin(FILE_SYSTEM, List.of(FILE), MOUNT);
     put(FILE.value(), 8, 1);
     change.end();
     now += LeasePeriods.DEFAULT.cooldown().toNanos();

@@ -37,7 +37,7 @@ class InodeLeaseTableTest {
     return leases.lease(leases.renew(session).lease(), leases.readTimestamp(), FILE_SYSTEM, inodes);
   }
 
-  private InodeLeaseTable.InodeChange change(InodeId inode) {
+  private InodeChange change(InodeId inode) {
     return leases.begin(FILE_SYSTEM, List.of(inode));
   }
 
@@ -46,7 +46,7 @@ class InodeLeaseTableTest {
     List<SessionId> live = IntStream.rangeClosed(2, 100).mapToObj(SessionId::new).toList();
     refused(ONE, List.of(FILE));
     live.forEach(session -> refused(session, List.of(FILE)));
-    List<InodeLeaseTable.InodeChange> changes = new ArrayList<>();
+    List<InodeChange> changes = new ArrayList<>();
     int delivered = 0;
     for (SessionId writer : live) {
       changes.add(leases.begin(FILE_SYSTEM, List.of(FILE), writer));
@@ -88,7 +88,7 @@ class InodeLeaseTableTest {
     refused(ONE, List.of(FILE));
     now += Duration.ofSeconds(2).toNanos();
     long began = now;
-    InodeLeaseTable.InodeChange change = change(FILE);
+    InodeChange change = change(FILE);
     change.scheduleExpiry(
         (nanos, task) -> {
           now += nanos;
@@ -135,7 +135,7 @@ class InodeLeaseTableTest {
   void a_change_waits_until_all_who_rely_on_the_inode_have_forgotten_it() {
     assertThat(refused(ONE, List.of(FILE))).isEmpty();
     assertThat(refused(OTHER, List.of(FILE))).isEmpty();
-    InodeLeaseTable.InodeChange change = change(FILE);
+    InodeChange change = change(FILE);
     assertThat(change.recalled()).isNotDone();
 
     InodeLeaseTable.PendingRecalls forget = leases.pendingRecalls(ONE);
@@ -150,7 +150,7 @@ class InodeLeaseTableTest {
 
   @Test
   void nobody_is_leased_what_changes_or_has_just_changed() {
-    InodeLeaseTable.InodeChange change = change(FILE);
+    InodeChange change = change(FILE);
     now += LeasePeriods.DEFAULT.cooldown().multipliedBy(2).toNanos();
     assertThat(refused(ONE, List.of(FILE))).as("it changes").containsExactly(FILE);
     long reading = leases.readTimestamp();
@@ -166,7 +166,7 @@ class InodeLeaseTableTest {
   void a_lease_that_has_run_out_holds_nobody_up_and_counts_no_more() {
     refused(ONE, List.of(FILE));
     long lease = leases.renew(ONE).lease();
-    InodeLeaseTable.InodeChange change = change(FILE);
+    InodeChange change = change(FILE);
     assertThat(change.maxWaitNanos()).isEqualTo(LeasePeriods.DEFAULT.metadata().toNanos());
     now += change.maxWaitNanos() - 1;
     assertThat(leases.renew(ONE).period()).as("before it has forgotten").hasNanos(1);
@@ -182,7 +182,7 @@ class InodeLeaseTableTest {
   @Test
   void a_next_leader_changes_nothing_before_all_have_reported_or_their_leases_have_run_out() {
     InodeLeaseTable next = table(List.of(ONE, OTHER));
-    InodeLeaseTable.InodeChange change = next.begin(FILE_SYSTEM, List.of(FILE));
+    InodeChange change = next.begin(FILE_SYSTEM, List.of(FILE));
     assertThat(next.begin(FILE_SYSTEM, List.of()).recalled()).as("nobody can rely on it").isDone();
     next.reported(ONE);
     assertThat(change.recalled()).isNotDone();
@@ -196,7 +196,7 @@ class InodeLeaseTableTest {
     assertThat(known.isSettled()).as("neither of them is left").isTrue();
 
     InodeLeaseTable silentOnes = table(List.of(ONE));
-    InodeLeaseTable.InodeChange late = silentOnes.begin(FILE_SYSTEM, List.of(FILE));
+    InodeChange late = silentOnes.begin(FILE_SYSTEM, List.of(FILE));
     now += late.maxWaitNanos();
     silentOnes.expire();
     assertThat(late.recalled()).isDone();
@@ -208,7 +208,7 @@ class InodeLeaseTableTest {
     assertThat(refused(ONE, files)).isEmpty();
     int waited = 0;
     for (InodeId file : files) {
-      InodeLeaseTable.InodeChange change = change(file);
+      InodeChange change = change(file);
       if (!change.recalled().isDone()) {
         waited++;
         leases.acknowledgeRecall(ONE, leases.pendingRecalls(ONE).number());
@@ -223,7 +223,7 @@ class InodeLeaseTableTest {
   void a_session_that_alone_relies_on_an_inode_changes_it_without_being_asked() {
     assertThat(refused(ONE, List.of(FILE))).isEmpty();
     long lease = leases.renew(ONE).lease();
-    InodeLeaseTable.InodeChange own = leases.begin(FILE_SYSTEM, List.of(FILE), ONE);
+    InodeChange own = leases.begin(FILE_SYSTEM, List.of(FILE), ONE);
     assertThat(own.recalled()).isDone();
     assertThat(own.end(lease))
         .isEqualTo(new InodeLeaseTable.ChangeLeaseInfo(List.of(FILE), lease, List.of()));
@@ -275,7 +275,7 @@ class InodeLeaseTableTest {
         new LeasePeriods(Duration.ofSeconds(6), Duration.ofSeconds(5), Duration.ofMillis(1));
     InodeLeaseTable table =
         new InodeLeaseTable(5, periods, List.of(OTHER), () -> now, silent::add, counters);
-    InodeLeaseTable.InodeChange first = table.begin(FILE_SYSTEM, List.of(FILE));
+    InodeChange first = table.begin(FILE_SYSTEM, List.of(FILE));
     now += LeasePeriods.DEFAULT.metadata().toNanos() - 1;
     table.expire();
     assertThat(first.recalled()).isNotDone();
@@ -294,7 +294,7 @@ class InodeLeaseTableTest {
   void only_reads_of_the_sender_after_an_applied_change_skip_the_cooldown() {
     now += LeasePeriods.DEFAULT.cooldown().toNanos();
     long lease = leases.renew(ONE).lease();
-    InodeLeaseTable.InodeChange change = change(FILE);
+    InodeChange change = change(FILE);
     change.skipCooldownFor(ONE);
     assertThat(refused(ONE, List.of(FILE))).as("during the change").isNotEmpty();
     long earlierRead = leases.readTimestamp();
@@ -305,7 +305,7 @@ class InodeLeaseTableTest {
     assertThat(refused(ONE, List.of(FILE))).isEmpty();
 
     InodeId other = new InodeId(5000);
-    InodeLeaseTable.InodeChange aborted = change(other);
+    InodeChange aborted = change(other);
     aborted.skipCooldownFor(ONE);
     aborted.end(false, 0);
     assertThat(refused(ONE, List.of(other))).as("its retry must need no recall").isNotEmpty();
