@@ -62,7 +62,7 @@ final class Kernel {
 
   /** Without leases, only the names of regular files are current. */
   boolean hasCurrentNames(FileType type) {
-    return namespace.options().unleasedNameTimeout(type == FileType.REGULAR).isZero();
+    return namespace.cachePolicy().unleasedNameTimeout(type == FileType.REGULAR).isZero();
   }
 
   /** Drops a cached name, as the mount requests after a tree job has changed it. */

@@ -5,7 +5,8 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Options for metadata requests and caching.
+ * Options for metadata requests and caching. {@link MetadataCachePolicy} says what their
+ * combinations mean.
  *
  * @param attributeTimeout how long attributes may be served from the cache
  * @param entryTimeout how long a directory entry may be served from the cache
@@ -28,8 +29,6 @@ public record MetaOptions(
     boolean leases,
     @Nullable TokenSource tokens) {
   public static final int KNOWN_FILES = 400_000;
-
-  private static final Duration LONG_TIMEOUT = Duration.ofSeconds(10);
 
   public static final MetaOptions DEFAULTS =
       new MetaOptions(
@@ -82,31 +81,6 @@ public record MetaOptions(
         files,
         leases,
         tokens);
-  }
-
-  /**
-   * Returns how long a name may be resolved from a cache without a lease; zero by default. A file's
-   * name is part of close-to-open consistency, so only {@code open_cache} lets it be stale. The
-   * names on the way to it may also be stale if the mount has no leases, which would cost a request
-   * for each, or if long timeouts declare that the tree does not change.
-   */
-  public Duration unleasedNameTimeout(boolean isRegularFile) {
-    if (isRegularFile) {
-      return openCache.compareTo(entryTimeout) < 0 ? openCache : entryTimeout;
-    }
-    boolean longTimeouts =
-        attributeTimeout.compareTo(LONG_TIMEOUT) >= 0 && entryTimeout.compareTo(LONG_TIMEOUT) >= 0;
-    return leases && openCache.isZero() && !longTimeouts ? Duration.ZERO : entryTimeout;
-  }
-
-  /**
-   * Whether the timeouts are long enough for prefetched metadata to stay valid until it is used,
-   * even without a lease.
-   */
-  public boolean hasLongTimeouts() {
-    return attributeTimeout.compareTo(LONG_TIMEOUT) >= 0
-        && entryTimeout.compareTo(LONG_TIMEOUT) >= 0
-        && openCache.compareTo(LONG_TIMEOUT) >= 0;
   }
 
   public MetaOptions {

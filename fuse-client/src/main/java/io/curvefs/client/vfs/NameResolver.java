@@ -6,6 +6,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.prefetch.DirectoryPrefetcher;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.MetadataCachePolicy;
 import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.state.RecordKind;
@@ -26,8 +27,8 @@ import java.util.concurrent.atomic.AtomicLong;
  * <p>Invariant: once a change to a name has returned, no call that starts later on any host
  * resolves the old name. A lookup is answered under a lease or by the leader, and the kernel caches
  * only {@linkplain NamespaceClient#pinName pinned} names, which the leader does not change before
- * they have expired. {@link MetaOptions#unleasedNameTimeout} lists the options that relax this.
- * {@link SnapshotCachePolicy} keeps the invariant for the names inside snapshots.
+ * they have expired. {@link MetadataCachePolicy} lists the options that relax this. {@link
+ * SnapshotCachePolicy} keeps the invariant for the names inside snapshots.
  *
  * <p>A call that overlaps a change can find its inode gone after the lookup. It gets ESTALE, and
  * Linux walks the path again, but only once. Each ESTALE therefore starts a <i>retry period</i>, in
@@ -221,7 +222,9 @@ public final class NameResolver {
         return SnapshotCachePolicy.TIMEOUT;
       }
       Duration unleased =
-          noOpen ? options.entryTimeout() : options.unleasedNameTimeout(child.isRegular());
+          noOpen
+              ? options.entryTimeout()
+              : namespace.cachePolicy().unleasedNameTimeout(child.isRegular());
       if (!unleased.isZero()) {
         return !isRetryPeriod() || namespace.isLeased(parent, name) ? unleased : Duration.ZERO;
       }
@@ -305,7 +308,7 @@ public final class NameResolver {
 
   /** Whether the mount's options keep the kernel from caching a name without a lease. */
   public boolean areNamesCurrent() {
-    return namespace.options().unleasedNameTimeout(false).isZero();
+    return namespace.cachePolicy().areNamesCurrent();
   }
 
   private void startRetryPeriod() {

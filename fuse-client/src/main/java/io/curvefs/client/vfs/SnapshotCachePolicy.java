@@ -41,7 +41,7 @@ public final class SnapshotCachePolicy {
     this.root = root;
     // Other mounts have no pins, or have asked for particular timeouts.
     this.isEnabled =
-        options.unleasedNameTimeout(false).isZero()
+        namespace.cachePolicy().areNamesCurrent()
             && !options.entryTimeout().isZero()
             && !options.attributeTimeout().isZero();
   }

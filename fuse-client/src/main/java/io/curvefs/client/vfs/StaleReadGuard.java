@@ -58,7 +58,7 @@ public final class StaleReadGuard {
    */
   Attributes attributesOfOpenFile(InodeId inode) throws ErrorCodeException {
     List<OpenFiles.FileHandle> earlier =
-        namespace.options().openCache().isZero() || namespace.hasValidAttributes(inode)
+        !namespace.cachePolicy().cachesUnleasedOpens() || namespace.hasValidAttributes(inode)
             ? List.of()
             : files.unverifiedHandles(inode);
     if (earlier.isEmpty()) {
@@ -124,7 +124,7 @@ public final class StaleReadGuard {
     if (!isRemoved && failure.errorCode() != ErrorCode.ESTALE) {
       return failure;
     }
-    if (kernelCache.skipsOpens() || !namespace.options().openCache().isZero()) {
+    if (kernelCache.skipsOpens() || namespace.cachePolicy().cachesUnleasedOpens()) {
       namespace.expire(inode);
       unreadable.put(inode, true);
       kernelCache.invalidateAttributes(inode);

@@ -3,6 +3,7 @@ package io.curvefs.client.meta.cache;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.DirectoryPage;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.MetadataCachePolicy;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.meta.session.MutationSender.MutationResult;
 import io.curvefs.client.meta.session.ReadResponse;
@@ -49,7 +50,7 @@ public final class DirectoryListingCache {
   /** The number of change counters, which directories share by hash. */
   private static final int STRIPES = 1024;
 
-  private final MetaOptions options;
+  private final MetadataCachePolicy policy;
   private final CacheSpace space;
   private final CacheExpiry expiry;
   private final long entryNanos;
@@ -62,8 +63,9 @@ public final class DirectoryListingCache {
     void list(InodeId directory, ByteString after, int max) throws ErrorCodeException;
   }
 
-  DirectoryListingCache(MetaOptions options, CacheSpace space, CacheExpiry expiry) {
-    this.options = options;
+  DirectoryListingCache(
+      MetaOptions options, MetadataCachePolicy policy, CacheSpace space, CacheExpiry expiry) {
+    this.policy = policy;
     this.space = space;
     this.expiry = expiry;
     this.entryNanos = options.entryTimeout().toNanos();
@@ -157,7 +159,7 @@ public final class DirectoryListingCache {
   }
 
   private boolean mayResolveUnleased(CachedDentry dentry) {
-    long timeout = options.unleasedNameTimeout(dentry.type == FileType.REGULAR_VALUE).toNanos();
+    long timeout = policy.unleasedNameTimeout(dentry.type == FileType.REGULAR_VALUE).toNanos();
     long age = expiry.now() - (dentry.freshUntil - entryNanos);
     return dentry.child == 0 || timeout == entryNanos || age < timeout;
   }

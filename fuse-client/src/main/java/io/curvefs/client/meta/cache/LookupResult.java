@@ -1,6 +1,6 @@
 package io.curvefs.client.meta.cache;
 
-import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.MetadataCachePolicy;
 import io.curvefs.id.InodeId;
 import org.jspecify.annotations.Nullable;
 
@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
  * A cached lookup result.
  *
  * @param isLeased whether a lease guarantees that it is current
- * @param mayResolve whether it is leased or within {@link MetaOptions#unleasedNameTimeout};
+ * @param mayResolve whether it is leased or within {@link MetadataCachePolicy#unleasedNameTimeout};
  *     otherwise it only tells what the name has recently led to
  */
 public record LookupResult(

@@ -5,6 +5,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.DirectoryPage;
 import io.curvefs.client.meta.InodeDecoder;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.MetadataCachePolicy;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.cache.DirectoryListingCache.DirectoryRead;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
@@ -53,6 +54,7 @@ public final class MetadataCache {
   /** Exceeds the time after a change in which the leader grants no lease, plus clock skew. */
   private static final long RECENT_CHANGE_SECONDS = 10;
 
+  private final MetadataCachePolicy policy;
   private final boolean usesLeases;
   private final HostClock clock;
   private volatile long recentAttributeNanos;
@@ -83,6 +85,7 @@ public final class MetadataCache {
       MetadataReadLeaseTracker leases,
       LongSupplier nanoTime,
       HostClock clock) {
+    this.policy = new MetadataCachePolicy(options);
     this.usesLeases = options.leases();
     this.clock = clock;
     this.attributeNanos = options.attributeTimeout().toNanos();
@@ -94,7 +97,11 @@ public final class MetadataCache {
     this.expiry = new CacheExpiry(leases, nanoTime);
     this.inodes = new InodeMap<>(space, CachedInode::encode, CachedInode::new, null);
     this.chunksCodec = new FirstChunksCodec(options.knownFiles());
-    this.directories = new DirectoryListingCache(options, space, expiry);
+    this.directories = new DirectoryListingCache(options, policy, space, expiry);
+  }
+
+  public MetadataCachePolicy policy() {
+    return policy;
   }
 
   /** Returns the directory entries, which must be notified of this mount's changes. */
@@ -479,7 +486,8 @@ public final class MetadataCache {
     next.requestSequence = requestSequence;
     next.cachedSequence = sequence.incrementAndGet();
     if (chunks != null && mayCacheChunks(leased) && !awaitsLease) {
-      next.setChunks(chunksCodec, chunks.chunks, openNanos == 0 ? 0 : chunks.requestedAt);
+      next.setChunks(
+          chunksCodec, chunks.chunks, policy.cachesUnleasedOpens() ? chunks.requestedAt : 0);
     }
     return inodes.updateWithoutAdmission(
         inode,
@@ -541,7 +549,7 @@ public final class MetadataCache {
 
   /** Whether a later open could use chunks that have this lease stamp. */
   public boolean mayCacheChunks(MetadataReadLeaseTracker.@Nullable LeaseStamp leased) {
-    return leased != null || openNanos > 0;
+    return leased != null || policy.cachesUnleasedOpens();
   }
 
   /**
@@ -632,7 +640,7 @@ public final class MetadataCache {
   }
 
   private boolean areChunksFresh(CachedInode known) {
-    return openNanos > 0 && clock.bootNanos() - known.chunksRequestedAt < openNanos;
+    return policy.cachesUnleasedOpens() && clock.bootNanos() - known.chunksRequestedAt < openNanos;
   }
 
   /** Makes the next open of a file send a request. */

@@ -7,7 +7,7 @@ import com.google.protobuf.UnsafeByteOperations;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.DirectoryPage;
 import io.curvefs.client.meta.InodeDecoder;
-import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.MetadataCachePolicy;
 import io.curvefs.client.meta.cache.DirectoryListingCache;
 import io.curvefs.client.meta.cache.DirectoryListingCache.DirectoryRead;
 import io.curvefs.client.meta.cache.ListingState;
@@ -47,30 +47,17 @@ final class DirectoryReader {
   private final SharedPageRequests sharedPages;
   private final Cache<InodeId, NamesOnlyPages> namesOnly;
 
-  /** Whether a listing serves no lookups unless it is leased. */
-  private final boolean namesNeedLeases;
-
   private final MetadataReader reads;
   private final MetadataCache cache;
   private final DirectoryListingCache names;
-
-  /** Whether responses stay valid for a long time even without a lease. */
-  private final boolean hasLongTimeouts;
-
-  /** Whether opens can be served from the cache. */
-  private final boolean cachesOpens;
-
+  private final MetadataCachePolicy policy;
   private final Predicate<InodeId> isRemoved;
 
   /**
    * @param isRemoved whether this mount removed a directory, which may still be a process's working
    *     directory
    */
-  DirectoryReader(
-      MetadataReader reads,
-      MetaOptions options,
-      MetadataCache cache,
-      Predicate<InodeId> isRemoved) {
+  DirectoryReader(MetadataReader reads, MetadataCache cache, Predicate<InodeId> isRemoved) {
     this.reads = reads;
     this.namesOnly =
         Caffeine.newBuilder()
@@ -79,18 +66,15 @@ final class DirectoryReader {
             .ticker(reads.scheduler()::nanoTime)
             .build();
     this.sharedPages = new SharedPageRequests(reads.scheduler());
-    this.namesNeedLeases = options.unleasedNameTimeout(false).isZero();
     this.cache = cache;
-    this.hasLongTimeouts = options.hasLongTimeouts();
-
+    this.policy = cache.policy();
     this.isRemoved = isRemoved;
     this.names = cache.directories();
-    this.cachesOpens = options.leases() || !options.openCache().isZero();
   }
 
   /** Whether a response stays valid long enough for prefetched data to be used. */
   private boolean staysValid(MetadataReadLeaseTracker.@Nullable LeaseStamp leased) {
-    return leased != null || hasLongTimeouts;
+    return leased != null || policy.prefetchesUnleased();
   }
 
   /** See {@link NamespaceClient#child}. */
@@ -133,7 +117,7 @@ final class DirectoryReader {
     try (DirectoryRead read = names.beginLookup(parent)) {
       ReadResponse answer;
       try {
-        answer = reads.lookup(parent, name, cachesOpens && !hasRoom);
+        answer = reads.lookup(parent, name, policy.cachesOpens() && !hasRoom);
       } catch (ErrorCodeException e) {
         if (e.errorCode() == ErrorCode.ENOENT) {
           ReadResponse absent = ReadResponse.unleased(ReadReply.getDefaultInstance());
@@ -232,7 +216,8 @@ final class DirectoryReader {
       return known;
     }
     NamesOnlyPages earlier = namesOnly.getIfPresent(directory);
-    boolean optional = namesNeedLeases && (earlier == null || !earlier.needsAttributes());
+    // If names are current, a listing serves no lookups unless it is leased.
+    boolean optional = policy.areNamesCurrent() && (earlier == null || !earlier.needsAttributes());
     FetchedPage fetched =
         sharedPages.get(
             directory,

@@ -1,7 +1,6 @@
 package io.curvefs.client.meta.namespace;
 
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.cache.MetadataCache;
 import io.curvefs.client.meta.cache.MetadataCache.FirstChunks;
@@ -29,16 +28,12 @@ final class FileOpener {
   private final MetadataCache cache;
   private final InodePrefetcher prefetcher;
 
-  /** Whether responses stay valid long enough to make prefetching worthwhile. */
-  private final boolean prefetches;
-
-  FileOpener(MetadataReader reads, OpenFileClient opens, MetaOptions options, MetadataCache cache) {
+  FileOpener(MetadataReader reads, OpenFileClient opens, MetadataCache cache) {
     this.reads = reads;
     this.opens = opens;
     this.cache = cache;
     this.prefetcher =
         new InodePrefetcher(reads.scheduler(), this::prefetch, cache::leasedFilesWithoutChunks);
-    this.prefetches = options.leases() || options.hasLongTimeouts();
   }
 
   /** See {@link NamespaceClient#openCached}. */
@@ -109,7 +104,7 @@ final class FileOpener {
     cache.putFile(
         attributes, new FirstChunks(chunks, sentAt), answer.leased(inode), requestSequence);
     if (kind != OpenKind.WRITE
-        && prefetches
+        && cache.policy().prefetches()
         && cache.mayCacheChunks(answer.leased(inode))
         && cache.hasRoom()) {
       prefetcher.countOpen();

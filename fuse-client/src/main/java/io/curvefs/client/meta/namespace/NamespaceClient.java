@@ -6,6 +6,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.DirectoryPage;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.MetadataCachePolicy;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.bulk.BatchRemover;
@@ -94,14 +95,13 @@ public final class NamespaceClient implements FileAttributeCache {
     this.removed = Caffeine.newBuilder().maximumSize(REMOVED_KEPT).build();
     this.cache = cache;
     this.directories =
-        new DirectoryReader(
-            meta.reads(), options, cache, inode -> removed.getIfPresent(inode) != null);
+        new DirectoryReader(meta.reads(), cache, inode -> removed.getIfPresent(inode) != null);
     this.revalidator = new CacheRevalidator(meta, cache, options.leases());
     this.directoryNames = cache.directories();
-    this.files = new FileOpener(meta.reads(), meta.opens(), options, cache);
+    this.files = new FileOpener(meta.reads(), meta.opens(), cache);
     this.ownChunks = new OwnChunkChanges(cache);
     this.locks = new LockClient(meta, this);
-    this.mutator = new NamespaceMutator(meta, changes, cache, removed, options);
+    this.mutator = new NamespaceMutator(meta, changes, cache, removed);
     this.batches = new BatchClient(meta, changes, mutator);
     this.remover = new BatchRemover(meta, batches, mutator);
   }
@@ -118,7 +118,7 @@ public final class NamespaceClient implements FileAttributeCache {
     this.files = shared.files;
     this.ownChunks = shared.ownChunks;
     this.locks = shared.locks;
-    this.mutator = new NamespaceMutator(meta, changes, cache, removed, options);
+    this.mutator = new NamespaceMutator(meta, changes, cache, removed);
     this.batches = new BatchClient(meta, changes, mutator);
     this.remover = new BatchRemover(meta, batches, mutator);
   }
@@ -147,6 +147,10 @@ public final class NamespaceClient implements FileAttributeCache {
 
   public MetaOptions options() {
     return options;
+  }
+
+  public MetadataCachePolicy cachePolicy() {
+    return cache.policy();
   }
 
   // ---- directory entries ----

@@ -3,7 +3,6 @@ package io.curvefs.client.meta.namespace;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.bulk.BatchNamespace;
 import io.curvefs.client.meta.bulk.BatchRemover;
 import io.curvefs.client.meta.cache.DirectoryListingCache;
@@ -54,9 +53,8 @@ public final class NamespaceMutator implements BatchNamespace {
       MetaClient meta,
       MutationChannel changes,
       MetadataCache cache,
-      Cache<InodeId, Attributes> removed,
-      MetaOptions options) {
-    this.opensNeedLease = options.openCache().isZero();
+      Cache<InodeId, Attributes> removed) {
+    this.opensNeedLease = !cache.policy().cachesUnleasedOpens();
     this.meta = meta;
     this.changes = changes;
     this.cache = cache;
