@@ -438,7 +438,8 @@ class ArchitectureTest {
   static final ArchRule partsOfTheMetadataCacheDoNotDependOnTheirOwners =
       noClasses()
           .that()
-          .haveNameMatching(".*client.meta.cache.(DirectoryListingCache|CacheExpiry|Cached).*")
+          .haveNameMatching(
+              ".*client.meta.cache.(DirectoryListingCache|InodeCache|CacheExpiry|CacheSequence|Cached).*")
           .should()
           .dependOnClassesThat()
           .haveNameMatching(".*client.meta.[a-z]+.(MetadataCache|NamespaceClient|MetaClient).*");

@@ -24,7 +24,7 @@ final class CachedInode extends CachedValue {
 
   long version;
 
-  /** See {@link MetadataCache#currentSequence}; negative unless requested by id or name. */
+  /** See {@link InodeCache#currentSequence}; negative unless requested by id or name. */
   long requestSequence;
 
   /** The sequence number when the attributes were cached. */

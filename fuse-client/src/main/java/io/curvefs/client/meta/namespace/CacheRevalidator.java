@@ -141,7 +141,7 @@ final class CacheRevalidator {
         partitions.set(partition);
         long start = ((long) partition << InodeId.PARTITION_SHIFT) + segment.start;
         for (long first = start; first < start + SEGMENT_INODES; first += InodeRanges.SIZE) {
-          cache.forEachLostLease(first, epoch, add);
+          cache.inodes().forEachLostLease(first, epoch, add);
         }
       }
     }

@@ -10,6 +10,7 @@ import io.curvefs.client.meta.InodeDecoder;
 import io.curvefs.client.meta.MetadataCachePolicy;
 import io.curvefs.client.meta.cache.DirectoryListingCache;
 import io.curvefs.client.meta.cache.DirectoryListingCache.DirectoryRead;
+import io.curvefs.client.meta.cache.InodeCache;
 import io.curvefs.client.meta.cache.ListingState;
 import io.curvefs.client.meta.cache.LookupResult;
 import io.curvefs.client.meta.cache.MetadataCache;
@@ -49,6 +50,7 @@ final class DirectoryReader {
 
   private final MetadataReader reads;
   private final MetadataCache cache;
+  private final InodeCache inodeCache;
   private final DirectoryListingCache names;
   private final MetadataCachePolicy policy;
   private final Predicate<InodeId> isRemoved;
@@ -67,6 +69,7 @@ final class DirectoryReader {
             .build();
     this.sharedPages = new SharedPageRequests(reads.scheduler());
     this.cache = cache;
+    this.inodeCache = cache.inodes();
     this.policy = cache.policy();
     this.isRemoved = isRemoved;
     this.names = cache.directories();
@@ -97,7 +100,7 @@ final class DirectoryReader {
     }
     if (!cache.hasRoom()
         && known.child().partition() == parent.partition()
-        && cache.lastAttributes(known.child()) == null) {
+        && inodeCache.lastAttributes(known.child()) == null) {
       return fetchChild(parent, name); // the inode was evicted, and a lookup returns all of it
     }
     if (known.listing() != null) {
@@ -113,7 +116,7 @@ final class DirectoryReader {
   InodeId fetchChild(InodeId parent, ByteString name) throws ErrorCodeException {
     boolean hasRoom = cache.hasRoom();
     long sentAt = reads.scheduler().bootNanos();
-    long requestSequence = cache.currentSequence();
+    long requestSequence = inodeCache.currentSequence();
     try (DirectoryRead read = names.beginLookup(parent)) {
       ReadResponse answer;
       try {
@@ -123,7 +126,7 @@ final class DirectoryReader {
           ReadResponse absent = ReadResponse.unleased(ReadReply.getDefaultInstance());
           cache.putLookup(read, name, absent, requestSequence, sentAt);
         } else if (e.errorCode() == ErrorCode.ESTALE) {
-          cache.invalidate(parent);
+          inodeCache.invalidate(parent);
         }
         throw e;
       }
@@ -168,14 +171,14 @@ final class DirectoryReader {
    */
   private void fetchWithSiblings(InodeId wanted, ListingState listing, Duration max)
       throws ErrorCodeException {
-    if (cache.canServeAttributes(wanted)) {
+    if (inodeCache.canServeAttributes(wanted)) {
       return;
     }
     List<InodeId> siblings = listing.takeBatchWith(wanted);
     if (!siblings.isEmpty()) {
-      long requestSequence = cache.currentSequence();
+      long requestSequence = inodeCache.currentSequence();
       for (FetchedAttributes heard : reads.inodes(siblings, max)) {
-        cache.putFetched(heard, listing, requestSequence);
+        inodeCache.putFetched(heard, listing, requestSequence);
       }
     }
   }
@@ -186,7 +189,7 @@ final class DirectoryReader {
     if (!cache.resolvesTo(parent, name, child)) {
       return null;
     }
-    Attributes known = cache.peekAttributes(child);
+    Attributes known = inodeCache.peekAttributes(child);
     if (known != null) {
       return known;
     }
@@ -195,12 +198,12 @@ final class DirectoryReader {
     } catch (ErrorCodeException e) {
       return null; // list the entries even if another Raft group is unresponsive
     }
-    return cache.peekAttributes(child);
+    return inodeCache.peekAttributes(child);
   }
 
   private void prefetchPage(InodeId directory, ByteString after, int max)
       throws ErrorCodeException {
-    long requestSequence = cache.currentSequence();
+    long requestSequence = inodeCache.currentSequence();
     try (DirectoryRead read = names.beginPage(directory, after, false)) {
       ReadResponse answer = listed(directory, after, max, false);
       cache.putPage(read, answer, cache.newPrefetchListing(), true, requestSequence);
@@ -248,12 +251,12 @@ final class DirectoryReader {
       ListingState listing,
       boolean attributesOptional)
       throws ErrorCodeException {
-    long requestSequence = cache.currentSequence();
+    long requestSequence = inodeCache.currentSequence();
     try (DirectoryRead read = names.beginPage(directory, after, false)) {
       ReadResponse answer = listed(directory, after, max, attributesOptional);
       ReadReply reply = answer.reply();
       if (reply.getNamesOnly() && reply.getEntriesCount() > 0) {
-        cache.putFetched(answer.fetched(reply.getInodes(0)), null, requestSequence);
+        inodeCache.putFetched(answer.fetched(reply.getInodes(0)), null, requestSequence);
         ByteString last = reply.getEntries(reply.getEntriesCount() - 1).getName();
         namesOnly.get(directory, id -> new NamesOnlyPages()).add(after, last);
         return new FetchedPage(page(answer), List.of(), true, false, reads.scheduler().nanoTime());
@@ -310,7 +313,7 @@ final class DirectoryReader {
         throw e;
       }
     }
-    cache.invalidate(directory);
+    inodeCache.invalidate(directory);
     if (!isRemoved.test(directory)) {
       throw new ErrorCodeException(ErrorCode.ESTALE);
     }
@@ -322,7 +325,7 @@ final class DirectoryReader {
       throws ErrorCodeException {
     DirectoryPage page = cache.page(directory, after);
     if (page == null) {
-      long requestSequence = cache.currentSequence();
+      long requestSequence = inodeCache.currentSequence();
       try (DirectoryRead read = names.beginPage(directory, after, true)) {
         ReadResponse answer = reads.list(directory, after, MetadataReader.LIST_PAGE, false);
         cache.putPage(read, answer, null, true, requestSequence);
@@ -335,7 +338,7 @@ final class DirectoryReader {
       InodeId child = new InodeId(entry.getDentry().getChild());
       Attributes attributes =
           entry.getInode().isEmpty()
-              ? cache.attributes(child)
+              ? inodeCache.attributes(child)
               : InodeDecoder.attributes(entry.getInode());
       if (attributes == null) {
         unknown.add(child);
@@ -344,9 +347,9 @@ final class DirectoryReader {
       }
     }
     if (!unknown.isEmpty()) {
-      long requestSequence = cache.currentSequence();
+      long requestSequence = inodeCache.currentSequence();
       for (FetchedAttributes heard : reads.inodes(unknown)) {
-        cache.putFetched(heard, null, requestSequence);
+        inodeCache.putFetched(heard, null, requestSequence);
         known.put(heard.attributes().id(), heard.attributes());
       }
     }

@@ -2,8 +2,9 @@ package io.curvefs.client.meta.namespace;
 
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
+import io.curvefs.client.meta.cache.InodeCache;
+import io.curvefs.client.meta.cache.InodeCache.FirstChunks;
 import io.curvefs.client.meta.cache.MetadataCache;
-import io.curvefs.client.meta.cache.MetadataCache.FirstChunks;
 import io.curvefs.client.meta.session.MetadataReader;
 import io.curvefs.client.meta.session.OpenFileClient;
 import io.curvefs.client.meta.session.ReadResponse;
@@ -26,22 +27,25 @@ final class FileOpener {
   private final MetadataReader reads;
   private final OpenFileClient opens;
   private final MetadataCache cache;
+  private final InodeCache inodeCache;
   private final InodePrefetcher prefetcher;
 
   FileOpener(MetadataReader reads, OpenFileClient opens, MetadataCache cache) {
     this.reads = reads;
     this.opens = opens;
     this.cache = cache;
+    this.inodeCache = cache.inodes();
     this.prefetcher =
-        new InodePrefetcher(reads.scheduler(), this::prefetch, cache::leasedFilesWithoutChunks);
+        new InodePrefetcher(
+            reads.scheduler(), this::prefetch, inodeCache::leasedFilesWithoutChunks);
   }
 
   /** See {@link NamespaceClient#openCached}. */
   OpenedInode openCached(InodeId inode) throws ErrorCodeException {
-    boolean mayBeKnown = cache.canOpen(inode);
+    boolean mayBeKnown = inodeCache.canOpen(inode);
     if (!mayBeKnown && cache.hasRoom()) {
       prefetcher.prefetchOnMiss(inode);
-      mayBeKnown = cache.canOpen(inode); // also if another thread's batch has just arrived
+      mayBeKnown = inodeCache.canOpen(inode); // also if another thread's batch has just arrived
     }
     OpenedInode known = mayBeKnown ? openLocally(inode, false) : null;
     if (known != null) {
@@ -55,10 +59,10 @@ final class FileOpener {
    * already, because a commit recalls its sender too if an inode has several holders.
    */
   OpenedInode openForWriting(InodeId inode) throws ErrorCodeException {
-    if (cache.leasedAttributes(inode) == null) {
+    if (inodeCache.leasedAttributes(inode) == null) {
       return open(inode, OpenKind.UNLEASED);
     }
-    OpenedInode known = cache.canOpen(inode) ? openLocally(inode, true) : null;
+    OpenedInode known = inodeCache.canOpen(inode) ? openLocally(inode, true) : null;
     return known != null ? known : open(inode, OpenKind.WRITE);
   }
 
@@ -68,7 +72,7 @@ final class FileOpener {
     if (!opens.openLocally(inode)) {
       return null;
     }
-    OpenedInode known = cache.open(inode);
+    OpenedInode known = inodeCache.open(inode);
     if (known != null && (known.isVerified() || !needsLease)) {
       return known;
     }
@@ -89,23 +93,23 @@ final class FileOpener {
   OpenedInode open(InodeId inode, OpenKind kind) throws ErrorCodeException {
     ReadResponse answer;
     long sentAt = reads.scheduler().bootNanos();
-    long requestSequence = cache.currentSequence();
+    long requestSequence = inodeCache.currentSequence();
     try {
       answer = opens.open(inode, kind != OpenKind.UNLEASED);
     } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.ENOENT) {
-        cache.invalidate(inode);
+        inodeCache.invalidate(inode);
       }
       throw e;
     }
     ReadReply reply = answer.reply();
     Attributes attributes = Attributes.of(reply.getInodes(0));
-    FileChunks chunks = MetadataCache.chunksOf(reply);
-    cache.putFile(
+    FileChunks chunks = InodeCache.chunksOf(reply);
+    inodeCache.putFile(
         attributes, new FirstChunks(chunks, sentAt), answer.leased(inode), requestSequence);
     if (kind != OpenKind.WRITE
         && cache.policy().prefetches()
-        && cache.mayCacheChunks(answer.leased(inode))
+        && inodeCache.mayCacheChunks(answer.leased(inode))
         && cache.hasRoom()) {
       prefetcher.countOpen();
     }
@@ -121,7 +125,7 @@ final class FileOpener {
     List<FileChunks> found = new ArrayList<>();
     List<InodeId> missing = new ArrayList<>();
     for (InodeId inode : inodes) {
-      OpenedInode known = cache.open(inode);
+      OpenedInode known = inodeCache.open(inode);
       if (known == null) {
         missing.add(inode);
       } else {
@@ -143,13 +147,13 @@ final class FileOpener {
   boolean fetch(Collection<InodeId> inodes, int chunks, List<FileChunks> found)
       throws ErrorCodeException {
     long sentAt = reads.scheduler().bootNanos();
-    long requestSequence = cache.currentSequence();
+    long requestSequence = inodeCache.currentSequence();
     boolean isCacheable = false;
     for (MetadataReader.FetchedFile heard : reads.files(inodes, chunks)) {
       Attributes attributes = Attributes.of(heard.file().getInode());
-      cache.putFile(
+      inodeCache.putFile(
           attributes, new FirstChunks(heard.file(), sentAt), heard.leased(), requestSequence);
-      isCacheable |= cache.mayCacheChunks(heard.leased());
+      isCacheable |= inodeCache.mayCacheChunks(heard.leased());
       found.add(heard.file());
     }
     return isCacheable;

@@ -1,7 +1,7 @@
 package io.curvefs.client.meta.namespace;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.client.meta.cache.MetadataCache;
+import io.curvefs.client.meta.cache.InodeCache;
 import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -55,7 +55,7 @@ final class InodePrefetcher {
   }
 
   /**
-   * @param listed see {@link MetadataCache#leasedFilesWithoutChunks}
+   * @param listed see {@link InodeCache#leasedFilesWithoutChunks}
    */
   InodePrefetcher(
       Scheduler scheduler, BatchFetcher fetcher, Function<InodeId, List<InodeId>> listed) {

@@ -11,6 +11,7 @@ import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.bulk.BatchRemover;
 import io.curvefs.client.meta.cache.DirectoryListingCache;
+import io.curvefs.client.meta.cache.InodeCache;
 import io.curvefs.client.meta.cache.ListingState;
 import io.curvefs.client.meta.cache.MetadataCache;
 import io.curvefs.client.meta.lease.KernelNameTracker;
@@ -61,6 +62,7 @@ public final class NamespaceClient implements FileAttributeCache {
   private final MetaOptions options;
   private final MutationChannel changes;
   private final MetadataCache cache;
+  private final InodeCache inodeCache;
   private final CacheRevalidator revalidator;
   private final DirectoryReader directories;
   private final DirectoryListingCache directoryNames;
@@ -84,7 +86,7 @@ public final class NamespaceClient implements FileAttributeCache {
         options,
         new MetadataCache(options, meta.leases(), meta.scheduler()::nanoTime, meta.scheduler()));
     meta.addLeaseListener(cache::endLease);
-    addChangeListener(cache::invalidateChunks);
+    addChangeListener(inodeCache::invalidateChunks);
   }
 
   /** Uses a cache that the caller has registered as a lease listener. */
@@ -94,12 +96,13 @@ public final class NamespaceClient implements FileAttributeCache {
     this.changes = new MutationChannel(meta.mutations(), false);
     this.removed = Caffeine.newBuilder().maximumSize(REMOVED_KEPT).build();
     this.cache = cache;
+    this.inodeCache = cache.inodes();
     this.directories =
         new DirectoryReader(meta.reads(), cache, inode -> removed.getIfPresent(inode) != null);
     this.revalidator = new CacheRevalidator(meta, cache, options.leases());
     this.directoryNames = cache.directories();
     this.files = new FileOpener(meta.reads(), meta.opens(), cache);
-    this.ownChunks = new OwnChunkChanges(cache);
+    this.ownChunks = new OwnChunkChanges(inodeCache);
     this.locks = new LockClient(meta, this);
     this.mutator = new NamespaceMutator(meta, changes, cache, removed);
     this.batches = new BatchClient(meta, changes, mutator);
@@ -112,6 +115,7 @@ public final class NamespaceClient implements FileAttributeCache {
     this.options = shared.options;
     this.removed = shared.removed;
     this.cache = shared.cache;
+    this.inodeCache = shared.inodeCache;
     this.directories = shared.directories;
     this.revalidator = shared.revalidator;
     this.directoryNames = shared.directoryNames;
@@ -210,7 +214,7 @@ public final class NamespaceClient implements FileAttributeCache {
     KernelNameTracker tracker = meta.kernelNames();
     return tracker != null
         && tracker.add(inode)
-        && cache.staysLeased(inode, KernelNameTracker.LIFETIME_NANOS);
+        && inodeCache.staysLeased(inode, KernelNameTracker.LIFETIME_NANOS);
   }
 
   /** See {@link KernelNameTracker#pause}. */
@@ -231,7 +235,7 @@ public final class NamespaceClient implements FileAttributeCache {
 
   @Override
   public @Nullable Attributes leasedAttributes(InodeId inode) {
-    return cache.leasedAttributes(inode);
+    return inodeCache.leasedAttributes(inode);
   }
 
   /** Invalidates a cached entry and its directory's cached listing. */
@@ -307,13 +311,13 @@ public final class NamespaceClient implements FileAttributeCache {
   @Override
   public Attributes attributes(InodeId inode) throws ErrorCodeException {
     revalidator.beforeUse(inode);
-    Attributes known = cache.attributes(inode);
+    Attributes known = inodeCache.attributes(inode);
     return known != null ? known : freshAttributes(inode);
   }
 
   /** Whether an inode's attributes are cached, and are leased or have not expired. */
   public boolean hasValidAttributes(InodeId inode) {
-    return cache.attributes(inode) != null;
+    return inodeCache.attributes(inode) != null;
   }
 
   /** Returns an inode's attributes, or the last cached ones if no metaserver responds. */
@@ -327,12 +331,12 @@ public final class NamespaceClient implements FileAttributeCache {
    * @param max how long to wait for the metaservers
    */
   public Attributes attributesOrLast(InodeId inode, Duration max) throws ErrorCodeException {
-    Attributes last = cache.lastAttributes(inode);
+    Attributes last = inodeCache.lastAttributes(inode);
     if (last != null && !meta.hasSession()) {
       return last;
     }
     try {
-      Attributes known = cache.attributes(inode);
+      Attributes known = inodeCache.attributes(inode);
       return known != null
           ? known
           : freshAttributes(inode, last == null ? meta.reads().operationTimeout() : max);
@@ -350,10 +354,10 @@ public final class NamespaceClient implements FileAttributeCache {
   }
 
   private Attributes freshAttributes(InodeId inode, Duration max) throws ErrorCodeException {
-    long requestSequence = cache.currentSequence();
+    long requestSequence = inodeCache.currentSequence();
     List<FetchedAttributes> found = meta.reads().inodes(List.of(inode), max);
     if (found.isEmpty()) {
-      cache.invalidate(inode);
+      inodeCache.invalidate(inode);
       Attributes last = removed.getIfPresent(inode);
       if (last != null) {
         return last;
@@ -361,15 +365,15 @@ public final class NamespaceClient implements FileAttributeCache {
       throw new ErrorCodeException(ErrorCode.ENOENT);
     }
     FetchedAttributes fetched = found.get(0);
-    cache.putRead(fetched.attributes(), fetched.leased(), requestSequence);
+    inodeCache.putRead(fetched.attributes(), fetched.leased(), requestSequence);
     return fetched.attributes();
   }
 
   @Override
   public void cacheIfNewer(Attributes file) {
-    Attributes last = cache.lastAttributes(file.id());
+    Attributes last = inodeCache.lastAttributes(file.id());
     if (last == null || last.version() < file.version()) {
-      cache.put(file);
+      inodeCache.put(file);
     }
   }
 
@@ -384,7 +388,7 @@ public final class NamespaceClient implements FileAttributeCache {
 
   /** Returns the last cached attributes regardless of age, or null if there are none. */
   public @Nullable Attributes lastCached(InodeId inode) {
-    return cache.lastAttributes(inode);
+    return inodeCache.lastAttributes(inode);
   }
 
   /**
@@ -431,11 +435,11 @@ public final class NamespaceClient implements FileAttributeCache {
 
   /** Like {@link MetadataReader#chunks}, and also caches the attributes in the response. */
   public ReadReply chunks(InodeId inode, int first, int count) throws ErrorCodeException {
-    long requestSequence = cache.currentSequence();
+    long requestSequence = inodeCache.currentSequence();
     ReadResponse response = meta.reads().fetchChunks(inode, first, count);
-    cache.put(
+    inodeCache.put(
         Attributes.of(response.reply().getInodes(0)), response.leased(inode), requestSequence);
-    cache.invalidateChunksIfReplaced(inode, response.reply().getChunksList());
+    inodeCache.invalidateChunksIfReplaced(inode, response.reply().getChunksList());
     return response.reply();
   }
 
@@ -483,13 +487,13 @@ public final class NamespaceClient implements FileAttributeCache {
   }
 
   public Attributes setAttributes(SetAttributes.Builder set) throws ErrorCodeException {
-    return cache.putMutated(
+    return inodeCache.putMutated(
         changes.change(new InodeId(set.getInode()), mutation().setSetAttributes(set)));
   }
 
   /** Like {@link #setAttributes(SetAttributes.Builder)}; not repeated for a resent FUSE request. */
   public Attributes setAttributesOnce(SetAttributes.Builder set) throws ErrorCodeException {
-    return cache.putMutated(
+    return inodeCache.putMutated(
         changes.changeOnce(new InodeId(set.getInode()), mutation().setSetAttributes(set)));
   }
 
@@ -508,7 +512,7 @@ public final class NamespaceClient implements FileAttributeCache {
    */
   public void setAttributes(SetAttributes attributes, Timestamp changed) throws ErrorCodeException {
     InodeId inode = new InodeId(attributes.getInode());
-    cache.putMutated(
+    inodeCache.putMutated(
         changes.change(inode, mutation().setTime(changed).setSetAttributes(attributes)));
   }
 
@@ -517,11 +521,12 @@ public final class NamespaceClient implements FileAttributeCache {
    * MetaClient#supportsExtendedFeatures}.
    */
   public void setAcl(SetRights.Builder set) throws ErrorCodeException {
-    cache.putMutated(changes.changeOnce(new InodeId(set.getInode()), mutation().setSetRights(set)));
+    inodeCache.putMutated(
+        changes.changeOnce(new InodeId(set.getInode()), mutation().setSetRights(set)));
   }
 
   public Attributes preallocate(Promise.Builder promise) throws ErrorCodeException {
-    return cache.putMutated(
+    return inodeCache.putMutated(
         changes.change(new InodeId(promise.getInode()), mutation().setPromise(promise)));
   }
 
@@ -544,7 +549,7 @@ public final class NamespaceClient implements FileAttributeCache {
 
   /** Frees whole blocks of a file on volumes. */
   public Attributes punchHole(PunchHole.Builder punch) throws ErrorCodeException {
-    return cache.putMutated(
+    return inodeCache.putMutated(
         changes.change(new InodeId(punch.getInode()), mutation().setPunchHole(punch)));
   }
 
@@ -565,7 +570,7 @@ public final class NamespaceClient implements FileAttributeCache {
   public Attributes commit(CommitExtents.Builder commit, SetAttributes attributes)
       throws ErrorCodeException {
     if (!commit.getRepeated()) { // a retry keeps the version that its first attempt knew
-      Attributes last = cache.lastAttributes(new InodeId(commit.getInode()));
+      Attributes last = inodeCache.lastAttributes(new InodeId(commit.getInode()));
       commit.setKnownVersion(last == null ? 0 : last.dataVersion());
     }
     MutateRequest.Builder request = with(attributes, commit.getChanged()).setCommit(commit);
@@ -602,18 +607,19 @@ public final class NamespaceClient implements FileAttributeCache {
       throws ErrorCodeException {
     InodeId inode = new InodeId(commit.getInode());
     MutateRequest.Builder request = with(attributes, commit.getChanged()).setCommitBlocks(commit);
-    return cache.putMutated(
+    return inodeCache.putMutated(
         session == null
             ? changes.change(inode, request)
             : changes.changeIn(session, inode, request));
   }
 
   public void setXattr(SetXattr.Builder set) throws ErrorCodeException {
-    cache.putMutated(changes.changeOnce(new InodeId(set.getInode()), mutation().setSetXattr(set)));
+    inodeCache.putMutated(
+        changes.changeOnce(new InodeId(set.getInode()), mutation().setSetXattr(set)));
   }
 
   public void removeXattr(InodeId inode, ByteString name) throws ErrorCodeException {
-    cache.putMutated(
+    inodeCache.putMutated(
         changes.changeOnce(
             inode,
             mutation()
@@ -628,20 +634,20 @@ public final class NamespaceClient implements FileAttributeCache {
     meta.leases().addChangeListener(listener);
   }
 
-  /** See {@link MetadataCache#awaitsLease}. */
+  /** See {@link InodeCache#awaitsLease}. */
   public boolean awaitsLease(Attributes file) {
-    return cache.awaitsLease(file) && leasedAttributes(file.id()) == null;
+    return inodeCache.awaitsLease(file) && leasedAttributes(file.id()) == null;
   }
 
-  /** See {@link MetadataCache#limitTimeoutUntilLeased}. */
+  /** See {@link InodeCache#limitTimeoutUntilLeased}. */
   public void limitTimeoutUntilLeased(Duration timeout) {
-    cache.limitTimeoutUntilLeased(timeout.toNanos());
+    inodeCache.limitTimeoutUntilLeased(timeout.toNanos());
   }
 
   /** Makes the next open of a file, and the next use of its attributes, send a request. */
   public void expire(InodeId file) {
-    cache.expire(file);
-    cache.invalidateChunks(file);
+    inodeCache.expire(file);
+    inodeCache.invalidateChunks(file);
   }
 
   /** Invalidates all cached metadata that can be fetched again. */

@@ -6,6 +6,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchNamespace;
 import io.curvefs.client.meta.bulk.BatchRemover;
 import io.curvefs.client.meta.cache.DirectoryListingCache;
+import io.curvefs.client.meta.cache.InodeCache;
 import io.curvefs.client.meta.cache.LookupResult;
 import io.curvefs.client.meta.cache.MetadataCache;
 import io.curvefs.client.meta.lease.KernelNameTracker;
@@ -41,7 +42,7 @@ import org.jspecify.annotations.Nullable;
 public final class NamespaceMutator implements BatchNamespace {
   private final MetaClient meta;
   private final MutationChannel changes;
-  private final MetadataCache cache;
+  private final InodeCache inodeCache;
   private final boolean opensNeedLease;
   private final DirectoryListingCache names;
   private final Cache<InodeId, Attributes> removed;
@@ -57,7 +58,7 @@ public final class NamespaceMutator implements BatchNamespace {
     this.opensNeedLease = !cache.policy().cachesUnleasedOpens();
     this.meta = meta;
     this.changes = changes;
-    this.cache = cache;
+    this.inodeCache = cache.inodes();
     this.names = cache.directories();
     this.removed = removed;
   }
@@ -71,7 +72,7 @@ public final class NamespaceMutator implements BatchNamespace {
       InodeId parent, ByteString name, @Nullable InodeId child, MutationResult changed) {
     names.changed(parent, name, child == null ? null : dentry(changed.reply().getInode()), changed);
     if (!changed.reply().hasParent()) {
-      cache.invalidate(parent);
+      inodeCache.invalidate(parent);
     }
   }
 
@@ -95,9 +96,9 @@ public final class NamespaceMutator implements BatchNamespace {
     InodeId parent = new InodeId(batch.getParent());
     names.invalidate(parent);
     if (changed != null && changed.reply().hasParent()) {
-      cache.putMutated(changed.reply().getParent(), changed);
+      inodeCache.putMutated(changed.reply().getParent(), changed);
     } else {
-      cache.expire(parent);
+      inodeCache.expire(parent);
     }
   }
 
@@ -136,7 +137,7 @@ public final class NamespaceMutator implements BatchNamespace {
             () -> {
               MutationResult changed = removeName(parent, request);
               if (previous != null && previous.child() != null) {
-                cache.invalidateChunks(previous.child());
+                inodeCache.invalidateChunks(previous.child());
               }
               return changed;
             });
@@ -155,7 +156,7 @@ public final class NamespaceMutator implements BatchNamespace {
     if (create.getType() == FileType.DIRECTORY && changed.stamp() != null) {
       names.created(child);
     }
-    return cache.putMutated(changed);
+    return inodeCache.putMutated(changed);
   }
 
   private static MutateRequest.Builder mutation() {
@@ -171,11 +172,11 @@ public final class NamespaceMutator implements BatchNamespace {
     if (previous == null || previous.child() == null) {
       return;
     }
-    Attributes last = cache.lastAttributes(previous.child());
+    Attributes last = inodeCache.lastAttributes(previous.child());
     if (last != null && !last.isRegular() && (last.isDirectory() || last.nlink() == 1)) {
       removed.put(last.id(), last.unlinked());
     }
-    cache.expire(previous.child());
+    inodeCache.expire(previous.child());
   }
 
   /** Sets the {@link MutationScopes scope} of a request that removes a name, if that is cached. */
@@ -216,9 +217,9 @@ public final class NamespaceMutator implements BatchNamespace {
     MutationResult changed = mutateEntry(parent, name, () -> removing(known, parent, request));
     changed(parent, name, null, changed);
     expireRemoved(known);
-    cache.putMutatedParent(changed);
+    inodeCache.putMutatedParent(changed);
     if (changed.reply().hasInode()) {
-      cache.putMutated(changed.reply().getInode(), changed);
+      inodeCache.putMutated(changed.reply().getInode(), changed);
     }
   }
 
@@ -231,7 +232,7 @@ public final class NamespaceMutator implements BatchNamespace {
     MutationResult changed = mutateEntry(parent, name, () -> removeName(parent, request));
     changed(parent, name, null, changed);
     expireRemoved(known);
-    cache.putMutatedParent(changed);
+    inodeCache.putMutatedParent(changed);
   }
 
   @Override
@@ -248,11 +249,11 @@ public final class NamespaceMutator implements BatchNamespace {
                     return batch.run();
                   } finally {
                     for (BatchRemover.NamedInode entry : entries) {
-                      cache.expire(entry.id());
-                      cache.invalidateChunks(entry.id());
+                      inodeCache.expire(entry.id());
+                      inodeCache.invalidateChunks(entry.id());
                     }
                     names.invalidate(parent);
-                    cache.expire(parent);
+                    inodeCache.expire(parent);
                   }
                 });
     for (BatchRemover.NamedInode entry : entries) {
@@ -274,11 +275,11 @@ public final class NamespaceMutator implements BatchNamespace {
       removed.invalidateAll(inodes);
     } finally {
       for (InodeId inode : inodes) {
-        cache.expire(inode);
+        inodeCache.expire(inode);
         names.invalidate(inode);
       }
       names.invalidate(parent);
-      cache.expire(parent);
+      inodeCache.expire(parent);
     }
   }
 
@@ -286,10 +287,10 @@ public final class NamespaceMutator implements BatchNamespace {
   public void swapped(InodeId parent, ByteString name) {
     InodeId last = names.lastChild(parent, name);
     if (last != null) {
-      cache.expire(last);
+      inodeCache.expire(last);
     }
     names.invalidate(parent, name);
-    cache.expire(parent);
+    inodeCache.expire(parent);
   }
 
   public Attributes link(InodeId inode, InodeId parent, ByteString name) throws ErrorCodeException {
@@ -298,8 +299,8 @@ public final class NamespaceMutator implements BatchNamespace {
     MutationResult changed =
         mutateEntry(parent, name, () -> changes.changeOnce(parent, mutation().setLink(link)));
     changed(parent, name, inode, changed);
-    cache.expire(inode);
-    return cache.putMutated(changed);
+    inodeCache.expire(inode);
+    return inodeCache.putMutated(changed);
   }
 
   public void rename(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
@@ -359,11 +360,11 @@ public final class NamespaceMutator implements BatchNamespace {
       boolean isUnknown = e.errorCode() == ErrorCode.BAD_REQUEST && !mutation.hasRename();
       throw isUnknown ? new ErrorCodeException(ErrorCode.EINVAL) : e;
     } finally {
-      cache.invalidate(parent);
-      cache.invalidate(newParent);
+      inodeCache.invalidate(parent);
+      inodeCache.invalidate(newParent);
       for (LookupResult touched : new LookupResult[] {moved, replaced}) {
         if (touched != null && touched.child() != null) {
-          cache.expire(touched.child());
+          inodeCache.expire(touched.child());
         }
       }
       if (changed != null && changed.reply().getChangedCount() > 0 && !mutation.hasExchange()) {
@@ -384,11 +385,11 @@ public final class NamespaceMutator implements BatchNamespace {
     if (changed.reply().hasInode()) {
       Inode moved = changed.reply().getInode();
       names.renamed(parent, name, newParent, newName, dentry(moved), changed);
-      cache.putMutated(moved, changed);
+      inodeCache.putMutated(moved, changed);
     } else {
       names.invalidate(newParent, newName);
       names.changed(parent, name, null, changed);
     }
-    cache.putMutatedParent(changed);
+    inodeCache.putMutatedParent(changed);
   }
 }

@@ -3,8 +3,8 @@ package io.curvefs.client.meta.namespace;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
-import io.curvefs.client.meta.cache.MetadataCache;
-import io.curvefs.client.meta.cache.MetadataCache.FirstChunks;
+import io.curvefs.client.meta.cache.InodeCache;
+import io.curvefs.client.meta.cache.InodeCache.FirstChunks;
 import io.curvefs.client.meta.session.MutationSender.MutationCall;
 import io.curvefs.client.meta.session.MutationSender.MutationResult;
 import io.curvefs.error.ErrorCodeException;
@@ -34,9 +34,9 @@ final class OwnChunkChanges {
   /** Bounds the size of a record, and the time to encode it for each commit. */
   private static final int EXTENTS_MAX = 64;
 
-  private final MetadataCache cache;
+  private final InodeCache cache;
 
-  OwnChunkChanges(MetadataCache cache) {
+  OwnChunkChanges(InodeCache cache) {
     this.cache = cache;
   }
 

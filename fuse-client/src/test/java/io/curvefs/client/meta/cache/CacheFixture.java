@@ -37,6 +37,7 @@ final class CacheFixture {
   long now = 1_000_000_000_000L;
   final MetadataReadLeaseTracker leases = new MetadataReadLeaseTracker(() -> now);
   final MetadataCache cache;
+  final InodeCache inodeCache;
   final DirectoryListingCache names;
 
   CacheFixture(Duration timeout, Duration negativeTimeout, int files) {
@@ -51,6 +52,7 @@ final class CacheFixture {
             true,
             null);
     cache = new MetadataCache(options, leases, () -> now, Scheduler.SYSTEM);
+    inodeCache = cache.inodes();
     names = cache.directories();
     leases.addListener(cache::endLease);
     leases.useSession(SESSION);
@@ -103,7 +105,7 @@ final class CacheFixture {
   void putPage(InodeId directory, List<DirectoryEntry> entries, @Nullable ListingState listing) {
     try (DirectoryRead read = names.beginLookup(directory)) {
       ReadResponse page = response(ReadReply.newBuilder().addAllEntries(entries));
-      cache.putPage(read, page, listing, false, cache.currentSequence());
+      cache.putPage(read, page, listing, false, inodeCache.currentSequence());
     }
   }
 

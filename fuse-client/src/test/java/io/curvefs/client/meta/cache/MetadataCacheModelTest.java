@@ -124,7 +124,7 @@ class MetadataCacheModelTest {
 
   private void fillCache() {
     for (int i = 0; i < 300; i++) {
-      cache.put(
+      fixture.inodeCache.put(
           Attributes.of(Inode.newBuilder().setId(1L << 40 | random.nextInt(1 << 20)).build()));
     }
   }
@@ -138,7 +138,7 @@ class MetadataCacheModelTest {
   }
 
   private void lookUp(InodeId directory, String name) {
-    long sequence = cache.currentSequence();
+    long sequence = fixture.inodeCache.currentSequence();
     DirectoryRead read = fixture.names.beginLookup(directory);
     ReadReply.Builder reply = ReadReply.newBuilder();
     Long child = directories.get(directory).get(name);
@@ -158,7 +158,7 @@ class MetadataCacheModelTest {
     if (inFlight.size() > 4 && after.isEmpty()) {
       return;
     }
-    long sequence = cache.currentSequence();
+    long sequence = fixture.inodeCache.currentSequence();
     DirectoryRead read = fixture.names.beginPage(directory, bytes(after), false);
     NavigableMap<String, Long> rest = directories.get(directory).tailMap(after, false);
     List<String> page = rest.keySet().stream().limit(2 + random.nextInt(NAMES)).toList();
@@ -231,7 +231,8 @@ class MetadataCacheModelTest {
     Inode written = inode(file);
     MutationSender.MutationResult result = fixture.mutated(Set.of(new InodeId(file)));
     MetadataReadLeaseTracker.LeaseStamp stamp = result.leased(new InodeId(file));
-    inFlight.add(() -> cache.put(Attributes.of(written), stamp, CachedInode.NOT_REQUESTED));
+    inFlight.add(
+        () -> fixture.inodeCache.put(Attributes.of(written), stamp, CachedInode.NOT_REQUESTED));
   }
 
   private void check(InodeId directory) {
@@ -264,11 +265,11 @@ class MetadataCacheModelTest {
 
   private void checkFile(InodeId file) {
     long version = versions.get(file.value());
-    Attributes attributes = cache.leasedAttributes(file);
+    Attributes attributes = fixture.inodeCache.leasedAttributes(file);
     if (attributes != null) {
       assertThat(attributes.version()).isEqualTo(version);
     }
-    OpenedInode opened = cache.open(file);
+    OpenedInode opened = fixture.inodeCache.open(file);
     if (opened != null) {
       assertThat(opened.attributes().version()).isEqualTo(version);
       assertThat(opened.chunks()).isEqualTo(CacheFixture.chunks(version, 1));

@@ -134,25 +134,29 @@ class MetadataCacheSizeTest {
       }
       try (DirectoryRead read = fixture.names.beginPage(directory, after, false)) {
         cache.putPage(
-            read, fixture.response(page), cache.newListing(), true, cache.currentSequence());
+            read,
+            fixture.response(page),
+            cache.newListing(),
+            true,
+            fixture.inodeCache.currentSequence());
       }
     }
     for (int file : shuffled(0, files)) {
       Attributes attributes = Attributes.of(imported ? importedInode(file) : inode(file));
-      cache.putFile(
+      fixture.inodeCache.putFile(
           attributes,
-          new MetadataCache.FirstChunks(
+          new InodeCache.FirstChunks(
               imported
                   ? importedChunks(file, attributes.length())
                   : CacheFixture.chunks((long) ERA << 32 | file, (int) attributes.length()),
               0),
           fixture.leases.stamp(CacheFixture.GROUP),
-          cache.currentSequence());
+          fixture.inodeCache.currentSequence());
       kernel.read(attributes);
     }
     for (int file = 0; file < files; file++) {
       assertThat(isHit(fixture, new InodeId(2 + file / filesPerDirectory), file)).isTrue();
-      assertThat(kernel.keepsPages(cache.lastAttributes(id(file)))).isTrue();
+      assertThat(kernel.keepsPages(fixture.inodeCache.lastAttributes(id(file)))).isTrue();
     }
 
     long full = usedHeap();
@@ -164,7 +168,8 @@ class MetadataCacheSizeTest {
   }
 
   private static boolean isHit(CacheFixture fixture, InodeId directory, int file) {
-    return fixture.names.find(directory, name(file)) != null && fixture.cache.canOpen(id(file));
+    return fixture.names.find(directory, name(file)) != null
+        && fixture.inodeCache.canOpen(id(file));
   }
 
   /** Opens the files in random order, and returns the number of hits. */
@@ -184,7 +189,7 @@ class MetadataCacheSizeTest {
               .setChunksKnown(1);
       try (DirectoryRead read = fixture.names.beginLookup(directory)) {
         fixture.cache.putLookup(
-            read, name(file), fixture.response(reply), fixture.cache.currentSequence(), 0);
+            read, name(file), fixture.response(reply), fixture.inodeCache.currentSequence(), 0);
       }
       assertThat(isHit(fixture, directory, file)).as("for the open that follows").isTrue();
     }

@@ -26,7 +26,8 @@ class MetadataCacheTest {
   private final DirectoryListingCache names = fixture.names;
 
   private void put(Attributes attributes, ListingState listing) {
-    cache.putFetched(new FetchedAttributes(attributes, null), listing, cache.currentSequence());
+    fixture.inodeCache.putFetched(
+        new FetchedAttributes(attributes, null), listing, fixture.inodeCache.currentSequence());
   }
 
   private static DirectoryEntry entry(ByteString name, long id) {
@@ -39,31 +40,33 @@ class MetadataCacheTest {
 
   @Test
   void what_is_known_is_answered_until_its_time_is_over() {
-    cache.put(attributes(5, 1));
+    fixture.inodeCache.put(attributes(5, 1));
     fixture.change(DIR, NAME, 5);
     fixture.now += 99;
-    assertThat(cache.attributes(new InodeId(5))).isNotNull();
+    assertThat(fixture.inodeCache.attributes(new InodeId(5))).isNotNull();
     assertThat(names.find(DIR, NAME)).isNotNull();
     fixture.now += 1;
-    assertThat(cache.attributes(new InodeId(5))).isNull();
+    assertThat(fixture.inodeCache.attributes(new InodeId(5))).isNull();
     assertThat(names.find(DIR, NAME)).isNull();
   }
 
   @Test
   void an_answer_that_was_overtaken_does_not_replace_a_newer_one() {
-    cache.put(attributes(5, 7));
-    cache.put(attributes(5, 6));
-    assertThat(cache.attributes(new InodeId(5)).version()).isEqualTo(7);
+    fixture.inodeCache.put(attributes(5, 7));
+    fixture.inodeCache.put(attributes(5, 6));
+    assertThat(fixture.inodeCache.attributes(new InodeId(5)).version()).isEqualTo(7);
   }
 
   @Test
   void metadata_that_was_put_back_from_a_copy_counts_though_its_versions_are_lower() {
-    long askedBefore = cache.currentSequence();
-    cache.put(attributes(5, 7));
-    cache.put(attributes(5, 6), null, askedBefore);
-    assertThat(cache.lastAttributes(new InodeId(5)).version()).as("overtaken").isEqualTo(7);
-    cache.put(attributes(5, 3), null, cache.currentSequence());
-    assertThat(cache.lastAttributes(new InodeId(5)).version()).isEqualTo(3);
+    long askedBefore = fixture.inodeCache.currentSequence();
+    fixture.inodeCache.put(attributes(5, 7));
+    fixture.inodeCache.put(attributes(5, 6), null, askedBefore);
+    assertThat(fixture.inodeCache.lastAttributes(new InodeId(5)).version())
+        .as("overtaken")
+        .isEqualTo(7);
+    fixture.inodeCache.put(attributes(5, 3), null, fixture.inodeCache.currentSequence());
+    assertThat(fixture.inodeCache.lastAttributes(new InodeId(5)).version()).isEqualTo(3);
   }
 
   @Test
@@ -93,7 +96,7 @@ class MetadataCacheTest {
       fixture.mutated(List.of(new InodeId(id + 1)));
     }
     for (long id = 2; id < 1000; id++) {
-      assertThat(cache.leasedAttributes(new InodeId(id))).isNotNull();
+      assertThat(fixture.inodeCache.leasedAttributes(new InodeId(id))).isNotNull();
       assertThat(names.find(DIR, name(id)).isLeased()).isTrue();
     }
   }
@@ -129,8 +132,8 @@ class MetadataCacheTest {
         inode.getExtrasBuilder().addTrees(id).setAcl(name(id));
       }
       Attributes attributes = Attributes.of(inode.build());
-      cache.put(attributes);
-      assertThat(cache.lastAttributes(attributes.id())).isEqualTo(attributes);
+      fixture.inodeCache.put(attributes);
+      assertThat(fixture.inodeCache.lastAttributes(attributes.id())).isEqualTo(attributes);
     }
   }
 
@@ -150,7 +153,7 @@ class MetadataCacheTest {
     }
     for (long id = 2; id < 1000; id++) {
       fixture.now += 90;
-      assertThat(cache.attributes(new InodeId(id))).as("inode %d", id).isNotNull();
+      assertThat(fixture.inodeCache.attributes(new InodeId(id))).as("inode %d", id).isNotNull();
     }
   }
 
@@ -167,7 +170,7 @@ class MetadataCacheTest {
     int lost = 0;
     for (long id = 2; id < listed; id++) {
       lost += names.find(DIR, name(id)) == null ? 1 : 0;
-      lost += cache.attributes(new InodeId(id)) == null ? 1 : 0;
+      lost += fixture.inodeCache.attributes(new InodeId(id)) == null ? 1 : 0;
     }
     assertThat(lost).isZero();
   }
@@ -182,10 +185,10 @@ class MetadataCacheTest {
     put(attributes(5, 1), listing);
     put(attributes(6, 1), listing);
     fixture.now += 90;
-    assertThat(cache.attributes(new InodeId(6))).isNotNull();
+    assertThat(fixture.inodeCache.attributes(new InodeId(6))).isNotNull();
     fixture.now += 90;
-    assertThat(cache.attributes(new InodeId(5))).isNotNull();
-    assertThat(cache.attributes(new InodeId(5))).isNull();
+    assertThat(fixture.inodeCache.attributes(new InodeId(5))).isNotNull();
+    assertThat(fixture.inodeCache.attributes(new InodeId(5))).isNull();
   }
 
   @Test
@@ -208,11 +211,11 @@ class MetadataCacheTest {
     ListingState listing = cache.newListing();
     put(attributes(5, 1), listing);
     fixture.now += 60;
-    assertThat(cache.peekAttributes(new InodeId(5))).isNotNull();
+    assertThat(fixture.inodeCache.peekAttributes(new InodeId(5))).isNotNull();
     fixture.now += 60;
-    assertThat(cache.peekAttributes(new InodeId(5))).isNotNull();
-    assertThat(cache.attributes(new InodeId(5))).isNotNull();
-    assertThat(cache.peekAttributes(new InodeId(5))).isNull();
+    assertThat(fixture.inodeCache.peekAttributes(new InodeId(5))).isNotNull();
+    assertThat(fixture.inodeCache.attributes(new InodeId(5))).isNotNull();
+    assertThat(fixture.inodeCache.peekAttributes(new InodeId(5))).isNull();
   }
 
   @Test
@@ -232,6 +235,6 @@ class MetadataCacheTest {
     ListingState listing = cache.newListing();
     put(attributes(5, 1), listing);
     fixture.now += 101;
-    assertThat(cache.attributes(new InodeId(5))).isNull();
+    assertThat(fixture.inodeCache.attributes(new InodeId(5))).isNull();
   }
 }

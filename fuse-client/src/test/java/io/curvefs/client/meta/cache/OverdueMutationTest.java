@@ -39,11 +39,11 @@ class OverdueMutationTest {
               .setVersion(1)
               .build();
       fixture.putPage(directory, List.of(CacheFixture.entry(NAME, file)), null);
-      fixture.cache.putFile(
+      fixture.inodeCache.putFile(
           Attributes.of(file),
-          new MetadataCache.FirstChunks(CacheFixture.chunks(5, 1), 0),
+          new InodeCache.FirstChunks(CacheFixture.chunks(5, 1), 0),
           fixture.leases.stamp(CacheFixture.GROUP),
-          fixture.cache.currentSequence());
+          fixture.inodeCache.currentSequence());
     }
   }
 
@@ -57,8 +57,8 @@ class OverdueMutationTest {
   private Stream<Boolean> hits(InodeId directory) {
     return Stream.of(
         fixture.cache.leasedName(directory, NAME) != null,
-        fixture.cache.leasedAttributes(fileIn(directory)) != null,
-        fixture.cache.open(fileIn(directory)) != null);
+        fixture.inodeCache.leasedAttributes(fileIn(directory)) != null,
+        fixture.inodeCache.open(fileIn(directory)) != null);
   }
 
   @Test
