@@ -2,7 +2,11 @@ package io.curvefs.cli.cache;
 
 import io.curvefs.cache.memcached.MemcachedServerCapacity;
 import io.curvefs.cache.memcached.MemcachedTier;
+import io.curvefs.cli.parallel.OrderedTasks;
+import io.curvefs.cli.parallel.WorkerPool;
+import io.curvefs.cli.parallel.WorkerPool.InterruptPolicy;
 import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.BufferedInputStream;
 import java.io.EOFException;
 import java.io.IOException;
@@ -16,11 +20,6 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.Callable;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -73,27 +72,17 @@ final class MemcachedProbe {
 
   /** Probes the servers in parallel, and returns the results in the same order. */
   static List<ProbeResult> probeAll(List<HostPort> servers) throws IOException {
-    if (servers.isEmpty()) {
-      return List.of();
-    }
-    ExecutorService threads =
-        Executors.newFixedThreadPool(Math.min(SERVERS_AT_ONCE, servers.size()));
-    try {
-      List<Callable<ProbeResult>> asked =
-          servers.stream().<Callable<ProbeResult>>map(server -> () -> query(server)).toList();
-      List<ProbeResult> states = new ArrayList<>();
-      for (Future<ProbeResult> answer : threads.invokeAll(asked)) {
-        states.add(answer.get());
+    List<ProbeResult> results = new ArrayList<>();
+    try (WorkerPool threads =
+        new WorkerPool(Scheduler.SYSTEM, "probe", SERVERS_AT_ONCE, InterruptPolicy.FAIL)) {
+      OrderedTasks<ProbeResult> probes =
+          new OrderedTasks<>(threads, servers.size(), Long.MAX_VALUE, results::add);
+      for (HostPort server : servers) {
+        probes.add(() -> query(server));
       }
-      return states;
-    } catch (ExecutionException e) {
-      throw new IllegalStateException(e.getCause());
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw new IOException("interrupted", e);
-    } finally {
-      threads.shutdownNow();
+      probes.finish();
     }
+    return results;
   }
 
   private static ProbeResult query(HostPort server) {

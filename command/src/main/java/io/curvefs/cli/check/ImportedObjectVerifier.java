@@ -1,6 +1,7 @@
 package io.curvefs.cli.check;
 
-import io.curvefs.cli.inspect.ObjectStoreCallPool;
+import io.curvefs.cli.parallel.OrderedTasks;
+import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.objectstore.ObjectStoreException;
@@ -8,6 +9,7 @@ import io.curvefs.objectstore.s3.SourceBuckets;
 import io.curvefs.objectstore.s3.SourcePolicy;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportedObject;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.ImportSources;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -99,9 +101,9 @@ public final class ImportedObjectVerifier<F> {
    * @param readsAll whether to send a GET for every object, instead of relying on listings
    */
   public SourceFindings<F> run(boolean readsAll, int objectsPerPass) throws IOException {
-    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(THREADS)) {
-      ObjectStoreCallPool.OrderedPipeline<Optional<StaleObject<F>>> gets =
-          threads.new OrderedPipeline<>(found -> found.ifPresent(this::recordStale));
+    try (WorkerPool threads = WorkerPool.forBucket(Scheduler.SYSTEM, THREADS)) {
+      OrderedTasks<Optional<StaleObject<F>>> gets =
+          new OrderedTasks<>(threads, found -> found.ifPresent(this::recordStale));
       if (readsAll) {
         files.scan("checking imported objects", each -> gets.add(() -> verify(each)));
       } else {
@@ -120,8 +122,7 @@ public final class ImportedObjectVerifier<F> {
   }
 
   /** Checks the share of the objects that belongs to one pass. */
-  private void checkByListing(
-      int pass, long passes, ObjectStoreCallPool.OrderedPipeline<Optional<StaleObject<F>>> gets)
+  private void checkByListing(int pass, long passes, OrderedTasks<Optional<StaleObject<F>>> gets)
       throws IOException {
     Map<Integer, ImportedObjectIndex> indexes = new HashMap<>();
     Map<Integer, Reference<F>> samples = new HashMap<>();

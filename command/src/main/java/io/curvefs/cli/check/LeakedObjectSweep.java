@@ -2,8 +2,8 @@ package io.curvefs.cli.check;
 
 import io.curvefs.cli.inspect.BucketBatchLister;
 import io.curvefs.cli.inspect.ListedObjects;
-import io.curvefs.cli.inspect.ObjectStoreCallPool;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
+import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.objectstore.BucketOwnership;
@@ -174,7 +174,7 @@ public final class LeakedObjectSweep {
                     List.of(now, BucketProbe.storeTime(store, prefix, scheduler.random())))
                 : now)
             .minus(options.age);
-    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(scheduler, THREADS)) {
+    try (WorkerPool threads = WorkerPool.forBucket(scheduler, THREADS)) {
       BucketBatchLister runs =
           new BucketBatchLister(store, fileSystem.getUuid(), threads, objectsMax, progress);
       while (runs.hasNext()) {

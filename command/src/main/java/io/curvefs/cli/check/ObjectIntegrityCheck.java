@@ -3,8 +3,9 @@ package io.curvefs.cli.check;
 import io.curvefs.cli.inspect.BucketBatchLister;
 import io.curvefs.cli.inspect.FileObjectRange;
 import io.curvefs.cli.inspect.ListedObjects;
-import io.curvefs.cli.inspect.ObjectStoreCallPool;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
+import io.curvefs.cli.parallel.OrderedTasks;
+import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.DataObjectKey;
@@ -16,6 +17,7 @@ import io.curvefs.proto.Extent;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.InlineBlocks;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -154,7 +156,7 @@ public final class ObjectIntegrityCheck {
   }
 
   BucketCheckResult run(int objectsMax) throws IOException {
-    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(THREADS)) {
+    try (WorkerPool threads = WorkerPool.forBucket(Scheduler.SYSTEM, THREADS)) {
       BucketBatchLister runs = new BucketBatchLister(store, fsUuid, threads, objectsMax, progress);
       while (runs.hasNext()) {
         String after = runs.lastKey();
@@ -182,10 +184,7 @@ public final class ObjectIntegrityCheck {
    * @param last up to and including this one; null for all remaining keys
    */
   private void compare(
-      ListedObjects<ObjectCheckState> run,
-      String after,
-      @Nullable String last,
-      ObjectStoreCallPool threads)
+      ListedObjects<ObjectCheckState> run, String after, @Nullable String last, WorkerPool threads)
       throws IOException {
     scan(
         threads,
@@ -210,7 +209,7 @@ public final class ObjectIntegrityCheck {
         });
   }
 
-  private void findOwners(ListedObjects<ObjectCheckState> run, ObjectStoreCallPool threads)
+  private void findOwners(ListedObjects<ObjectCheckState> run, WorkerPool threads)
       throws IOException {
     scan(
         threads,
@@ -243,7 +242,7 @@ public final class ObjectIntegrityCheck {
   }
 
   /** Visits each object that is needed to read a chunk. */
-  private void scan(ObjectStoreCallPool threads, BiConsumer<ScannedChunk, DataObjectKey> visitor)
+  private void scan(WorkerPool threads, BiConsumer<ScannedChunk, DataObjectKey> visitor)
       throws IOException {
     reads.reader().latestRouting();
     Map<Integer, Long> lastFiles = new HashMap<>(); // by partition
@@ -273,10 +272,9 @@ public final class ObjectIntegrityCheck {
   }
 
   /** Rechecks each suspect object in the bucket, and then whether its file still references it. */
-  private void confirmSuspects(ObjectStoreCallPool threads) throws IOException {
+  private void confirmSuspects(WorkerPool threads) throws IOException {
     List<RecheckResult> bad = new ArrayList<>();
-    ObjectStoreCallPool.OrderedPipeline<RecheckResult> rechecks =
-        threads.new OrderedPipeline<>(bad::add);
+    OrderedTasks<RecheckResult> rechecks = new OrderedTasks<>(threads, bad::add);
     for (SuspectObject suspect : suspects) {
       rechecks.add(() -> recheck(suspect));
     }
@@ -286,8 +284,8 @@ public final class ObjectIntegrityCheck {
     if (bad.stream().anyMatch(rechecked -> rechecked.suspect.shared)) {
       LockSupport.parkNanos(CLONE_ROLLBACK_TIME.toNanos());
     }
-    ObjectStoreCallPool.OrderedPipeline<Optional<DamagedObject>> owners =
-        threads.new OrderedPipeline<>(found -> found.ifPresent(this::recordDamage));
+    OrderedTasks<Optional<DamagedObject>> owners =
+        new OrderedTasks<>(threads, found -> found.ifPresent(this::recordDamage));
     for (RecheckResult rechecked : bad) {
       owners.add(() -> stillNeeded(rechecked));
     }
@@ -343,15 +341,15 @@ public final class ObjectIntegrityCheck {
   }
 
   /** Reads all referenced objects, and returns whether they are intact. */
-  private boolean readAll(ListedObjects<ObjectCheckState> run, ObjectStoreCallPool threads)
+  private boolean readAll(ListedObjects<ObjectCheckState> run, WorkerPool threads)
       throws IOException {
     int[] needed = run.marked(ObjectCheckState.NEEDED);
     long before = bytesRead;
     long total = Arrays.stream(needed).mapToLong(run::bytes).sum();
     BlockingQueue<ByteBuffer> buffers = new LinkedBlockingQueue<>();
-    ObjectStoreCallPool.OrderedPipeline<ObjectReadResult> line =
-        threads
-        .new OrderedPipeline<>(
+    OrderedTasks<ObjectReadResult> line =
+        new OrderedTasks<>(
+            threads,
             read -> {
               run.mark(read.at, read.state);
               bytesRead += run.bytes(read.at);
@@ -366,13 +364,13 @@ public final class ObjectIntegrityCheck {
   }
 
   /** Reads a byte of each referenced object in an archive class; returns whether all succeed. */
-  private boolean probeArchived(ListedObjects<ObjectCheckState> run, ObjectStoreCallPool threads)
+  private boolean probeArchived(ListedObjects<ObjectCheckState> run, WorkerPool threads)
       throws IOException {
     int[] archived = run.marked(ObjectCheckState.NEEDED_IN_ARCHIVE);
     long[] probed = {0};
-    ObjectStoreCallPool.OrderedPipeline<ObjectReadResult> line =
-        threads
-        .new OrderedPipeline<>(
+    OrderedTasks<ObjectReadResult> line =
+        new OrderedTasks<>(
+            threads,
             read -> {
               run.mark(read.at, read.state);
               progress.show("checking archived objects", ++probed[0], archived.length);

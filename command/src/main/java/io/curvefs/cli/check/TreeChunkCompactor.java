@@ -1,8 +1,9 @@
 package io.curvefs.cli.check;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.inspect.ObjectStoreCallPool;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
+import io.curvefs.cli.parallel.OrderedTasks;
+import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.client.inspect.ParallelTreeLister;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.inspect.UncachedInodeReader;
@@ -23,6 +24,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReplaceExtents;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.ImportedExtents;
@@ -184,9 +186,8 @@ public final class TreeChunkCompactor {
 
   /** Compacts a directory tree or a single file. */
   public void run(Inode top) throws IOException {
-    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(THREADS)) {
-      ObjectStoreCallPool.OrderedPipeline<ChunkCompactionResult> line =
-          threads.new OrderedPipeline<>(this::count);
+    try (WorkerPool threads = WorkerPool.forBucket(Scheduler.SYSTEM, THREADS)) {
+      OrderedTasks<ChunkCompactionResult> line = new OrderedTasks<>(threads, this::count);
       if (top.getType() != FileType.DIRECTORY) {
         total = ChunkLayout.chunkCount(top.getAllocated());
         compact(List.of(top), line);
@@ -211,8 +212,7 @@ public final class TreeChunkCompactor {
     }
   }
 
-  private void compact(
-      List<Inode> some, ObjectStoreCallPool.OrderedPipeline<ChunkCompactionResult> line)
+  private void compact(List<Inode> some, OrderedTasks<ChunkCompactionResult> line)
       throws IOException {
     List<Inode> regular = some.stream().filter(file -> file.getType() == FileType.REGULAR).toList();
     files += regular.size();
@@ -228,7 +228,7 @@ public final class TreeChunkCompactor {
       InodeId file,
       boolean isInSnapshot,
       IndexedChunk chunk,
-      ObjectStoreCallPool.OrderedPipeline<ChunkCompactionResult> line)
+      OrderedTasks<ChunkCompactionResult> line)
       throws IOException {
     List<Extent> extents = chunk.getChunk().getExtentsList();
     List<Extent> visible = VisibleExtents.of(extents).flattened();

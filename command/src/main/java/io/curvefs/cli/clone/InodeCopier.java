@@ -1,5 +1,6 @@
 package io.curvefs.cli.clone;
 
+import io.curvefs.cli.local.FileStatus;
 import io.curvefs.client.mount.ImportedDataXattrs;
 import io.curvefs.client.tree.clone.CloneCounts;
 import io.curvefs.runtime.io.LocalFiles;
@@ -40,7 +41,7 @@ final class InodeCopier {
    *
    * @param isHidden whether the copy is in a directory that other users cannot enter yet
    */
-  void make(Path original, LstatResult status, Path copy, boolean isHidden) throws IOException {
+  void make(Path original, FileStatus status, Path copy, boolean isHidden) throws IOException {
     if (status.isRegular()) {
       int mode = isHidden ? OWNER_ONLY | (status.permissions() & 0777) : OWNER_ONLY;
       count(CloneCounts.BYTES, CloneSyscalls.cloneFile(original, copy, mode));
@@ -50,7 +51,7 @@ final class InodeCopier {
       Files.createSymbolicLink(copy, Files.readSymbolicLink(original));
       count(CloneCounts.OTHERS, 1);
     } else {
-      CloneSyscalls.makeNode(copy, status.type() | OWNER_ONLY, status.rdev());
+      CloneSyscalls.makeNode(copy, status.typeBits() | OWNER_ONLY, status.rdev());
       count(CloneCounts.OTHERS, 1);
     }
   }
@@ -74,8 +75,8 @@ final class InodeCopier {
    * capabilities. The ACL and mode are set late, because they may revoke the permission to set
    * attributes.
    */
-  void finish(Path original, LstatResult status, Path copy) throws IOException {
-    LstatResult made = LstatResult.of(copy);
+  void finish(Path original, FileStatus status, Path copy) throws IOException {
+    FileStatus made = FileStatus.of(copy);
     int mode = status.permissions();
     if ((made.uid() != status.uid() || made.gid() != status.gid())
         && !CloneSyscalls.setOwner(copy, status.uid(), status.gid())) {

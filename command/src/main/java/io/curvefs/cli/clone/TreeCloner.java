@@ -1,25 +1,25 @@
 package io.curvefs.cli.clone;
 
+import io.curvefs.cli.local.DirectoryWalker;
+import io.curvefs.cli.local.FileStatus;
+import io.curvefs.cli.local.FileStatus.InodeKey;
+import io.curvefs.cli.parallel.FailFastTasks;
+import io.curvefs.cli.parallel.WorkerPool;
+import io.curvefs.cli.parallel.WorkerPool.InterruptPolicy;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
-import java.io.InterruptedIOException;
 import java.nio.file.AccessDeniedException;
-import java.nio.file.DirectoryIteratorException;
-import java.nio.file.DirectoryStream;
 import java.nio.file.FileSystemException;
-import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Map;
 import java.util.Queue;
-import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.ThreadPoolExecutor;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -30,19 +30,20 @@ import org.jspecify.annotations.Nullable;
  */
 final class TreeCloner {
   private static final int WAITING_MAX = 1024;
-  private static final long PROGRESS_MILLIS = 200;
+  private static final Duration PROGRESS_INTERVAL = Duration.ofMillis(200);
 
   private final InodeCopier copies = new InodeCopier();
-  private final ThreadPoolExecutor workers;
+  private final DirectoryWalker<PendingDirectory> walker = new DirectoryWalker<>();
+  private final WorkerPool workers;
+  private final FailFastTasks tasks;
   private final CloneListener listener;
   private final Queue<IOException> skipped = new ConcurrentLinkedQueue<>();
-  private final AtomicReference<@Nullable Exception> failure = new AtomicReference<>();
 
   /**
-   * Maps the inode number of a hard-linked original to the path of its copy, which is null if
-   * copying failed.
+   * Maps the inode of a hard-linked original to the path of its copy, which is null if copying
+   * failed.
    */
-  private final Map<Long, CompletableFuture<@Nullable Path>> linked = new ConcurrentHashMap<>();
+  private final Map<InodeKey, CompletableFuture<@Nullable Path>> linked = new ConcurrentHashMap<>();
 
   /** Receives progress on the thread that runs the clone. */
   interface CloneListener {
@@ -51,15 +52,10 @@ final class TreeCloner {
     void skipped(IOException reason);
   }
 
-  @FunctionalInterface
-  private interface CloneStep {
-    void run() throws IOException;
-  }
-
   /** A directory whose entries are still being copied. */
   private final class PendingDirectory {
     final Path original;
-    final LstatResult status;
+    final FileStatus status;
     final Path copy;
     final @Nullable PendingDirectory parent;
 
@@ -67,7 +63,7 @@ final class TreeCloner {
     final AtomicInteger unfinished = new AtomicInteger(1);
 
     PendingDirectory(
-        Path original, LstatResult status, Path copy, @Nullable PendingDirectory parent) {
+        Path original, FileStatus status, Path copy, @Nullable PendingDirectory parent) {
       this.original = original;
       this.status = status;
       this.copy = copy;
@@ -86,14 +82,8 @@ final class TreeCloner {
 
   TreeCloner(int threads, CloneListener listener) {
     this.listener = listener;
-    this.workers =
-        new ThreadPoolExecutor(
-            threads,
-            threads,
-            0,
-            TimeUnit.SECONDS,
-            new ArrayBlockingQueue<>(WAITING_MAX),
-            new ThreadPoolExecutor.CallerRunsPolicy());
+    this.workers = new WorkerPool(Scheduler.SYSTEM, "clone", threads, InterruptPolicy.FAIL);
+    this.tasks = new FailFastTasks(workers, threads + WAITING_MAX);
   }
 
   /**
@@ -102,7 +92,7 @@ final class TreeCloner {
    * @param copy must not exist; a partial copy remains after a failure
    */
   CloneTotals run(Path original, Path copy) throws IOException {
-    LstatResult status = LstatResult.of(original);
+    FileStatus status = FileStatus.of(original);
     if (!status.isDirectory()) {
       copies.make(original, status, copy, false);
       copies.removeInheritedAcls(copy);
@@ -112,57 +102,65 @@ final class TreeCloner {
 
     copies.makeDirectory(copy);
     copies.removeInheritedAcls(copy);
-    try {
-      fill(new PendingDirectory(original, status, copy, null), LstatResult.of(copy));
-    } finally {
-      awaitWorkers();
+    FileStatus top = FileStatus.of(copy);
+    try (workers;
+        walker) {
+      tasks.runHere(() -> walk(new PendingDirectory(original, status, copy, null), top));
+      while (!tasks.awaitIdle(PROGRESS_INTERVAL)) {
+        notifyListener();
+      }
     }
-    Exception failed = failure.get();
-    if (failed instanceof IOException expected) {
-      throw expected;
-    }
-    if (failed != null) {
-      throw new IllegalStateException(failed);
-    }
+    notifyListener();
+    tasks.throwIfFailed();
     return copies.totals();
   }
 
-  private void fill(PendingDirectory directory, LstatResult top) {
-    attempt(
-        () -> {
-          try (DirectoryStream<Path> entries = Files.newDirectoryStream(directory.original)) {
-            for (Path entry : entries) {
-              if (failure.get() != null) {
-                return;
-              }
-              attempt(() -> begin(directory, entry, top));
-              notifyListener();
-            }
-          } catch (DirectoryIteratorException e) {
-            throw new IOException(FileNameCodec.of(directory.original) + ": " + e.getMessage(), e);
-          }
-        });
-    directory.entryFinished();
+  private void walk(PendingDirectory root, FileStatus top) throws IOException {
+    enter(root);
+    for (DirectoryWalker.Step<PendingDirectory> step = walker.next();
+        step != null;
+        step = walker.next()) {
+      tasks.requireRunning();
+      if (step instanceof DirectoryWalker.Entry<PendingDirectory> entry) {
+        attempt(() -> begin(entry.parent(), entry.path(), top));
+        notifyListener();
+      } else if (step instanceof DirectoryWalker.End<PendingDirectory> end) {
+        if (end.failure() != null) {
+          throw new IOException(
+              FileNameCodec.of(end.directory().original) + ": " + end.failure(), end.failure());
+        }
+        end.directory().entryFinished();
+      }
+    }
   }
 
-  private void begin(PendingDirectory directory, Path original, LstatResult top)
-      throws IOException {
-    LstatResult status = LstatResult.of(original);
+  /** An unreadable directory is copied without its entries. */
+  private void enter(PendingDirectory directory) throws IOException {
+    try {
+      walker.enter(directory.original, directory);
+    } catch (AccessDeniedException | NoSuchFileException e) {
+      skipped.add(e);
+      directory.entryFinished();
+    }
+  }
+
+  private void begin(PendingDirectory directory, Path original, FileStatus top) throws IOException {
+    FileStatus status = FileStatus.of(original);
     Path copy = directory.copy.resolve(original.getFileName());
-    if (status.device() != top.device()) {
+    if (status.key().device() != top.key().device()) {
       skipped.add(
           new FileSystemException(
               FileNameCodec.of(original), null, "another file system is mounted there"));
-    } else if (status.inode() == top.inode()) { // through a bind mount or a concurrent rename
+    } else if (status.isSameInode(top)) { // through a bind mount or a concurrent rename
       throw new FileSystemException(
           FileNameCodec.of(original), null, "the destination is inside the source");
     } else if (status.isDirectory()) {
       copies.makeDirectory(copy);
       directory.unfinished.incrementAndGet();
-      fill(new PendingDirectory(original, status, copy, directory), top);
+      enter(new PendingDirectory(original, status, copy, directory));
     } else {
       directory.unfinished.incrementAndGet();
-      workers.execute(
+      tasks.startOrRunHere(
           () -> {
             attempt(() -> makeOrLink(original, status, copy));
             directory.entryFinished();
@@ -170,10 +168,10 @@ final class TreeCloner {
     }
   }
 
-  private void makeOrLink(Path original, LstatResult status, Path copy) throws IOException {
+  private void makeOrLink(Path original, FileStatus status, Path copy) throws IOException {
     CompletableFuture<@Nullable Path> made = new CompletableFuture<>();
     CompletableFuture<@Nullable Path> earlier =
-        status.links() < 2 ? null : linked.putIfAbsent(status.inode(), made);
+        status.links() < 2 ? null : linked.putIfAbsent(status.key(), made);
     Path first = earlier == null ? null : earlier.join();
     if (first != null) {
       copies.link(first, copy);
@@ -188,30 +186,15 @@ final class TreeCloner {
     }
   }
 
-  private void attempt(CloneStep step) {
-    try {
-      if (failure.get() == null) {
-        step.run();
-      }
-    } catch (AccessDeniedException | NoSuchFileException e) {
-      skipped.add(e);
-    } catch (IOException | RuntimeException e) {
-      failure.compareAndSet(null, e);
-    }
-  }
-
-  private void awaitWorkers() throws InterruptedIOException {
-    workers.shutdown();
-    try {
-      while (!workers.awaitTermination(PROGRESS_MILLIS, TimeUnit.MILLISECONDS)) {
-        notifyListener();
-      }
-    } catch (InterruptedException e) {
-      workers.shutdownNow();
-      Thread.currentThread().interrupt();
-      throw new InterruptedIOException("interrupted");
-    }
-    notifyListener();
+  private void attempt(FailFastTasks.Task step) {
+    tasks.runHere(
+        () -> {
+          try {
+            step.run();
+          } catch (AccessDeniedException | NoSuchFileException e) {
+            skipped.add(e);
+          }
+        });
   }
 
   private void notifyListener() {

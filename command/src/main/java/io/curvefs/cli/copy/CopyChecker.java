@@ -2,6 +2,10 @@ package io.curvefs.cli.copy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.copy.CopySource.Segment;
+import io.curvefs.cli.local.FileStatus;
+import io.curvefs.cli.parallel.OrderedTasks;
+import io.curvefs.cli.parallel.WorkerPool;
+import io.curvefs.cli.parallel.WorkerPool.InterruptPolicy;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.copy.CopyRules;
@@ -10,21 +14,17 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CopyEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.util.ArrayDeque;
 import java.util.Arrays;
-import java.util.Deque;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
@@ -46,17 +46,16 @@ final class CopyChecker {
    */
   record CheckResult(long entries, long bytes, long differences, Map<String, String> listed) {}
 
-  /** A comparison, whose result is empty if there is no difference. */
-  private record Pending(String path, int bytes, CompletableFuture<String> difference) {}
+  /** The result for one entry. The difference is empty if there is none. */
+  private record Comparison(String path, String difference) {}
 
   private final CopySource source;
   private final Path destination;
   private final boolean comparesOwners;
-  private final ExecutorService workers;
+  private final WorkerPool workers;
+  private final OrderedTasks<Comparison> comparisons;
   private final byte[] buffer = new byte[CopyStreamWriter.SEGMENT_BYTES_MAX];
-  private final Deque<Pending> pending = new ArrayDeque<>();
   private final Map<String, String> listed = new LinkedHashMap<>();
-  private long pendingBytes;
   private long unlisted;
   private long entries;
   private long bytes;
@@ -74,7 +73,9 @@ final class CopyChecker {
     this.destination = destination;
     this.directory = destination;
     this.comparesOwners = comparesOwners;
-    this.workers = Executors.newFixedThreadPool(threads);
+    this.workers =
+        new WorkerPool(Scheduler.SYSTEM, "copy-check", threads, InterruptPolicy.KEEP_WAITING);
+    this.comparisons = new OrderedTasks<>(workers, PENDING_MAX, PENDING_BYTES_MAX, this::collect);
   }
 
   /**
@@ -83,31 +84,22 @@ final class CopyChecker {
    * @param progress receives the number of entries so far
    */
   CheckResult run(LongConsumer progress) throws IOException {
-    try {
+    try (workers) {
       for (CopyEntry entry = source.next(); entry != null; entry = source.next()) {
         start(entry);
-        while (pending.size() > PENDING_MAX || pendingBytes > PENDING_BYTES_MAX) {
-          collect();
-        }
         progress.accept(entries);
       }
-      while (!pending.isEmpty()) {
-        collect();
-      }
+      comparisons.finish();
       return new CheckResult(entries, bytes, listed.size() + unlisted, listed);
-    } finally {
-      workers.shutdownNow();
     }
   }
 
   /** If an archive has several entries for a path, the last one counts. */
-  private void collect() {
-    Pending oldest = pending.remove();
-    pendingBytes -= oldest.bytes();
-    String difference = oldest.difference().join();
-    listed.remove(oldest.path());
+  private void collect(Comparison result) {
+    String difference = result.difference();
+    listed.remove(result.path());
     if (!difference.isEmpty() && listed.size() < LISTED_MAX) {
-      listed.put(oldest.path(), difference);
+      listed.put(result.path(), difference);
     } else if (!difference.isEmpty()) {
       unlisted++;
     }
@@ -132,13 +124,12 @@ final class CopyChecker {
     } catch (ErrorCodeException | CopySource.UnreadableFileException e) {
       difference = String.valueOf(e.getMessage());
     }
-    add(name, 0, CompletableFuture.completedFuture(difference));
+    addResult(name, difference);
   }
 
-  private void add(String name, int heldBytes, CompletableFuture<String> difference) {
+  private void addResult(String name, String difference) throws IOException {
     entries++;
-    pendingBytes += heldBytes;
-    pending.add(new Pending(name, heldBytes, difference));
+    comparisons.addResult(new Comparison(name, difference));
   }
 
   private Path resolve(ByteString path) throws ErrorCodeException {
@@ -170,18 +161,14 @@ final class CopyChecker {
     bytes += hasData ? inode.getLength() : 0;
     if (hasData && inode.getLength() > buffer.length) {
       String difference = compare(inode, copy, null, null);
-      add(
-          name,
-          0,
-          CompletableFuture.completedFuture(
-              difference.isEmpty() ? compareLarge(copy, inode.getLength()) : difference));
+      addResult(name, difference.isEmpty() ? compareLarge(copy, inode.getLength()) : difference);
       return;
     }
     byte[] data = hasData ? readWhole((int) inode.getLength()) : null;
-    add(
-        name,
+    entries++;
+    comparisons.add(
         data == null ? 0 : data.length,
-        CompletableFuture.supplyAsync(() -> compare(inode, copy, target, data), workers));
+        () -> new Comparison(name, compare(inode, copy, target, data)));
   }
 
   private byte[] readWhole(int length) throws IOException {
@@ -194,11 +181,11 @@ final class CopyChecker {
 
   private String compare(Inode wanted, Path copy, @Nullable Path target, byte @Nullable [] data) {
     try {
-      LocalInode found = LocalInode.of(copy);
+      FileStatus found = FileStatus.of(copy);
       if (target != null) {
-        return found.key().equals(LocalInode.of(target).key()) ? "" : "the hard link differs";
+        return found.isSameInode(FileStatus.of(target)) ? "" : "the hard link differs";
       }
-      String difference = compareAttributes(wanted, found.inode());
+      String difference = compareAttributes(wanted, LocalInodes.of(copy, found));
       if (difference.isEmpty() && data != null) {
         return contentDifference(0, Arrays.mismatch(data, Files.readAllBytes(copy)));
       }

@@ -1,17 +1,18 @@
 package io.curvefs.cli.copy;
 
+import io.curvefs.cli.parallel.WorkerPool;
+import io.curvefs.cli.parallel.WorkerPool.InterruptPolicy;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.mount.ImportedDataXattrs;
 import io.curvefs.client.tree.copy.CopyRules;
 import io.curvefs.client.tree.copy.CopyStreamWriter;
 import io.curvefs.proto.CopyEntry;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -29,8 +30,8 @@ final class DirectorySource implements CopySource {
   @SuppressWarnings("ArrayRecordComponent") // never compared or shared
   private record Prepared(CopyEntry entry, Path path, byte @Nullable [] data) {}
 
-  private final LocalTreeWalker walker;
-  private final ExecutorService readers;
+  private final CopyEntryScanner scanner;
+  private final WorkerPool readers;
   private final Deque<CompletableFuture<Prepared>> ahead = new ArrayDeque<>();
   private byte @Nullable [] smallFile;
   private @Nullable LocalFileReader largeFile;
@@ -41,24 +42,29 @@ final class DirectorySource implements CopySource {
    * @param copy an earlier copy: the files that it already has are not read
    */
   DirectorySource(Path root, @Nullable Path copy, int threads) throws IOException {
-    this.walker = new LocalTreeWalker(root, copy);
-    this.readers = Executors.newFixedThreadPool(Math.min(threads, READ_AHEAD_ENTRIES));
+    this.scanner = new CopyEntryScanner(root, copy);
+    this.readers =
+        new WorkerPool(
+            Scheduler.SYSTEM,
+            "copy-reader",
+            Math.min(threads, READ_AHEAD_ENTRIES),
+            InterruptPolicy.KEEP_WAITING);
   }
 
   @Override
   public @Nullable CopyEntry next() throws IOException {
     closeFile();
     while (ahead.size() < READ_AHEAD_ENTRIES) {
-      LocalTreeWalker.Found found = walker.next();
+      CopyEntryScanner.Found found = scanner.next();
       if (found == null) {
         break;
       }
-      ahead.add(CompletableFuture.supplyAsync(() -> prepare(found), readers));
+      ahead.add(readers.submit(() -> prepare(found)));
     }
     if (ahead.isEmpty()) {
       return null;
     }
-    Prepared next = ahead.remove().join();
+    Prepared next = readers.await(ahead.remove());
     smallFile = next.data();
     if (smallFile != null || !CopyStreamWriter.hasData(next.entry())) {
       return next.entry();
@@ -71,7 +77,7 @@ final class DirectorySource implements CopySource {
     }
   }
 
-  private static Prepared prepare(LocalTreeWalker.Found found) {
+  private static Prepared prepare(CopyEntryScanner.Found found) {
     CopyEntry entry = found.entry();
     if (CopyStreamWriter.hasData(entry) && isUnchanged(found)) {
       entry = entry.toBuilder().setUnchanged(true).build();
@@ -90,11 +96,11 @@ final class DirectorySource implements CopySource {
     }
   }
 
-  private static boolean isUnchanged(LocalTreeWalker.Found found) {
+  private static boolean isUnchanged(CopyEntryScanner.Found found) {
     try {
       return found.copy() != null
           && found.entry().getInode().getMtime().getSeconds() >= REAL_MTIME_SECONDS_MIN
-          && CopyRules.isUnchanged(found.entry().getInode(), LocalInode.of(found.copy()).inode())
+          && CopyRules.isUnchanged(found.entry().getInode(), LocalInodes.read(found.copy()))
           && !ImportedDataXattrs.hasImportedData(found.copy());
     } catch (IOException e) {
       return false;
@@ -121,8 +127,8 @@ final class DirectorySource implements CopySource {
 
   @Override
   public void close() throws IOException {
-    readers.shutdownNow();
+    readers.close();
     closeFile();
-    walker.close();
+    scanner.close();
   }
 }

@@ -61,7 +61,7 @@ final class LocalFileReader implements AutoCloseable {
         seekData();
       }
       if (position == inode.getLength()) {
-        Inode now = LocalInode.of(path).inode();
+        Inode now = LocalInodes.read(path);
         requireUnchanged(now.getLength() == position && now.getMtime().equals(inode.getMtime()));
         return null;
       }

@@ -1,6 +1,7 @@
 package io.curvefs.cli.dump;
 
-import io.curvefs.cli.inspect.ObjectStoreCallPool;
+import io.curvefs.cli.parallel.OrderedTasks;
+import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.TimeFormat;
@@ -117,7 +118,7 @@ record BucketCatalog(S3Prefix url, List<Entry> entries) {
       throws IOException {
     List<Entry> entries = new ArrayList<>();
     try (ProgressLine progress = new ProgressLine();
-        ObjectStoreCallPool threads = new ObjectStoreCallPool(scheduler, 16)) {
+        WorkerPool threads = WorkerPool.forBucket(scheduler, 16)) {
       for (String uuid :
           url.prefix().isEmpty()
               ? findUuids(store, progress)
@@ -125,8 +126,7 @@ record BucketCatalog(S3Prefix url, List<Entry> entries) {
         progress.show("listing the backups of " + uuid);
         BucketBackups bucket = new BucketBackups(store, uuid);
         List<Backup> backups = new ArrayList<>();
-        ObjectStoreCallPool.OrderedPipeline<Backup> manifests =
-            threads.new OrderedPipeline<>(backups::add);
+        OrderedTasks<Backup> manifests = new OrderedTasks<>(threads, backups::add);
         for (BucketBackups.Listed listed : bucket.list()) {
           manifests.add(() -> readManifest(bucket, listed));
         }

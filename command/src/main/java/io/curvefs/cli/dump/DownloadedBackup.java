@@ -1,6 +1,7 @@
 package io.curvefs.cli.dump;
 
-import io.curvefs.cli.inspect.ObjectStoreCallPool;
+import io.curvefs.cli.parallel.OrderedTasks;
+import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.terminal.ProgressLine;
@@ -71,12 +72,12 @@ record DownloadedBackup(FileSystem settings, DumpSnapshotRowStore rows, CheckedD
 
   /** Uploads the referenced inline blocks, which the old cluster may never have uploaded. */
   void uploadInlineBlocks(Scheduler scheduler, ObjectStore store) throws IOException {
-    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(scheduler, UPLOAD_THREADS);
+    try (WorkerPool threads = WorkerPool.forBucket(scheduler, UPLOAD_THREADS);
         ProgressLine progress = new ProgressLine()) {
       AtomicLong done = new AtomicLong();
-      ObjectStoreCallPool.OrderedPipeline<Long> uploads =
-          threads
-          .new OrderedPipeline<>(count -> progress.showTask("uploading small writes", count, 0));
+      OrderedTasks<Long> uploads =
+          new OrderedTasks<>(
+              threads, count -> progress.showTask("uploading small writes", count, 0));
       rows.forEach(
           RowKeys.inlineBlocks(settings.getId()),
           row -> {

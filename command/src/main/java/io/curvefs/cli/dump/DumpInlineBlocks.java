@@ -1,7 +1,8 @@
 package io.curvefs.cli.dump;
 
-import io.curvefs.cli.inspect.ObjectStoreCallPool;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
+import io.curvefs.cli.parallel.OrderedTasks;
+import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
@@ -18,6 +19,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.QueuedUpload;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.InlineBlocks;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -50,12 +52,12 @@ final class DumpInlineBlocks {
     FileSystem fileSystem = live.fileSystem();
     InlineBlockRows blocks = view.inlineBlocks();
     try (ObjectStore store = S3ObjectStore.open(bucket, S3ConnectionLimits.DEFAULTS);
-        ObjectStoreCallPool threads = new ObjectStoreCallPool(THREADS);
+        WorkerPool threads = WorkerPool.forBucket(Scheduler.SYSTEM, THREADS);
         ProgressLine progress = new ProgressLine()) {
       long[] done = {0};
-      ObjectStoreCallPool.OrderedPipeline<QueuedUpload> uploads =
-          threads
-          .new OrderedPipeline<>(one -> progress.showTask("checking small writes", ++done[0], 0));
+      OrderedTasks<QueuedUpload> uploads =
+          new OrderedTasks<>(
+              threads, one -> progress.showTask("checking small writes", ++done[0], 0));
       view.forEach(
           RowKeys.uploadQueue(fileSystem.getId()),
           row -> {

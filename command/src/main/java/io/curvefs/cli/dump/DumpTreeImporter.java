@@ -1,6 +1,7 @@
 package io.curvefs.cli.dump;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cli.parallel.FailFastTasks;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.bulk.BatchWriter;
@@ -370,7 +371,7 @@ public final class DumpTreeImporter {
   }
 
   /** Schedules a step after the inode's earlier steps. */
-  private void schedule(PendingInode node, int weight, LoadSteps.Step step) throws IOException {
+  private void schedule(PendingInode node, int weight, FailFastTasks.Task step) throws IOException {
     node.steps = steps.after(node.steps, weight, node.path, step);
   }
 

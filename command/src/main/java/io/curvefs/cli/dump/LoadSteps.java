@@ -1,23 +1,18 @@
 package io.curvefs.cli.dump;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cli.parallel.FailFastTasks;
+import io.curvefs.cli.parallel.WorkerPool;
+import io.curvefs.cli.parallel.WorkerPool.InterruptPolicy;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
-import java.io.InterruptedIOException;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Semaphore;
-import java.util.concurrent.atomic.AtomicReference;
 
 /**
  * Runs the steps of a load in parallel, each after its dependencies. A step is limited by the
  * timeouts of its requests, and none starts after a failure. Used by one thread.
- *
- * <p>Invariant: a step depends only on steps that are already scheduled, so a wait for capacity
- * always ends.
  */
 final class LoadSteps implements AutoCloseable {
   /** The number of requests in flight. A Raft group batches those that arrive together. */
@@ -26,18 +21,12 @@ final class LoadSteps implements AutoCloseable {
   /** Bounds the memory of the steps that are scheduled but not finished. */
   private static final int WEIGHT_MAX = 32 * BatchClient.ENTRIES;
 
-  private final ExecutorService threads;
-  private final Semaphore capacity;
-  private final AtomicReference<Throwable> failure = new AtomicReference<>();
-
-  @FunctionalInterface
-  interface Step {
-    void run() throws IOException;
-  }
+  private final WorkerPool threads;
+  private final FailFastTasks steps;
 
   LoadSteps(Scheduler scheduler) {
-    threads = scheduler.newElasticPool("load", THREADS);
-    capacity = scheduler.newSemaphore(WEIGHT_MAX, false);
+    threads = new WorkerPool(scheduler, "load", THREADS, InterruptPolicy.FAIL);
+    steps = new FailFastTasks(threads, WEIGHT_MAX);
   }
 
   /**
@@ -48,29 +37,18 @@ final class LoadSteps implements AutoCloseable {
    * @throws IOException if any step has failed
    */
   CompletableFuture<?> after(
-      CompletableFuture<?> dependencies, int weight, ByteString path, Step step)
+      CompletableFuture<?> dependencies, int weight, ByteString path, FailFastTasks.Task step)
       throws IOException {
-    acquire(weight);
-    return dependencies
-        .thenRunAsync(() -> run(path, step), threads)
-        .whenComplete(
-            (done, failed) -> {
-              if (failed != null) {
-                failure.compareAndSet(null, failed);
-              }
-              capacity.release(weight);
-            });
+    CompletableFuture<?> ended = steps.startAfter(dependencies, weight, () -> run(path, step));
+    requireNoFailure();
+    return ended;
   }
 
-  private void run(ByteString path, Step step) {
+  private static void run(ByteString path, FailFastTasks.Task step) throws IOException {
     try {
-      if (failure.get() == null) {
-        step.run();
-      }
+      step.run();
     } catch (ErrorCodeException e) {
-      throw new CompletionException(cannotCreate(path, e));
-    } catch (IOException e) {
-      throw new CompletionException(e);
+      throw cannotCreate(path, e);
     }
   }
 
@@ -81,19 +59,14 @@ final class LoadSteps implements AutoCloseable {
 
   /** Waits until all steps have succeeded. */
   void awaitAll() throws IOException {
-    acquire(WEIGHT_MAX);
+    steps.awaitIdle();
+    requireNoFailure();
   }
 
-  private void acquire(int weight) throws IOException {
-    try {
-      capacity.acquire(weight);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw (IOException) new InterruptedIOException("interrupted").initCause(e);
-    }
-    Throwable failed = failure.get();
+  private void requireNoFailure() throws IOException {
+    Throwable failed = steps.failure();
     if (failed != null) {
-      throw failed.getCause() instanceof IOException known
+      throw failed instanceof IOException known
           ? new IOException(known.getMessage(), known)
           : new IOException("a step has failed: " + failed, failed);
     }
@@ -101,6 +74,6 @@ final class LoadSteps implements AutoCloseable {
 
   @Override
   public void close() {
-    threads.shutdownNow();
+    threads.close();
   }
 }

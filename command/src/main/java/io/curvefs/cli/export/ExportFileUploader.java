@@ -1,6 +1,7 @@
 package io.curvefs.cli.export;
 
-import io.curvefs.cli.export.ExportFileStatus.EntryType;
+import io.curvefs.cli.local.FileStatus;
+import io.curvefs.cli.parallel.FailFastTasks;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
@@ -43,7 +44,7 @@ final class ExportFileUploader {
   private final ExportOptions options;
   private final boolean compares;
   private final PartBufferPool buffers;
-  private final ExportWorkers workers;
+  private final FailFastTasks workers;
   private final ExportReport report;
   private final AtomicInteger rejections = new AtomicInteger();
 
@@ -63,7 +64,7 @@ final class ExportFileUploader {
       ExportOptions options,
       boolean compares,
       PartBufferPool buffers,
-      ExportWorkers workers,
+      FailFastTasks workers,
       ExportReport report) {
     this.bucket = bucket;
     this.options = options;
@@ -83,9 +84,9 @@ final class ExportFileUploader {
    *
    * @throws IOException if the export cannot continue
    */
-  void export(Path path, ExportFileStatus found, String key) throws IOException {
+  void export(Path path, FileStatus found, String key) throws IOException {
     try {
-      if (found.type() == EntryType.DIRECTORY) {
+      if (found.isDirectory()) {
         exportMarker(key);
       } else {
         exportWithRetry(path, found, key);
@@ -118,7 +119,7 @@ final class ExportFileUploader {
     }
   }
 
-  private void exportWithRetry(Path path, ExportFileStatus found, String key) throws IOException {
+  private void exportWithRetry(Path path, FileStatus found, String key) throws IOException {
     for (int attempt = 1; ; attempt++) {
       try {
         exportFile(path, attempt == 1 ? found : status(path), key);
@@ -131,12 +132,21 @@ final class ExportFileUploader {
     }
   }
 
-  private ExportFileStatus status(Path path) throws IOException {
-    return ExportFileStatus.of(path, options.followLinks());
+  private FileStatus status(Path path) throws IOException {
+    return FileStatus.of(path, options.followLinks());
   }
 
-  private void exportFile(Path path, ExportFileStatus found, String key) throws IOException {
-    if (found.type() != EntryType.FILE) {
+  /**
+   * Returns what identifies a file's content on every host. Size and time are not enough: shards
+   * often agree in both, and a rename changes neither.
+   */
+  private static ObjectStamp stamp(FileStatus file) {
+    return new ObjectStamp(
+        file.bytes(), "inode=" + file.key().inode() + ";mtime=" + file.modified());
+  }
+
+  private void exportFile(Path path, FileStatus found, String key) throws IOException {
+    if (!found.isRegular()) {
       throw new FileChangedException();
     }
     // Only an open is sure to see what other hosts have written, so it precedes the comparison.
@@ -144,14 +154,14 @@ final class ExportFileUploader {
         options.followLinks()
             ? FileChannel.open(path)
             : FileChannel.open(path, LinkOption.NOFOLLOW_LINKS)) {
-      ExportFileStatus opened = status(path);
+      FileStatus opened = status(path);
       if (!opened.isSameInode(found)) {
         throw new FileChangedException();
       }
       if (opened.bytes() > OBJECT_BYTES_MAX) {
         throw new IOException("larger than 5 TiB, the limit for an object");
       }
-      if (compares && bucket.head(key).equals(Optional.of(opened.stamp()))) {
+      if (compares && bucket.head(key).equals(Optional.of(stamp(opened)))) {
         requireExactKey(key, opened);
         report.unchanged();
         return;
@@ -164,9 +174,9 @@ final class ExportFileUploader {
     }
   }
 
-  private void requireExactKey(String key, ExportFileStatus file) throws IOException {
+  private void requireExactKey(String key, FileStatus file) throws IOException {
     String altered = ExportTargetGuard.withSlashes(key);
-    if (!altered.equals(key) && bucket.head(altered).equals(Optional.of(file.stamp()))) {
+    if (!altered.equals(key) && bucket.head(altered).equals(Optional.of(stamp(file)))) {
       throw new IOException("the store takes a backslash for a slash, and wrote '" + altered + "'");
     }
   }
@@ -175,11 +185,11 @@ final class ExportFileUploader {
   private final class FileUpload {
     private final Path path;
     private final FileChannel channel;
-    private final ExportFileStatus opened;
+    private final FileStatus opened;
     private final String key;
     private long position;
 
-    FileUpload(Path path, FileChannel channel, ExportFileStatus opened, String key) {
+    FileUpload(Path path, FileChannel channel, FileStatus opened, String key) {
       this.path = path;
       this.channel = channel;
       this.opened = opened;
@@ -188,11 +198,11 @@ final class ExportFileUploader {
 
     void run() throws IOException {
       if (opened.bytes() <= PART_BYTES_MIN) {
-        await(sendNext(body -> bucket.put(key, opened.stamp(), body)));
+        await(sendNext(body -> bucket.put(key, stamp(opened), body)));
         return;
       }
       workers.requireRunning();
-      MultipartUpload upload = bucket.createUpload(key, opened.stamp());
+      MultipartUpload upload = bucket.createUpload(key, stamp(opened));
       try {
         sendParts(upload);
         upload.complete();
@@ -256,7 +266,7 @@ final class ExportFileUploader {
         }
         position += page.flip().remaining();
       }
-      if (!status(path).equals(opened)) {
+      if (!status(path).isSameVersion(opened)) {
         throw new FileChangedException();
       }
     }

@@ -1,6 +1,7 @@
 package io.curvefs.cli.export;
 
-import io.curvefs.cli.export.ExportFileStatus.EntryType;
+import io.curvefs.cli.local.FileStatus;
+import io.curvefs.cli.parallel.FailFastTasks;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.objectstore.ParallelLister;
@@ -20,7 +21,7 @@ final class ExtraObjectDeleter {
   private static final int NAME_BYTES_MAX = 255;
 
   private final Path root;
-  private final ExportFileStatus rootStatus;
+  private final FileStatus rootStatus;
   private final String prefix;
   private final S3TargetBucket bucket;
   private final ExportOptions options;
@@ -28,7 +29,7 @@ final class ExtraObjectDeleter {
 
   ExtraObjectDeleter(
       Path root,
-      ExportFileStatus rootStatus,
+      FileStatus rootStatus,
       String prefix,
       S3TargetBucket bucket,
       ExportOptions options,
@@ -41,7 +42,7 @@ final class ExtraObjectDeleter {
     this.report = report;
   }
 
-  void run(PrefixListing listing, ExportTargetGuard guard, ExportWorkers workers)
+  void run(PrefixListing listing, ExportTargetGuard guard, FailFastTasks workers)
       throws IOException {
     new ParallelLister(listing, prefix, 1)
         .run(
@@ -71,7 +72,7 @@ final class ExtraObjectDeleter {
       return;
     }
     // After an unmount or a rename of the root, every file would seem absent.
-    if (!ExportFileStatus.of(root, false).isSameInode(rootStatus)) {
+    if (!FileStatus.of(root).isSameInode(rootStatus)) {
       throw new IOException(FileNameCodec.of(root) + " was replaced or unmounted");
     }
     if (!options.dryRun()) {
@@ -89,17 +90,17 @@ final class ExtraObjectDeleter {
         return true;
       }
       entry = entry.resolve(FileNameCodec.path(names[i]));
-      EntryType type;
+      FileStatus status;
       try {
-        type = ExportFileStatus.of(entry, options.followLinks()).type();
+        status = FileStatus.of(entry, options.followLinks());
       } catch (NoSuchFileException e) {
         return !Files.isSymbolicLink(entry);
       }
-      if (type == EntryType.LINK || type == EntryType.SPECIAL) {
+      if (!status.isRegular() && !status.isDirectory()) {
         return false; // the walk has reported it as skipped
       }
       boolean expectsDirectory = i < names.length - 1 || path.endsWith("/");
-      if (expectsDirectory != (type == EntryType.DIRECTORY)) {
+      if (expectsDirectory != status.isDirectory()) {
         return true;
       }
     }

@@ -1,12 +1,16 @@
 package io.curvefs.cli.export;
 
-import io.curvefs.cli.export.ExportFileStatus.EntryType;
+import io.curvefs.cli.local.FileStatus;
+import io.curvefs.cli.parallel.FailFastTasks;
+import io.curvefs.cli.parallel.WorkerPool;
+import io.curvefs.cli.parallel.WorkerPool.InterruptPolicy;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3PrefixListing;
 import io.curvefs.objectstore.s3.S3TargetBucket;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.file.DirectoryStream;
@@ -22,7 +26,8 @@ final class TreeExporter implements AutoCloseable {
   private final ExportReport report;
   private final S3TargetBucket bucket;
   private final ExportTargetGuard guard;
-  private final ExportWorkers workers;
+  private final WorkerPool threads;
+  private final FailFastTasks workers;
   private final PartBufferPool buffers;
 
   /**
@@ -46,7 +51,9 @@ final class TreeExporter implements AutoCloseable {
     this.report = report;
     bucket = new S3TargetBucket(location, S3ConnectionLimits.forMount());
     guard = new ExportTargetGuard(bucket);
-    workers = new ExportWorkers(options.threads(), bucket::cancelUploads);
+    threads =
+        new WorkerPool(Scheduler.SYSTEM, "export", options.threads(), InterruptPolicy.KEEP_WAITING);
+    workers = new FailFastTasks(threads, options.threads(), bucket::cancelUploads);
     buffers = new PartBufferPool(options.threads(), bufferBytes);
   }
 
@@ -57,7 +64,7 @@ final class TreeExporter implements AutoCloseable {
    * @param root a path without symbolic links
    */
   void run(Path root) throws IOException {
-    ExportFileStatus status = ExportFileStatus.of(root, false);
+    FileStatus status = FileStatus.of(root);
     if (options.delete()) {
       requireEntries(root, status);
     }
@@ -72,10 +79,10 @@ final class TreeExporter implements AutoCloseable {
       ExportFileUploader uploader =
           new ExportFileUploader(
               bucket, options, hasObjects && !options.overwrite(), buffers, workers, report);
-      ExportTreeWalker walker =
-          new ExportTreeWalker(options.followLinks(), guard, uploader, workers, report);
+      ExportPlanner planner =
+          new ExportPlanner(options.followLinks(), guard, uploader, workers, report);
       report.started();
-      workers.runAll(() -> walker.walk(root, status, prefix));
+      workers.runAll(() -> planner.run(root, status, prefix));
       if (options.delete() && hasObjects) {
         ExtraObjectDeleter deleter =
             new ExtraObjectDeleter(root, status, prefix, bucket, options, report);
@@ -85,8 +92,8 @@ final class TreeExporter implements AutoCloseable {
   }
 
   /** An empty directory is more often a mistake than a wish to delete everything. */
-  private static void requireEntries(Path root, ExportFileStatus status) throws IOException {
-    if (status.type() != EntryType.DIRECTORY) {
+  private static void requireEntries(Path root, FileStatus status) throws IOException {
+    if (!status.isDirectory()) {
       throw new IOException(FileNameCodec.of(root) + " is not a directory: omit --delete");
     }
     try (DirectoryStream<Path> entries = Files.newDirectoryStream(root)) {
@@ -110,7 +117,7 @@ final class TreeExporter implements AutoCloseable {
 
   @Override
   public void close() {
-    workers.close();
+    threads.close();
     bucket.close();
   }
 }

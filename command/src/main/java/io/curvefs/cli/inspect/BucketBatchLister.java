@@ -1,5 +1,6 @@
 package io.curvefs.cli.inspect;
 
+import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectKeys;
@@ -35,7 +36,7 @@ public final class BucketBatchLister {
 
   private final ObjectStore store;
   private final String fsUuid;
-  private final ObjectStoreCallPool threads;
+  private final WorkerPool threads;
   private final int objectsMax;
   private final TaskProgressListener progress;
   private final Deque<String> prefixes = new ArrayDeque<>();
@@ -53,7 +54,7 @@ public final class BucketBatchLister {
   public BucketBatchLister(
       ObjectStore store,
       String fsUuid,
-      ObjectStoreCallPool threads,
+      WorkerPool threads,
       int objectsMax,
       TaskProgressListener progress)
       throws IOException {
@@ -123,7 +124,7 @@ public final class BucketBatchLister {
       String fsUuid,
       Consumer<List<ObjectListPage.ListedObject>> pages)
       throws IOException {
-    try (ObjectStoreCallPool threads = new ObjectStoreCallPool(scheduler, DIRECTORIES_AHEAD)) {
+    try (WorkerPool threads = WorkerPool.forBucket(scheduler, DIRECTORIES_AHEAD)) {
       BucketBatchLister lister =
           new BucketBatchLister(store, fsUuid, threads, PAGE, TaskProgressListener.NONE);
       while (lister.hasNext()) {

@@ -1,5 +1,7 @@
 package io.curvefs.cli.inspect;
 
+import io.curvefs.cli.parallel.OrderedTasks;
+import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.inspect.SourceObjectRange;
@@ -15,6 +17,7 @@ import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
 import io.curvefs.proto.SourceLocation;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.ImportSources;
 import java.io.IOException;
 import java.time.Duration;
@@ -144,9 +147,9 @@ public final class SourceMoveCheck {
     List<Failure> failures = new ArrayList<>();
     try (SourceBuckets buckets =
             new SourceBuckets(() -> described, LIMITS, new ObjectStoreMetrics());
-        ObjectStoreCallPool threads = new ObjectStoreCallPool(THREADS)) {
-      ObjectStoreCallPool.OrderedPipeline<Optional<Failure>> reads =
-          threads.new OrderedPipeline<>(failure -> failure.ifPresent(failures::add));
+        WorkerPool threads = WorkerPool.forBucket(Scheduler.SYSTEM, THREADS)) {
+      OrderedTasks<Optional<Failure>> reads =
+          new OrderedTasks<>(threads, failure -> failure.ifPresent(failures::add));
       for (ImportedObject object : objects) {
         reads.add(() -> verify(buckets, object));
       }

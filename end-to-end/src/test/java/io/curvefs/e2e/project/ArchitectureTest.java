@@ -354,6 +354,23 @@ class ArchitectureTest {
           .resideInAnyPackage("io.curvefs.client.fuse..", "io.curvefs.client.mount..", "jnr..");
 
   @ArchTest
+  static final ArchRule parallelTasksAndLocalWalksDoNotDependOnCommands =
+      mayDependOnlyOn(
+          new String[] {"io.curvefs.cli.parallel..", "io.curvefs.cli.local.."},
+          join(SHARED, OBJECT_STORE, "io.curvefs.cli.parallel..", "io.curvefs.cli.local.."));
+
+  /** The threads of a benchmark start simultaneously, so it has a runner of its own. */
+  @ArchTest
+  static final ArchRule commandsRunParallelWorkOnAWorkerPool =
+      noClasses()
+          .that(
+              resideInAPackage("io.curvefs.cli..")
+                  .and(not(nameMatching(".*[.](WorkerPool|FailFastTasks|ParallelRunner)"))))
+          .should()
+          .dependOnClassesThat()
+          .haveNameMatching("java.util.concurrent.(Executors|ExecutorService|ThreadPoolExecutor)");
+
+  @ArchTest
   static final ArchRule textFormattingIsSelfContained =
       mayDependOnlyOn(
           new String[] {"io.curvefs.client.text.."}, new String[] {"io.curvefs.client.text.."});

@@ -1,30 +1,26 @@
 package io.curvefs.cli.copy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cli.local.DirectoryWalker;
+import io.curvefs.cli.local.FileStatus;
+import io.curvefs.cli.local.FileStatus.InodeKey;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.proto.CopyEntry;
-import io.curvefs.proto.FileType;
 import java.io.Closeable;
 import java.io.IOException;
-import java.nio.file.DirectoryIteratorException;
-import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
-import java.util.ArrayDeque;
-import java.util.Deque;
 import java.util.HashMap;
-import java.util.Iterator;
 import java.util.Map;
-import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Lists a local tree depth first, each directory before its entries, and recognizes hard links.
- * Holds no listing in memory. Not thread-safe.
+ * Turns a local tree into the entries of a copy, each directory before its entries, and recognizes
+ * hard links. Not thread-safe.
  */
-final class LocalTreeWalker implements Closeable {
+final class CopyEntryScanner implements Closeable {
   /** Limits the files with further links still to come; about 200 MiB. */
   private static final int LINKED_FILES_MAX = 1_000_000;
 
@@ -35,12 +31,10 @@ final class LocalTreeWalker implements Closeable {
    */
   record Found(CopyEntry entry, Path path, @Nullable Path copy) {}
 
-  private record Listing(Found directory, DirectoryStream<Path> stream, Iterator<Path> entries) {}
-
   private record FirstLink(ByteString path, int linksLeft) {}
 
-  private final Deque<Listing> listings = new ArrayDeque<>();
-  private final Map<Object, FirstLink> linked = new HashMap<>();
+  private final DirectoryWalker<Found> walker = new DirectoryWalker<>();
+  private final Map<InodeKey, FirstLink> linked = new HashMap<>();
   private @Nullable Found queued;
   private boolean hasWarned;
 
@@ -49,16 +43,9 @@ final class LocalTreeWalker implements Closeable {
    *
    * @param copy the root of an earlier copy, if any
    */
-  LocalTreeWalker(Path root, @Nullable Path copy) throws IOException {
-    queued =
-        new Found(CopyEntry.newBuilder().setInode(LocalInode.of(root).inode()).build(), root, copy);
-    enter(queued);
-  }
-
-  private void enter(Found directory) throws IOException {
-    @SuppressWarnings("StreamResourceLeak") // closed with its listing
-    DirectoryStream<Path> stream = Files.newDirectoryStream(directory.path());
-    listings.push(new Listing(directory, stream, stream.iterator()));
+  CopyEntryScanner(Path root, @Nullable Path copy) throws IOException {
+    queued = new Found(CopyEntry.newBuilder().setInode(LocalInodes.read(root)).build(), root, copy);
+    walker.enter(root, queued);
   }
 
   @Nullable Found next() throws IOException {
@@ -67,17 +54,13 @@ final class LocalTreeWalker implements Closeable {
       queued = null;
       return root;
     }
-    for (Listing listing = listings.peek(); listing != null; listing = listings.peek()) {
-      try {
-        if (listing.entries().hasNext()) {
-          return visit(listing.directory(), listing.entries().next());
-        }
-      } catch (DirectoryIteratorException e) {
-        listings.pop().stream().close();
-        CopyEntry.Builder entry = listing.directory().entry().toBuilder();
-        return failed(entry, listing.directory().path(), Objects.requireNonNull(e.getCause()));
+    for (DirectoryWalker.Step<Found> step = walker.next(); step != null; step = walker.next()) {
+      if (step instanceof DirectoryWalker.Entry<Found> entry) {
+        return visit(entry.parent(), entry.path());
       }
-      listings.pop().stream().close();
+      if (step instanceof DirectoryWalker.End<Found> end && end.failure() != null) {
+        return failed(end.directory().entry().toBuilder(), end.directory().path(), end.failure());
+      }
     }
     return null;
   }
@@ -91,17 +74,17 @@ final class LocalTreeWalker implements Closeable {
             .setPath(prefix.concat(ByteString.copyFrom(FileNameCodec.bytes(relative))));
     Path copy = parent.copy() == null ? null : parent.copy().resolve(name);
     try {
-      LocalInode local = LocalInode.of(path);
-      entry.setInode(local.inode());
-      if (local.inode().getType() != FileType.DIRECTORY) {
-        if (local.inode().getNlink() > 1) {
-          trackLink(local, entry);
+      FileStatus status = FileStatus.of(path);
+      entry.setInode(LocalInodes.of(path, status));
+      if (!status.isDirectory()) {
+        if (status.links() > 1) {
+          trackLink(status, entry);
         }
         return new Found(entry.build(), path, copy);
       }
       boolean hasCopy = copy != null && Files.isDirectory(copy, LinkOption.NOFOLLOW_LINKS);
       Found directory = new Found(entry.build(), path, hasCopy ? copy : null);
-      enter(directory);
+      walker.enter(path, directory);
       return directory;
     } catch (IOException e) {
       return failed(entry, path, e);
@@ -112,15 +95,15 @@ final class LocalTreeWalker implements Closeable {
     return new Found(entry.setProblem(NioExceptionMessages.reason(failure)).build(), path, null);
   }
 
-  private void trackLink(LocalInode local, CopyEntry.Builder entry) {
-    FirstLink first = linked.remove(local.key());
+  private void trackLink(FileStatus status, CopyEntry.Builder entry) {
+    FirstLink first = linked.remove(status.key());
     if (first != null) {
       entry.setHardLink(first.path());
       if (first.linksLeft() > 1) {
-        linked.put(local.key(), new FirstLink(first.path(), first.linksLeft() - 1));
+        linked.put(status.key(), new FirstLink(first.path(), first.linksLeft() - 1));
       }
     } else if (linked.size() < LINKED_FILES_MAX) {
-      linked.put(local.key(), new FirstLink(entry.getPath(), local.inode().getNlink() - 1));
+      linked.put(status.key(), new FirstLink(entry.getPath(), status.links() - 1));
     } else if (!hasWarned) {
       hasWarned = true;
       System.err.println(
@@ -131,8 +114,6 @@ final class LocalTreeWalker implements Closeable {
 
   @Override
   public void close() throws IOException {
-    while (!listings.isEmpty()) {
-      listings.pop().stream().close();
-    }
+    walker.close();
   }
 }

@@ -1,38 +1,40 @@
 package io.curvefs.cli.export;
 
-import io.curvefs.cli.export.ExportFileStatus.EntryType;
+import io.curvefs.cli.local.DirectoryWalker;
+import io.curvefs.cli.local.FileStatus;
+import io.curvefs.cli.parallel.FailFastTasks;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.objectstore.ObjectStoreException;
 import java.io.IOException;
 import java.io.InterruptedIOException;
-import java.nio.file.DirectoryIteratorException;
-import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayDeque;
-import java.util.Deque;
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Walks a tree depth first, starts the upload of each file, and reports the entries that cannot be
- * objects. Holds no listing in memory. Not thread-safe.
+ * Decides for each entry of a tree whether it can be an object, and starts its upload or reports
+ * why not. Not thread-safe; single use.
  */
-final class ExportTreeWalker {
+final class ExportPlanner {
   private static final int KEY_BYTES_MAX = 1024;
+
+  /** A directory of the walk. Below the root, its prefix ends with a slash. */
+  private record Directory(Path path, FileStatus status, String prefix, boolean isRoot) {}
 
   private final boolean followLinks;
   private final ExportTargetGuard guard;
   private final ExportFileUploader uploader;
-  private final ExportWorkers workers;
+  private final FailFastTasks workers;
   private final ExportReport report;
-  private final Deque<ExportFileStatus> ancestors = new ArrayDeque<>();
+  private final DirectoryWalker<Directory> walker = new DirectoryWalker<>();
 
-  ExportTreeWalker(
+  ExportPlanner(
       boolean followLinks,
       ExportTargetGuard guard,
       ExportFileUploader uploader,
-      ExportWorkers workers,
+      FailFastTasks workers,
       ExportReport report) {
     this.followLinks = followLinks;
     this.guard = guard;
@@ -42,30 +44,37 @@ final class ExportTreeWalker {
   }
 
   /** Exports the entries of a directory, or a single file, below a prefix. */
-  void walk(Path root, ExportFileStatus status, String prefix) throws IOException {
-    if (status.type() == EntryType.DIRECTORY) {
-      visitDirectory(root, status, prefix);
-    } else {
-      visit(root, prefix);
+  void run(Path root, FileStatus status, String prefix) throws IOException {
+    try (walker) {
+      if (status.isDirectory()) {
+        walker.enter(root, new Directory(root, status, prefix, true));
+      } else {
+        visit(root, prefix);
+      }
+      for (DirectoryWalker.Step<Directory> step = walker.next();
+          step != null;
+          step = walker.next()) {
+        if (step instanceof DirectoryWalker.Entry<Directory> entry) {
+          visit(entry.path(), entry.parent().prefix());
+        } else if (step instanceof DirectoryWalker.End<Directory> end) {
+          leave(end.directory(), end.isEmpty(), end.failure());
+        }
+      }
     }
   }
 
-  private void visitDirectory(Path directory, ExportFileStatus status, String prefix)
+  private void leave(Directory directory, boolean isEmpty, @Nullable IOException failure)
       throws IOException {
-    boolean isEmpty = true;
-    ancestors.push(status);
-    try (DirectoryStream<Path> entries = Files.newDirectoryStream(directory)) {
-      for (Path entry : entries) {
-        isEmpty = false;
-        visit(entry, prefix);
-      }
-    } catch (DirectoryIteratorException e) {
-      throw Objects.requireNonNull(e.getCause());
-    } finally {
-      ancestors.pop();
+    if (failure != null && directory.isRoot()) {
+      throw failure;
     }
-    if (isEmpty && !ancestors.isEmpty()) {
-      workers.start(() -> uploader.export(directory, status, prefix));
+    if (failure != null) {
+      report.skipped(
+          ExportTargetGuard.withoutFinalSlash(directory.prefix()),
+          NioExceptionMessages.reason(failure));
+    } else if (isEmpty && !directory.isRoot()) {
+      workers.start(
+          () -> uploader.export(directory.path(), directory.status(), directory.prefix()));
     }
   }
 
@@ -73,13 +82,13 @@ final class ExportTreeWalker {
     workers.requireRunning();
     String name = prefix + FileNameCodec.of(Objects.requireNonNull(entry.getFileName()));
     try {
-      ExportFileStatus status = ExportFileStatus.of(entry, followLinks);
-      String key = status.type() == EntryType.DIRECTORY ? name + "/" : name;
+      FileStatus status = FileStatus.of(entry, followLinks);
+      String key = status.isDirectory() ? name + "/" : name;
       String obstacle = obstacle(entry, status, key);
       if (!obstacle.isEmpty()) {
         report.skipped(key, obstacle);
-      } else if (status.type() == EntryType.DIRECTORY) {
-        visitDirectory(entry, status, key);
+      } else if (status.isDirectory()) {
+        walker.enter(entry, new Directory(entry, status, key, false));
       } else {
         workers.start(() -> uploader.export(entry, status, key));
       }
@@ -100,8 +109,7 @@ final class ExportTreeWalker {
   }
 
   /** Returns why an entry cannot be exported; empty if it can. */
-  private String obstacle(Path entry, ExportFileStatus status, String key)
-      throws ObjectStoreException {
+  private String obstacle(Path entry, FileStatus status, String key) throws ObjectStoreException {
     if (!ExportTargetGuard.isUtf8(key)) {
       return "the name is not valid UTF-8";
     }
@@ -115,11 +123,13 @@ final class ExportTreeWalker {
       return "a CurveFS file system stores its data under this prefix";
     }
     return switch (status.type()) {
-      case FILE -> "";
+      case REGULAR -> "";
       case DIRECTORY ->
-          ancestors.stream().anyMatch(status::isSameInode) ? "a link to a directory above it" : "";
-      case LINK -> "a symbolic link; --follow-links exports what it points to";
-      case SPECIAL -> "a device, FIFO or socket";
+          walker.isInside(above -> above.status().isSameInode(status))
+              ? "a link to a directory above it"
+              : "";
+      case SYMLINK -> "a symbolic link; --follow-links exports what it points to";
+      default -> "a device, FIFO or socket";
     };
   }
 }
