@@ -1,12 +1,10 @@
 package io.curvefs.objectstore;
 
-import io.curvefs.objectstore.PrefixListing.Position;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -22,7 +20,7 @@ import org.slf4j.LoggerFactory;
  * The object store of a mount with a write-back journal. Writes a session's {@link
  * JournalClaimMarker} before any of the session's blocks. Thread-safe.
  */
-public final class JournalClaimingObjectStore implements ObjectStore {
+public final class JournalClaimingObjectStore extends ForwardingObjectStore {
   private static final Logger log = LoggerFactory.getLogger(JournalClaimingObjectStore.class);
 
   /**
@@ -31,7 +29,6 @@ public final class JournalClaimingObjectStore implements ObjectStore {
    */
   private static final int RELEASE_SECONDS_MAX = 15;
 
-  private final ObjectStore store;
   private final String fsUuid;
   private final byte[] journalLocation;
   private final BooleanSupplier isDrained;
@@ -46,7 +43,7 @@ public final class JournalClaimingObjectStore implements ObjectStore {
    */
   public JournalClaimingObjectStore(
       ObjectStore store, String fsUuid, String journal, BooleanSupplier isDrained) {
-    this.store = store;
+    super(store);
     this.fsUuid = fsUuid;
     this.journalLocation = (hostName() + ":" + journal).getBytes(StandardCharsets.UTF_8);
     this.isDrained = isDrained;
@@ -93,39 +90,6 @@ public final class JournalClaimingObjectStore implements ObjectStore {
     return store.put(
         JournalClaimMarker.of(fsUuid, journalLocation, session).key(),
         List.of(ByteBuffer.wrap(journalLocation)));
-  }
-
-  @Override
-  public long uploadWindowBytes() {
-    return store.uploadWindowBytes();
-  }
-
-  @Override
-  public void get(String key, int objectLength, int offset, int length, List<ByteBuffer> into)
-      throws ObjectStoreException {
-    store.get(key, objectLength, offset, length, into);
-  }
-
-  @Override
-  public boolean tryGet(String key, int objectLength, int offset, int length, List<ByteBuffer> into)
-      throws ObjectStoreException {
-    return store.tryGet(key, objectLength, offset, length, into);
-  }
-
-  @Override
-  public void delete(Collection<String> keys) throws ObjectStoreException {
-    store.delete(keys);
-  }
-
-  @Override
-  public ListResponse requestListing(String prefix, Position from, int limit)
-      throws ObjectStoreException {
-    return store.requestListing(prefix, from, limit);
-  }
-
-  @Override
-  public ObjectStoreMetrics metrics() {
-    return store.metrics();
   }
 
   /**

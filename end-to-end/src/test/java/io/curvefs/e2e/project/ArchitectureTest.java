@@ -599,7 +599,7 @@ class ArchitectureTest {
       onlyCalledBy(
           ObjectStore.class,
           "requestListing",
-          "ListPageReader|AddressingStyleDetector|ThrottledObjectStore|ReplicaReadingObjectStore|JournalClaimingObjectStore");
+          "ListPageReader|AddressingStyleDetector|ForwardingObjectStore");
 
   @ArchTest
   static final ArchRule onlyTheListerReadsPagesOfOtherBuckets =

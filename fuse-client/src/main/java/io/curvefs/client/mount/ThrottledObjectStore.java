@@ -5,14 +5,11 @@ import io.curvefs.cache.RunningPrefetch;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.throttle.BandwidthLimit;
 import io.curvefs.client.throttle.ByteRateLimiter;
-import io.curvefs.objectstore.ListResponse;
+import io.curvefs.objectstore.ForwardingObjectStore;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
-import io.curvefs.objectstore.ObjectStoreMetrics;
-import io.curvefs.objectstore.PrefixListing.Position;
 import io.curvefs.runtime.io.ChecksummedBuffers;
 import java.nio.ByteBuffer;
-import java.util.Collection;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
@@ -24,11 +21,10 @@ import java.util.concurrent.RejectedExecutionException;
  * not count towards its timeout, and the store does not take it for a stalled transfer. Owns the
  * store. Thread-safe.
  */
-final class ThrottledObjectStore implements ObjectStore {
+final class ThrottledObjectStore extends ForwardingObjectStore {
   /** The number of small puts that may overtake each large one. */
   private static final int SMALL_PUT_THREADS = 32;
 
-  private final ObjectStore store;
   private final BandwidthLimit uploads;
   private final BandwidthLimit downloads;
 
@@ -41,7 +37,7 @@ final class ThrottledObjectStore implements ObjectStore {
   private volatile boolean closed;
 
   ThrottledObjectStore(ObjectStore store, ByteRateLimiter uploads, ByteRateLimiter downloads) {
-    this.store = store;
+    super(store);
     this.uploads = new BandwidthLimit(uploads);
     this.downloads = new BandwidthLimit(downloads);
   }
@@ -140,27 +136,6 @@ final class ThrottledObjectStore implements ObjectStore {
   /** For tests. */
   int waitingDownloads() {
     return downloads.waiting();
-  }
-
-  @Override
-  public long uploadWindowBytes() {
-    return store.uploadWindowBytes();
-  }
-
-  @Override
-  public void delete(Collection<String> keys) throws ObjectStoreException {
-    store.delete(keys);
-  }
-
-  @Override
-  public ListResponse requestListing(String prefix, Position from, int limit)
-      throws ObjectStoreException {
-    return store.requestListing(prefix, from, limit);
-  }
-
-  @Override
-  public ObjectStoreMetrics metrics() {
-    return store.metrics();
   }
 
   /** Closes the store, which then fails the puts that were waiting. */
