@@ -24,6 +24,10 @@ class ClassArchiveTest {
     List<String> lines = Files.readAllLines(Checkout.HOME.resolve("libexec/classes.txt"));
     assertThat(lines.equals(lines.stream().distinct().sorted().toList())).as(FIX).isTrue();
     assertThat(lines).filteredOn(contains("io/curvefs/")).as(FIX).isEmpty();
+    assertThat(lines)
+        .filteredOn(contains("io/grpc/"))
+        .as("the commands in libexec/class-list must load no gRPC class")
+        .isEmpty();
     // The JDK's classes differ between the supported versions.
     assertThat(lines)
         .filteredOn(contains("^(@|(javax?|jdk|sun|com/sun)/)").negate())
