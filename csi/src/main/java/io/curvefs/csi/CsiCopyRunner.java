@@ -2,10 +2,9 @@ package io.curvefs.csi;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.mount.HeadlessMount;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.clone.CloneCounts;
 import io.curvefs.client.tree.restore.SnapshotRestoreJob;
 import io.curvefs.client.tree.snapshot.SnapshotCounts;
@@ -65,8 +64,8 @@ final class CsiCopyRunner {
       throw earlier;
     }
     acquireSlot();
-    try (HeadlessMount mount = new HeadlessMount(session.namespace())) {
-      steps.run(new CopyJobs(target, mount.services()));
+    try (CsiTreeServices services = new CsiTreeServices(session.namespace())) {
+      steps.run(new CopyJobs(target, services));
     } catch (IOException e) {
       if (Context.current().isCancelled()) {
         if (undelivered.size() >= FAILURES_MAX) {
@@ -97,19 +96,19 @@ final class CsiCopyRunner {
   /** Runs jobs as root. Each gives its result a name only when that is complete. */
   final class CopyJobs {
     private final CsiVolumeHandle target;
-    private final TreeServices mount;
+    private final TreeServices services;
 
-    private CopyJobs(CsiVolumeHandle target, TreeServices mount) {
+    private CopyJobs(CsiVolumeHandle target, TreeServices services) {
       this.target = target;
-      this.mount = mount;
+      this.services = services;
     }
 
     void snapshot(InodeId tree, InodeId directory, String name) throws IOException {
-      runJob(directory, new SnapshotCreateJob(mount, tree, ByteString.copyFromUtf8(name)));
+      runJob(directory, new SnapshotCreateJob(services, tree, ByteString.copyFromUtf8(name)));
     }
 
     void restore(InodeId snapshot, InodeId directory, String name) throws IOException {
-      runJob(directory, new SnapshotRestoreJob(mount, snapshot, ByteString.copyFromUtf8(name)));
+      runJob(directory, new SnapshotRestoreJob(services, snapshot, ByteString.copyFromUtf8(name)));
     }
 
     private void runJob(InodeId directory, TreeJob job) throws IOException {

@@ -8,7 +8,6 @@ import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.snapshot.SnapshotCreateJob;
 import io.curvefs.client.tree.snapshot.SnapshotDirectory;
 import io.curvefs.client.tree.snapshot.SnapshotLayout;
@@ -72,10 +71,7 @@ final class Snapshots {
             .setSource(ByteString.copyFromUtf8(TREE))
             .setName(ByteString.copyFromUtf8(name))
             .build();
-    run(
-        home,
-        new SnapshotCreateJob(
-            new TreeServices(mount.namespace(), scenario.dataMount(mount).vfs()), request));
+    run(home, new SnapshotCreateJob(scenario.dataMount(mount).vfs().trees(), request));
     kept.add(name);
     scenario.simulation().count("views.snapshots");
     check();

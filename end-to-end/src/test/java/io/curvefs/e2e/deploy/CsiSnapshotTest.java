@@ -184,6 +184,19 @@ class CsiSnapshotTest {
   }
 
   @Test
+  void a_clone_has_the_data_of_a_file_with_more_chunks_than_fit_in_a_batch() {
+    String source = kubelet.create("sparse", 2048 * MIB, Map.of("fileSystem", fileSystem));
+    Shell.bash(
+        path(source),
+        "for i in {0..17}; do echo -n $((i + 10)) | dd of=file bs=64M seek=$i conv=notrunc; done");
+
+    String clone = copy("sparse-clone", 2048 * MIB, ofVolume(source));
+
+    assertThat(Shell.bash(path(clone), "stat -c %s file; for i in 0 16 17; do dd if=file bs=2 skip=$((i << 25)) count=1; done"))
+        .isEqualTo((17 * 64 * MIB + 2) + "\n102627");
+  }
+
+  @Test
   void a_rejected_request_names_the_cause_and_leaves_nothing() {
     String source = volume("large", "truncate -s 1M a b");
     String id = kubelet.snapshot("large", source).getSnapshotId();

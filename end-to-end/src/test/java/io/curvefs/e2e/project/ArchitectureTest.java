@@ -97,6 +97,14 @@ class ArchitectureTest {
   private static final DescribedPredicate<JavaClass> COMMAND_CLASSES =
       resideInAnyPackage(COMMAND).and(nameMatching(".*Command([$].*)?"));
 
+  /** The VFS of a mount, its caches, and its I/O of objects. */
+  private static final DescribedPredicate<JavaClass> DATA_PATH =
+      resideInAnyPackage(
+          "io.curvefs.client.vfs..",
+          "io.curvefs.client.file.object..",
+          "io.curvefs.client.file.writeback..",
+          CACHE);
+
   @ArchTest
   static final ArchRule contractDependsOnNoOtherModule = mayDependOnlyOn(CONTRACT, CONTRACT);
 
@@ -352,6 +360,30 @@ class ArchitectureTest {
           .should()
           .dependOnClassesThat()
           .resideInAnyPackage("io.curvefs.client.fuse..", "io.curvefs.client.mount..", "jnr..");
+
+  /** Copies and imports add data to files; {@code control} passes the VFS to them. */
+  @ArchTest
+  static final ArchRule otherTreeJobsUseOnlyTreeServices =
+      noClasses()
+          .that()
+          .resideInAnyPackage(
+              "io.curvefs.client.tree..", "io.curvefs.client.job..", "io.curvefs.client.quota..")
+          .and()
+          .resideOutsideOfPackages(
+              "io.curvefs.client.tree.copy..",
+              "io.curvefs.client.tree.importing..",
+              "io.curvefs.client.tree.control..")
+          .should()
+          .dependOnClassesThat(DATA_PATH);
+
+  /** The node plugin starts mounts, so this rule covers only the classes that run tree jobs. */
+  @ArchTest
+  static final ArchRule theCsiControllerBuildsNoDataPath =
+      noClasses()
+          .that()
+          .haveNameMatching("io.curvefs.csi.(CsiCopyRunner|CsiTreeServices)([$].*)?")
+          .should()
+          .transitivelyDependOnClassesThat(DATA_PATH);
 
   @ArchTest
   static final ArchRule parallelTasksAndLocalWalksDoNotDependOnCommands =

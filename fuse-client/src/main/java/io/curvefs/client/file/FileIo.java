@@ -14,9 +14,7 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /** Reads, writes and flushes the data of one file. Shared by all its handles. Thread-safe. */
-public interface FileIo {
-  InodeId inode();
-
+public interface FileIo extends FileAttributeView {
   /** Applies the metadata returned by an open, which then also applies to the other handles. */
   void opened(OpenedInode opened);
 
@@ -152,12 +150,6 @@ public interface FileIo {
   /** Returns whether there is written data that other mounts cannot see yet. */
   boolean isDirty();
 
-  /**
-   * Returns the attributes as this mount sees them. The uncommitted state is captured before the
-   * committed attributes are fetched, so a concurrent commit appears in at least one of the two.
-   */
-  Attributes withUncommitted(AttributeSource committed) throws ErrorCodeException;
-
   /** How often dirty data of this file was dropped. */
   long failures();
 
@@ -172,11 +164,6 @@ public interface FileIo {
   static ErrorCodeException keepsChanging(InodeId inode) {
     return new ErrorCodeException(
         ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
-  }
-
-  @FunctionalInterface
-  interface AttributeSource {
-    Attributes get() throws ErrorCodeException;
   }
 
   /** Whether the start of the file is in an object that no local cache has. */

@@ -9,7 +9,7 @@ import java.util.function.Supplier;
  * Supplies the current location and credentials of a file system's bucket, both of which an admin
  * may change while it is mounted. Thread-safe.
  */
-final class BucketLocationSupplier implements Supplier<S3Location> {
+public final class BucketLocationSupplier implements Supplier<S3Location> {
   private record CachedLocation(ObjectStoreConfig config, S3Location location) {
     static CachedLocation of(ObjectStoreConfig config) {
       return new CachedLocation(config, S3Location.of(config));
@@ -24,7 +24,7 @@ final class BucketLocationSupplier implements Supplier<S3Location> {
    *
    * @param fileSystem supplies the latest description received from the metaservers
    */
-  BucketLocationSupplier(Supplier<FileSystem> fileSystem) {
+  public BucketLocationSupplier(Supplier<FileSystem> fileSystem) {
     this.fileSystem = fileSystem;
     this.known = CachedLocation.of(fileSystem.get().getObjectStore());
   }

@@ -18,7 +18,6 @@ import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.OptionWarnings;
 import io.curvefs.client.state.MountState;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.control.TreeJobs;
 import io.curvefs.client.vfs.KernelCacheTracker;
 import io.curvefs.client.vfs.Vfs;
@@ -329,7 +328,7 @@ public final class MountStartup {
     controlled.set(vfs);
     resources.add(vfs.reads()::closeUnopened);
     resources.add(vfs.locks());
-    resources.add(trees).serve(new TreeServices(namespace, vfs, options.sourcePolicy()));
+    resources.add(trees).serve(vfs, options.sourcePolicy());
     vfs.setOpenListener(warmup);
     return new VfsLayer(vfs, root, warmup, jobs);
   }

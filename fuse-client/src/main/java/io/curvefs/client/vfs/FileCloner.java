@@ -1,44 +1,27 @@
 package io.curvefs.client.vfs;
 
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.RangeCloner;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.bulk.InlineBlockDrain;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.proto.ChunkExtents;
-import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Extent;
-import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.ReadReply;
-import io.curvefs.proto.SetAttributes;
-import io.curvefs.proto.ShareChunks;
-import io.curvefs.slice.ChunkLayout;
-import io.curvefs.slice.InlineBlocks;
-import io.curvefs.slice.ReferencedObjectSet;
-import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
-import java.util.List;
-import java.util.Set;
 import java.util.function.Predicate;
 
 /**
  * Implements copy_file_range(2) on object storage as a clone: the copy references the source's
- * objects and no data is copied. It marks the source's chunks as shared, commits their extents to
- * the copy, and then rereads the source. The objects are known not to have been deleted in between
- * only if the source still references them.
+ * objects and no data is copied. See {@link RangeCloner}.
  *
  * <p>The owner of an import source can delete its objects at any time, so copy_file_range(2) shares
  * no imported data: the kernel then copies the range. Only {@code curvefs clone} shares it.
  * Thread-safe.
  */
 public final class FileCloner {
-  /** The limit for one call: 1 GiB. */
-  public static final int CHUNKS_MAX = 16;
-
-  /** How often a clone waits for the source's inline blocks before the data is copied instead. */
-  private static final int DRAIN_ROUNDS_MAX = 10;
 
   private final NamespaceClient namespace;
   private final OpenFiles files;
@@ -66,9 +49,13 @@ public final class FileCloner {
     FileIo original = source.data;
     OpenFiles.FileHandle open = files.use(copyHandle);
     FileIo copy = open.data;
-    require(
-        copy.isInBucket() && namespace.meta().supportsExtendedFeatures() && offset == copyOffset);
-    require(!original.isDirty() && !copy.isDirty());
+    if (!copy.isInBucket()
+        || !namespace.meta().supportsExtendedFeatures()
+        || offset != copyOffset
+        || original.isDirty()
+        || copy.isDirty()) {
+      throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
+    }
     open.throwIfDataDropped();
     // After a cached open, the kernel may have cut the range at the length of an older version.
     Predicate<ReadReply> mayShare =
@@ -79,130 +66,35 @@ public final class FileCloner {
     return copy(original.inode(), copy, offset, bytesMax, mayShare);
   }
 
-  /**
-   * Like {@link #copy(long, long, long, long, long)}, for files without uncommitted data.
-   *
-   * @param mayShare tests the source's inode and chunks
-   */
-  long copy(
-      InodeId original, FileIo copy, long offset, long bytesMax, Predicate<ReadReply> mayShare)
-      throws IOException {
-    Attributes before = namespace.lastKnown(copy.inode());
-    require(before.length() <= offset);
-
-    int first = ChunkLayout.chunkIndex(offset);
-    long limit = Math.min(offset + bytesMax, ((long) first + CHUNKS_MAX) * ChunkLayout.CHUNK_BYTES);
-    ReadReply chunks = namespace.meta().reads().chunks(original, first, CHUNKS_MAX);
-    require(mayShare.test(chunks)); // before marking anything
-    chunks = share(original, first, chunks);
-    require(mayShare.test(chunks));
-    long end = Math.min(limit, chunks.getInodes(0).getLength());
-    if (end <= offset) {
-      return 0;
-    }
-    quotas.chargeGrowth(copy, end);
-    CommitExtents.Builder commit =
-        commit(chunks, offset, end).setInode(copy.inode().value()).setBorn(before.generation());
-    changed(copy, namespace.commit(commit));
-
-    ReferencedObjectSet unreferenced = new ReferencedObjectSet();
-    commit
-        .getChunksList()
-        .forEach(chunk -> unreferenced.addAll(ReferencedObjectSet.of(chunk.getExtentsList())));
-    try {
-      for (IndexedChunk kept :
-          namespace.meta().reads().chunks(original, first, CHUNKS_MAX).getChunksList()) {
-        unreferenced.removeAll(ReferencedObjectSet.of(kept.getChunk().getExtentsList()));
-      }
-    } finally {
-      if (!unreferenced.isEmpty()) {
-        changed(
-            copy,
-            namespace.setAttributes(
-                SetAttributes.newBuilder()
-                    .setInode(copy.inode().value())
-                    .setLength(before.length())));
-      }
-    }
-    require(unreferenced.isEmpty());
-    return end - offset;
-  }
-
-  private static void require(boolean isPossible) throws ErrorCodeException {
-    if (!isPossible) {
-      throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
-    }
-  }
-
   private static boolean hasImportedData(ReadReply chunks, long begin, long end) {
     return begin < end
-        && commit(chunks, begin, end).getChunksList().stream()
+        && RangeCloner.commit(chunks, begin, end).getChunksList().stream()
             .flatMap(chunk -> chunk.getExtentsList().stream())
             .anyMatch(Extent::hasImported);
   }
 
-  /** Marks chunks as shared, and returns them as they are afterwards. */
-  private ReadReply share(InodeId original, int first, ReadReply read) throws ErrorCodeException {
-    ReadReply chunks = read;
-    Set<Long> smallSlices = InlineBlockDrain.candidates(chunks.getChunksList());
-    if (!smallSlices.isEmpty()) {
-      requireUploaded(original, chunks);
-    }
-    List<Integer> own = unshared(chunks);
-    if (own.isEmpty()) {
-      return chunks;
-    }
-    namespace.share(ShareChunks.newBuilder().setInode(original.value()).addAllIndexes(own));
-    chunks = namespace.meta().reads().chunks(original, first, CHUNKS_MAX);
-    require(unshared(chunks).isEmpty());
-    if (!smallSlices.containsAll(InlineBlockDrain.candidates(chunks.getChunksList()))) {
-      requireUploaded(original, chunks);
-    }
-    return chunks;
-  }
+  /** See {@link RangeCloner#copy}. */
+  long copy(
+      InodeId original, FileIo copy, long offset, long bytesMax, Predicate<ReadReply> mayShare)
+      throws IOException {
+    RangeCloner.Destination destination =
+        new RangeCloner.Destination() {
+          @Override
+          public InodeId inode() {
+            return copy.inode();
+          }
 
-  /**
-   * An inline block can be read only through its own inode, so it must not be shared. Copying a
-   * file that fits in a commit is faster than waiting for its upload.
-   */
-  private void requireUploaded(InodeId original, ReadReply chunks) throws ErrorCodeException {
-    InlineBlockDrain drain = namespace.batches().drains(List.of(original)).get(0);
-    if (chunks.getInodes(0).getLength() <= InlineBlocks.COMMIT_BYTES_MAX) {
-      require(drain.isComplete());
-      return;
-    }
-    for (int round = 1; !drain.awaitRound(); round++) {
-      require(round < DRAIN_ROUNDS_MAX);
-    }
-  }
+          @Override
+          public void chargeGrowth(long end) throws ErrorCodeException {
+            quotas.chargeGrowth(copy, end);
+          }
 
-  private static List<Integer> unshared(ReadReply chunks) {
-    return chunks.getChunksList().stream()
-        .filter(chunk -> !chunk.getChunk().getShared())
-        .map(IndexedChunk::getIndex)
-        .toList();
-  }
-
-  /** Returns the commit that gives a copy the visible extents in a range of its source. */
-  public static CommitExtents.Builder commit(ReadReply chunks, long begin, long end) {
-    CommitExtents.Builder commit = CommitExtents.newBuilder().setLength(end).setShared(true);
-    for (IndexedChunk chunk : chunks.getChunksList()) {
-      long base = (long) chunk.getIndex() * ChunkLayout.CHUNK_BYTES;
-      if (base < end) {
-        List<Extent> pieces =
-            VisibleExtents.of(chunk.getChunk().getExtentsList())
-                .extentsIn(
-                    (int) Math.max(0, begin - base),
-                    (int) Math.min(ChunkLayout.CHUNK_BYTES, end - base));
-        commit.addChunks(
-            ChunkExtents.newBuilder().setIndex(chunk.getIndex()).addAllExtents(pieces));
-      }
-    }
-    return commit;
-  }
-
-  private void changed(FileIo copy, Attributes after) {
-    seen.changedLocally(copy.inode(), after.dataVersion());
-    copy.changed();
+          @Override
+          public void changed(Attributes after) {
+            seen.changedLocally(copy.inode(), after.dataVersion());
+            copy.changed();
+          }
+        };
+    return new RangeCloner(namespace).copy(original, destination, offset, bytesMax, mayShare);
   }
 }

@@ -536,7 +536,7 @@ final class OpenFiles {
     }
   }
 
-  /** See {@link TreeSupport#drainAll}. */
+  /** See {@link io.curvefs.client.job.TreeServices#drainAll}. */
   Map<InodeId, String> drainAll() throws IOException {
     Map<InodeId, String> failed = data.flushAll();
     data.awaitVisible();

@@ -4,6 +4,7 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.usage.FileSystemUsage;
+import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.client.vfs.OpenFiles.FileHandle;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;

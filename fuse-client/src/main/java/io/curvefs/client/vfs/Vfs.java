@@ -5,6 +5,7 @@ import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.usage.FileSystemUsage;
+import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -55,7 +56,7 @@ public final class Vfs {
     this.files = new OpenFiles(namespace, data, kernelCache, options.readAheadBytesMax());
     SiblingReadAhead siblings = data.siblings();
     this.kernelCache = kernelCache;
-    this.quotas = new QuotaEnforcer(namespace, files);
+    this.quotas = new QuotaEnforcer(namespace, files::find);
     this.staleReads = new StaleReadGuard(namespace, files, kernelCache);
     this.attributes =
         new AttributeOperations(namespace, files, quotas, kernelCache, staleReads, options);
@@ -73,7 +74,7 @@ public final class Vfs {
         new ReadOperations(namespace, files, unopened, siblings, kernelCache, staleReads, options);
     this.writes = new WriteOperations(namespace, files, quotas, locks);
     this.clones = new FileCloner(namespace, files, quotas, kernelCache);
-    this.trees = new TreeSupport(namespace, files, quotas, clones);
+    this.trees = new TreeSupport(namespace, files, quotas, listingFilter, entries, clones);
     this.xattrs =
         new XattrHandler(
             namespace, files, control, new AclXattrs(namespace, files, attributes::set), options);

@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;
 import io.curvefs.client.state.StateRecord;

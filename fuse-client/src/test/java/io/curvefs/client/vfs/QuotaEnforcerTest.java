@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.client.meta.usage.QuotaClient;
+import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.ServerId;
@@ -47,7 +48,8 @@ class QuotaEnforcerTest extends OnLocalMount {
             new Thread(task).start();
           }
         };
-    QuotaEnforcer quotas = new QuotaEnforcer(mount.namespace, null, stallsTheSecond, nanos::get);
+    QuotaEnforcer quotas =
+        new QuotaEnforcer(mount.namespace, inode -> null, stallsTheSecond, nanos::get);
     quotas.chargeCreate(tree, 0, 0);
     double requests = mount.requests("GET_QUOTAS");
 
@@ -78,7 +80,7 @@ class QuotaEnforcerTest extends OnLocalMount {
         };
     QuotaEnforcer loaded;
     do { // the first refresh can time out on a busy host
-      loaded = new QuotaEnforcer(mount.namespace, null, refreshes, nanos::get);
+      loaded = new QuotaEnforcer(mount.namespace, inode -> null, refreshes, nanos::get);
     } while (!refusesInodes(loaded, 101));
     QuotaEnforcer quotas = loaded;
     quotas.chargeCreate(tree, 0, 1);

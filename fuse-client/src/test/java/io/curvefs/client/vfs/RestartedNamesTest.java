@@ -10,9 +10,9 @@ import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.testing.Crowd;
 import io.curvefs.client.testing.LocalMount;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.control.TreeJobs;
 import io.curvefs.error.ErrorCode;
+import io.curvefs.objectstore.s3.SourcePolicy;
 import io.curvefs.proto.CopyTree;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.TreeRequest;
@@ -163,7 +163,7 @@ class RestartedNamesTest extends OnLocalMount {
             .build()
             .toByteString();
     try (TreeJobs jobs = new TreeJobs(false, false)) {
-      jobs.serve(new TreeServices(mount.namespace, vfs));
+      jobs.serve(vfs, SourcePolicy.DEFAULT);
       assertThat(refusal(() -> jobs.set(caller, root, TreeJobs.START + "admin-1", copy)))
           .isEqualTo(ErrorCode.EBADF);
     }
@@ -179,7 +179,7 @@ class RestartedNamesTest extends OnLocalMount {
             .build()
             .toByteString();
     try (TreeJobs jobs = new TreeJobs(false, false)) {
-      jobs.serve(new TreeServices(mount.namespace, vfs));
+      jobs.serve(vfs, SourcePolicy.DEFAULT);
       jobs.set(caller, root, TreeJobs.START + "a", copy);
       assertThatThrownBy(vfs.state()::prepare).hasMessageContaining("is running in the mount");
       vfs.state().resume();

@@ -224,7 +224,8 @@ final class CloneBatch {
     if (!copies.isEmpty()) {
       NewEntry last = links.isEmpty() ? attributes : null;
       new BatchWriter(
-              directory.id(), batch -> mode.trees().create(mode.destination().batches(), batch))
+              directory.id(),
+              batch -> mode.mount().quotas().create(mode.destination().batches(), batch))
           .write(
               copies,
               copy -> LargeInodeCloner.initialEntry(copy.template),
@@ -315,7 +316,7 @@ final class CloneBatch {
     if (entry.copy != null) {
       directoryIsFinal = false;
       mode.destination().mutator().unlink(directory.id(), entry.name);
-      mode.trees().invalidateKernelEntry(directory.id(), entry.name);
+      mode.mount().invalidateKernelEntry(directory.id(), entry.name);
       entry.copy = null;
     }
   }

@@ -2,11 +2,11 @@ package io.curvefs.client.tree.clone;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -77,8 +77,8 @@ public final class CloneJob implements TreeJob {
         batch.run(null);
       }
     } finally {
-      mount.vfs().trees().invalidateKernelEntry(job.directory(), name);
-      mount.vfs().trees().invalidateKernelAttributes(job.directory());
+      mount.invalidateKernelEntry(job.directory(), name);
+      mount.invalidateKernelAttributes(job.directory());
     }
   }
 
@@ -102,10 +102,10 @@ public final class CloneJob implements TreeJob {
       }
       copy = new CloneDirectory(incompleteClone(job, marker), ByteString.EMPTY, true);
     }
-    mount.vfs().trees().invalidateKernelEntry(job.directory(), name);
+    mount.invalidateKernelEntry(job.directory(), name);
     new TreeClone(mode, job, copy.id(), mountPoints).fill(top, copy, 0);
     namespace.removeXattr(copy.id(), CloneTemplate.MARKER);
-    mount.vfs().trees().invalidateKernelAttributes(copy.id());
+    mount.invalidateKernelAttributes(copy.id());
   }
 
   /**

@@ -1,9 +1,9 @@
 package io.curvefs.client.tree.clone;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.bulk.TreeReader;
 import io.curvefs.client.meta.namespace.NamespaceClient;
-import io.curvefs.client.vfs.TreeSupport;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;
@@ -21,7 +21,7 @@ public interface CloneMode {
   /** The client that creates and changes the copies. */
   NamespaceClient destination();
 
-  TreeSupport trees();
+  TreeServices mount();
 
   /** Whether sources can change meanwhile, so that each copy must be verified. */
   boolean isLive();

@@ -1,18 +1,15 @@
 package io.curvefs.client.tree.clone;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.bulk.ImportedDataReader;
 import io.curvefs.client.meta.bulk.InlineBlockDrain;
 import io.curvefs.client.meta.bulk.TreeReader;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
-import io.curvefs.client.vfs.CallerIdentity;
-import io.curvefs.client.vfs.TreeSupport;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.proto.FileType;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeContents;
@@ -35,8 +32,6 @@ public record LiveCloneMode(
   /** How often a range is retried because its source was overwritten or compacted. */
   private static final int ATTEMPTS_MAX = 10;
 
-  private static final int OWNER_ONLY = 0700;
-
   @Override
   public TreeReader source() {
     return mount.namespace().batches();
@@ -48,18 +43,13 @@ public record LiveCloneMode(
   }
 
   @Override
-  public TreeSupport trees() {
-    return mount.vfs().trees();
-  }
-
-  @Override
   public boolean isLive() {
     return true;
   }
 
   @Override
   public void requireFlushed(InodeId file) throws IOException {
-    trees().drain(file);
+    mount.drain(file);
   }
 
   @Override
@@ -86,14 +76,13 @@ public record LiveCloneMode(
 
   @Override
   public boolean omits(ByteString name, Inode directory) throws ErrorCodeException {
-    return mount.vfs().listingFilter().hides(name, new InodeId(directory.getId()));
+    return mount.listingFilter().hides(name, new InodeId(directory.getId()));
   }
 
   @Override
   public InodeId makeDirectory(InodeId parent, ByteString name, Inode original)
       throws ErrorCodeException {
-    CallerIdentity owner = new CallerIdentity(job.caller().uid(), job.caller().gid());
-    return mount.vfs().entries().make(owner, parent, name, FileType.DIRECTORY, OWNER_ONLY, 0).id();
+    return mount.makePrivateDirectory(job.caller(), parent, name);
   }
 
   @Override
@@ -138,7 +127,7 @@ public record LiveCloneMode(
     for (long cloned = -1; cloned != 0 && length < end; ) {
       job.checkCancelled();
       try {
-        cloned = trees().cloneRange(source, copy, length, end);
+        cloned = mount.cloneRange(source, copy, length, end);
         length += cloned;
         attempts = 0;
       } catch (ErrorCodeException e) {

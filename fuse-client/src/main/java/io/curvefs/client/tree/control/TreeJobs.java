@@ -6,12 +6,13 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.curvefs.client.job.JobScheduler;
 import io.curvefs.client.job.JobScheduler.JobQueue;
+import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.client.state.HandoverParticipant;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.clone.CloneJob;
 import io.curvefs.client.tree.copy.CopyJob;
 import io.curvefs.client.tree.diff.SnapshotDiffJob;
@@ -32,9 +33,11 @@ import io.curvefs.client.tree.trash.TrashListJob;
 import io.curvefs.client.tree.trash.TrashRestoreJob;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
+import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.s3.SourcePolicy;
 import io.curvefs.proto.Deleter;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
@@ -133,7 +136,13 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
 
   private final ScheduledExecutorService timer =
       Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("tree-clock", true));
-  private volatile @Nullable TreeServices services;
+  private volatile @Nullable ServedMount served;
+
+  private record ServedMount(Vfs vfs, SourcePolicy sources) {
+    NamespaceClient namespace() {
+      return vfs.trees().namespace();
+    }
+  }
 
   private final class RunningJob {
     final CallerProcess caller;
@@ -194,10 +203,10 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     return name.startsWith(TREE_PREFIX) || (!sets && name.equals(TREE_ADMIN_TICKET));
   }
 
-  public void serve(TreeServices mount) {
+  public void serve(Vfs vfs, SourcePolicy sources) {
     timer.scheduleWithFixedDelay(clock::recordProgress, 0, 1, TimeUnit.SECONDS);
-    services = mount;
-    mount.namespace().state().register(this);
+    served = new ServedMount(vfs, sources);
+    vfs.state().register(this);
   }
 
   /** Gives short jobs time to end before an upgrade. */
@@ -226,20 +235,24 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
         .anyMatch(job -> !job.context.isDone() || job.lastPoll - recently > 0);
   }
 
-  private TreeJob create(TreeRequest request, TreeServices mount) throws ErrorCodeException {
+  /** Only copies and imports get the VFS, because they add data to files. */
+  private TreeJob create(TreeRequest request, Vfs vfs, SourcePolicy sources)
+      throws ErrorCodeException {
+    TreeServices mount = vfs.trees();
     return switch (request.getKindCase()) {
       case CLONE -> new CloneJob(mount, redeem(request.getClone().getSource()), request.getClone());
-      case REMOVE ->
-          new RemoveJob(mount.namespace(), request.getRemove(), mount.vfs().trees()::removed);
+      case REMOVE -> new RemoveJob(mount.namespace(), request.getRemove(), mount::removed);
       case CREATE_SNAPSHOT -> new SnapshotCreateJob(mount, request.getCreateSnapshot());
       case DELETE_SNAPSHOT -> new SnapshotDeleteJob(mount, request.getDeleteSnapshot());
-      case COPY -> job -> new CopyJob(job, mount, request.getCopy()).run();
-      case IMPORT_OBJECTS -> new ImportJob(mount, request.getImportObjects());
-      case IMPORT_MOVED_OBJECTS -> new ImportJob(mount, request.getImportMovedObjects());
+      case COPY -> job -> new CopyJob(job, vfs, request.getCopy()).run();
+      case IMPORT_OBJECTS -> new ImportJob(vfs, request.getImportObjects());
+      case IMPORT_MOVED_OBJECTS -> new ImportJob(vfs, request.getImportMovedObjects());
       case LIST_TRASH -> new TrashListJob(mount.namespace());
       case RESTORE_TRASH -> new TrashRestoreJob(mount, request.getRestoreTrash());
-      case IMPORT_OPEN_SOURCE -> new OpenSourceImportJob(mount, request.getImportOpenSource());
-      case CHECK_SOURCE -> new SourceCheckJob(mount, request.getCheckSource());
+      case IMPORT_OPEN_SOURCE ->
+          new OpenSourceImportJob(vfs, sources, request.getImportOpenSource());
+      case CHECK_SOURCE ->
+          new SourceCheckJob(mount.namespace().meta(), sources, request.getCheckSource());
       case DIFF_SNAPSHOT ->
           new SnapshotDiffJob(mount, redeem(request.getDiffSnapshot().getSnapshot()));
       case RESTORE_SNAPSHOT ->
@@ -271,7 +284,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       throws ErrorCodeException {
     boolean isAdmin = name.equals(TREE_ADMIN_TICKET);
     if (isAdmin || name.equals(TICKET) || name.equals(BASIC_TICKET)) {
-      TreeServices mount = services;
+      ServedMount mount = served;
       boolean rightsUnknown = caller.thread() == 0 && name.equals(TICKET);
       if (mount == null || !mount.namespace().meta().supportsBatches() || rightsUnknown) {
         throw new ErrorCodeException(ErrorCode.EOPNOTSUPP); // the command clones file by file
@@ -281,7 +294,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       return ByteString.copyFromUtf8(ticket);
     }
     if (name.equals(SNAPSHOT)) {
-      Inode top = services().namespace().remover().inodes(List.of(inode)).get(inode.value());
+      Inode top = mount().namespace().remover().inodes(List.of(inode)).get(inode.value());
       return top == null ? ByteString.EMPTY : SnapshotLayout.infoOf(top).toByteString();
     }
     if (name.startsWith(LOCATIONS)) {
@@ -313,8 +326,8 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     return status.toByteString();
   }
 
-  private TreeServices services() throws ErrorCodeException {
-    TreeServices mount = services;
+  private ServedMount mount() throws ErrorCodeException {
+    ServedMount mount = served;
     if (mount == null) {
       throw new ErrorCodeException(ErrorCode.EBUSY);
     }
@@ -323,7 +336,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
 
   /** Omits the credentials and nonces, because every local user may ask. */
   private FileSystem locations(String target) throws ErrorCodeException {
-    FileSystem latest = services().namespace().meta().latestFileSystem();
+    FileSystem latest = mount().namespace().meta().latestFileSystem();
     FileSystem.Builder reply = FileSystem.newBuilder().setName(latest.getName());
     reply
         .getObjectStoreBuilder()
@@ -422,7 +435,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     jobs.all().removeIf(job -> job.context.isDone() && job.isAbandoned());
-    TreeServices mount = services;
+    ServedMount mount = served;
     if (mount == null || !jobs.hasRoomFor(caller.uid())) {
       throw new ErrorCodeException(ErrorCode.EBUSY);
     }
@@ -434,7 +447,9 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       throw new ErrorCodeException(ErrorCode.EBADF); // an earlier worker may have issued it
     }
     TreeJob work =
-        mount.namespace().meta().supportsBatches() ? create(request, mount) : TreeJobs::reject;
+        mount.namespace().meta().supportsBatches()
+            ? create(request, mount.vfs, mount.sources)
+            : TreeJobs::reject;
     Deleter deleter = isReadOnly(request) ? Deleter.getDefaultInstance() : caller.asDeleter();
     RunningJob job =
         new RunningJob(
@@ -455,7 +470,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   /** Cancels all jobs, and waits for their batches in flight. */
   @Override
   public void close() {
-    services = null;
+    served = null;
     timer.shutdownNow();
     jobs.stop(job -> job.context.cancel());
     jobs.awaitStopped(STOP_TIMEOUT, overdue -> {}); // each batch ends with its request's timeout

@@ -231,7 +231,7 @@ final class CopyBatcher {
     batch.mayBeApplied = true;
     try {
       // One request, because no entry is large and the batch was submitted as soon as it was full.
-      new BatchWriter(batch.parent.id, copy.vfs.trees()::create)
+      new BatchWriter(batch.parent.id, copy.vfs.trees().quotas()::create)
           .write(
               List.copyOf(batch.entries.values()),
               PendingEntry::entry,

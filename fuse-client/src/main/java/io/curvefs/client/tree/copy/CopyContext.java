@@ -9,7 +9,6 @@ import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -54,10 +53,10 @@ public final class CopyContext {
 
   private final InodeBitmap copied = InodeBitmap.exact();
 
-  public CopyContext(TreeJobContext job, TreeServices mount) {
+  public CopyContext(TreeJobContext job, Vfs vfs) {
     this.job = job;
-    this.namespace = mount.namespace();
-    this.vfs = mount.vfs();
+    this.namespace = vfs.trees().namespace();
+    this.vfs = vfs;
     this.caller = job.caller();
     this.workers = job.newGroup();
   }

@@ -7,7 +7,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.ImportedDataReader;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
+import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CopyEntry;
@@ -52,12 +52,12 @@ public final class CopyJob {
   private final CopyFileWriter writer;
   private final CopyDestination destination;
 
-  public CopyJob(TreeJobContext job, TreeServices mount, CopyTree request) {
+  public CopyJob(TreeJobContext job, Vfs vfs, CopyTree request) {
     this.job = job;
     this.request = request;
-    uploader = mount.vfs().trees().sliceUploader();
+    uploader = vfs.trees().sliceUploader();
     input = new CopyStreamReader(job.input(), bytes -> job.count(BYTES_READ, bytes));
-    copy = new CopyContext(job, mount);
+    copy = new CopyContext(job, vfs);
     batches = new CopyBatcher(copy, uploader);
     writer = new CopyFileWriter(copy);
     ownership = new CopyOwnership(job, request.getArchive());

@@ -1,9 +1,9 @@
 package io.curvefs.client.tree.diff;
 
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.diff.TreeDiff.PathPair;
 import io.curvefs.client.tree.snapshot.PublishedSnapshot;
 import io.curvefs.error.ErrorCodeException;

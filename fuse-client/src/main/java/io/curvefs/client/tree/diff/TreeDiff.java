@@ -2,13 +2,13 @@ package io.curvefs.client.tree.diff;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.snapshot.SnapshotLayout;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -206,7 +206,7 @@ public final class TreeDiff {
         ids.add(listed.saved);
       }
       if (listed.current != null) {
-        mount.vfs().trees().drain(listed.current);
+        mount.drain(listed.current);
         ids.add(listed.current);
       }
     }

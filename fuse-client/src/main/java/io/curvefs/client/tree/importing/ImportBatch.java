@@ -362,7 +362,7 @@ final class ImportBatch {
       if (!moved.isEmpty()) {
         context.namespace.remover().removeImported(directory.id, moved);
       }
-      new BatchWriter(directory.id, context.trees::create)
+      new BatchWriter(directory.id, context.trees.quotas()::create)
           .write(
               request,
               Change::file,

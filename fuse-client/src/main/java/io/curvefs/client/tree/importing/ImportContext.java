@@ -7,9 +7,9 @@ import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.copy.CopyContext;
 import io.curvefs.client.vfs.TreeSupport;
+import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.ImportSource;
@@ -41,15 +41,15 @@ final class ImportContext {
   /** The inodes that a dry run would have removed by now. */
   final InodeBitmap wouldRemove = InodeBitmap.exact();
 
-  ImportContext(TreeJobContext job, TreeServices mount, ImportTree request, ImportSource source)
+  ImportContext(TreeJobContext job, Vfs vfs, ImportTree request, ImportSource source)
       throws ErrorCodeException {
     this.job = job;
     this.request = request;
     this.source = source;
-    this.comparison = new ImportComparison(mount.namespace().meta(), source);
-    this.namespace = mount.namespace();
-    this.trees = mount.vfs().trees();
-    this.destination = new CopyContext(job, mount);
+    this.trees = vfs.trees();
+    this.namespace = trees.namespace();
+    this.comparison = new ImportComparison(namespace.meta(), source);
+    this.destination = new CopyContext(job, vfs);
   }
 
   /** Whether a file was imported from the key that a path stands for. */

@@ -2,12 +2,13 @@ package io.curvefs.client.tree.importing;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedInputStream;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.copy.CopyDirectory;
 import io.curvefs.client.tree.copy.CopyRules;
+import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.ImportEntry;
@@ -52,14 +53,14 @@ public final class ImportJob implements TreeJob {
   /** A page usually postpones one object. Beyond this limit, objects are imported at once. */
   private static final int POSTPONED_MAX = 200_000;
 
-  private final TreeServices mount;
+  private final Vfs vfs;
   private final ImportTree request;
 
   /** Objects that wait for the end, because a directory has their name or may get it. */
   private final Queue<ImportEntry> postponed = new LinkedBlockingQueue<>(POSTPONED_MAX);
 
-  public ImportJob(TreeServices mount, ImportTree request) {
-    this.mount = mount;
+  public ImportJob(Vfs vfs, ImportTree request) {
+    this.vfs = vfs;
     this.request = request;
   }
 
@@ -80,7 +81,7 @@ public final class ImportJob implements TreeJob {
         || (request.getNoDestination() && !request.getDryRun())) {
       throw new ErrorCodeException(ErrorCode.EINVAL);
     }
-    ImportContext context = new ImportContext(job, mount, request, source);
+    ImportContext context = new ImportContext(job, vfs, request, source);
     ImportDirectories directories = new ImportDirectories(context);
     ImportSweep sweep = new ImportSweep(context);
     CopyDirectory root = directories.open("");
@@ -102,11 +103,10 @@ public final class ImportJob implements TreeJob {
   }
 
   /** Returns a registered source. The nonce proves that the caller has a token that may use it. */
-  static ImportSource registeredSource(TreeServices mount, int id, ByteString nonce)
+  static ImportSource registeredSource(MetaClient meta, int id, ByteString nonce)
       throws ErrorCodeException {
     ImportSource source =
-        ImportSources.find(mount.namespace().meta().latestFileSystem(), id)
-            .orElse(ImportSource.getDefaultInstance());
+        ImportSources.find(meta.latestFileSystem(), id).orElse(ImportSource.getDefaultInstance());
     if (nonce.isEmpty()
         || !MessageDigest.isEqual(source.getNonce().toByteArray(), nonce.toByteArray())) {
       throw new ErrorCodeException(
@@ -120,7 +120,7 @@ public final class ImportJob implements TreeJob {
     ImportSource source = request.getSource();
     return request.getDryRun()
         ? source
-        : registeredSource(mount, source.getId(), source.getNonce());
+        : registeredSource(vfs.trees().namespace().meta(), source.getId(), source.getNonce());
   }
 
   private static ImportPage read(InputStream input) throws IOException {

@@ -5,7 +5,7 @@ import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.text.ShellQuoter;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
+import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.objectstore.ObjectKeys;
@@ -14,6 +14,7 @@ import io.curvefs.objectstore.ObjectVersion;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.objectstore.s3.S3PrefixListing;
+import io.curvefs.objectstore.s3.SourcePolicy;
 import io.curvefs.objectstore.s3.SourceReadProbe;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportOpenSource;
@@ -46,13 +47,15 @@ public final class OpenSourceImportJob implements TreeJob {
   private static final Pattern FILE_SYSTEM_PREFIX =
       Pattern.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/");
 
-  private final TreeServices mount;
+  private final Vfs vfs;
+  private final SourcePolicy sources;
   private final ImportOpenSource request;
   private final ImportTree tree;
   private final Map<String, Long> published = new HashMap<>();
 
-  public OpenSourceImportJob(TreeServices mount, ImportOpenSource request) {
-    this.mount = mount;
+  public OpenSourceImportJob(Vfs vfs, SourcePolicy sources, ImportOpenSource request) {
+    this.vfs = vfs;
+    this.sources = sources;
     this.request = request;
     this.tree = request.getTree();
   }
@@ -66,9 +69,9 @@ public final class OpenSourceImportJob implements TreeJob {
           ErrorCode.EINVAL,
           "without a token, the prefix must be a path without '//', '.' and '..'");
     }
-    FileSystem fileSystem = mount.namespace().meta().latestFileSystem();
+    FileSystem fileSystem = vfs.trees().namespace().meta().latestFileSystem();
     ImportSource source = openSource(fileSystem, job.caller());
-    mount.sources().require(fileSystem, source);
+    sources.require(fileSystem, source);
     try {
       importFrom(job, fileSystem, source);
     } catch (ObjectStoreException e) {
@@ -135,7 +138,7 @@ public final class OpenSourceImportJob implements TreeJob {
         checkReading(job, source, listing);
       }
       job.count(STARTED, 1);
-      new ImportJob(mount, tree).run(job, source, () -> nextPage(job, listing));
+      new ImportJob(vfs, tree).run(job, source, () -> nextPage(job, listing));
     } finally {
       listing.abort(new ErrorCodeException(ErrorCode.EINTR));
     }

@@ -1,9 +1,10 @@
 package io.curvefs.client.tree.importing;
 
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.objectstore.ObjectVersion;
+import io.curvefs.objectstore.s3.SourcePolicy;
 import io.curvefs.objectstore.s3.SourceReadProbe;
 import io.curvefs.proto.CheckSource;
 import io.curvefs.proto.ImportSource;
@@ -11,14 +12,14 @@ import java.io.IOException;
 import java.time.Duration;
 
 /** Checks before an import that this mount can read the source. */
-public record SourceCheckJob(TreeServices mount, CheckSource request) implements TreeJob {
+public record SourceCheckJob(MetaClient meta, SourcePolicy sources, CheckSource request)
+    implements TreeJob {
   static final Duration TIMEOUT = Duration.ofSeconds(10);
 
   @Override
   public void run(TreeJobContext job) throws IOException {
-    ImportSource source =
-        ImportJob.registeredSource(mount, request.getSource(), request.getNonce());
-    mount.sources().require(mount.namespace().meta().latestFileSystem(), source);
+    ImportSource source = ImportJob.registeredSource(meta, request.getSource(), request.getNonce());
+    sources.require(meta.latestFileSystem(), source);
     SourceReadProbe.run(
         source,
         request.getSamplesList().stream()

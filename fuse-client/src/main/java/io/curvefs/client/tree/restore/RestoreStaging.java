@@ -1,17 +1,15 @@
 package io.curvefs.client.tree.restore;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.remove.RemoveJob;
 import io.curvefs.client.tree.snapshot.SnapshotLayout;
 import io.curvefs.client.tree.snapshot.StagingName;
-import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.proto.FileType;
 import io.curvefs.proto.RemoveTree;
 import io.curvefs.proto.SetXattr;
 import java.io.IOException;
@@ -26,8 +24,6 @@ final class RestoreStaging implements AutoCloseable {
 
   /** Users can give any directory a staging name, but cannot set this attribute. */
   private static final ByteString MARKER = ByteString.copyFromUtf8("trusted.curvefs.restore");
-
-  private static final int OWNER_ONLY = 0700;
 
   private final TreeServices mount;
   private final TreeJobContext job;
@@ -68,13 +64,7 @@ final class RestoreStaging implements AutoCloseable {
 
   /** Creates the directory. */
   InodeId create() throws ErrorCodeException {
-    CallerIdentity owner = new CallerIdentity(job.caller().uid(), job.caller().gid());
-    InodeId made =
-        mount
-            .vfs()
-            .entries()
-            .make(owner, parent, reserved.name(), FileType.DIRECTORY, OWNER_ONLY, 0)
-            .id();
+    InodeId made = mount.makePrivateDirectory(job.caller(), parent, reserved.name());
     id = made;
     mount.namespace().setXattr(SetXattr.newBuilder().setInode(made.value()).setName(MARKER));
     return made;
@@ -95,8 +85,8 @@ final class RestoreStaging implements AutoCloseable {
 
   private void rename(ByteString from, ByteString to) throws ErrorCodeException {
     mount.namespace().mutator().renameNoReplace(parent, from, parent, to);
-    mount.vfs().trees().invalidateKernelEntry(parent, from);
-    mount.vfs().trees().invalidateKernelEntry(parent, to);
+    mount.invalidateKernelEntry(parent, from);
+    mount.invalidateKernelEntry(parent, to);
   }
 
   /** Fails if another job is removing the directory, because this mount's session had expired. */
@@ -114,7 +104,7 @@ final class RestoreStaging implements AutoCloseable {
       if (id != null && id.equals(mount.namespace().fetchChildOrNull(parent, reserved.name()))) {
         RemoveTree tree = RemoveTree.newBuilder().setName(reserved.name()).build();
         job.uncancellableStep(RestoreCounts.CLEANUP, job.caller().withOwnerOverride(), parent)
-            .run(new RemoveJob(mount.namespace(), tree, mount.vfs().trees()::removed));
+            .run(new RemoveJob(mount.namespace(), tree, mount::removed));
       }
     } catch (IOException e) {
       job.skip(

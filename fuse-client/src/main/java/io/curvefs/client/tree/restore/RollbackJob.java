@@ -1,11 +1,11 @@
 package io.curvefs.client.tree.restore;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.diff.TreeDiff;
 import io.curvefs.client.tree.restore.RollbackPlan.DirectoryChanges;
 import io.curvefs.client.tree.snapshot.PublishedSnapshot;
@@ -38,8 +38,7 @@ public record RollbackJob(TreeServices mount, InodeId snapshot, RollBackTree req
     PublishedSnapshot source = PublishedSnapshot.of(namespace, snapshot);
     ByteString name = request.getSource();
     SnapshotDirectory snapshots =
-        SnapshotDirectory.findOrCreate(
-            namespace, mount.vfs().trees(), job.caller(), job.directory(), name);
+        SnapshotDirectory.findOrCreate(namespace, mount, job.caller(), job.directory(), name);
     if (source.top().getParent() != snapshots.id().value()) {
       throw new ErrorCodeException(
           ErrorCode.EINVAL, "the snapshot belongs to another tree: restore it to a new directory");

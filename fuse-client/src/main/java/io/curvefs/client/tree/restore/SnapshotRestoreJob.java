@@ -2,10 +2,10 @@ package io.curvefs.client.tree.restore;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.clone.CloneCounts;
 import io.curvefs.client.tree.clone.CloneJob;
 import io.curvefs.client.tree.snapshot.PublishedSnapshot;
@@ -40,7 +40,7 @@ public record SnapshotRestoreJob(TreeServices mount, InodeId snapshot, ByteStrin
       job.checkCancelled();
       namespace.mutator().renameNoReplace(directory, name, parent, name);
     } finally {
-      mount.vfs().trees().invalidateKernelEntry(parent, name);
+      mount.invalidateKernelEntry(parent, name);
     }
   }
 }

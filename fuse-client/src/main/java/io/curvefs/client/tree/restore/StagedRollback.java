@@ -1,13 +1,13 @@
 package io.curvefs.client.tree.restore;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.bulk.BatchWriter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.clone.CloneDirectory;
 import io.curvefs.client.tree.clone.CloneTemplate;
 import io.curvefs.client.tree.clone.LiveCloneMode;
@@ -16,7 +16,6 @@ import io.curvefs.client.tree.diff.InodeComparison;
 import io.curvefs.client.tree.diff.TreeDiff;
 import io.curvefs.client.tree.restore.RollbackPlan.DirectoryChanges;
 import io.curvefs.client.tree.restore.RollbackPlan.EntryChange;
-import io.curvefs.client.vfs.TreeSupport;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -45,7 +44,6 @@ final class StagedRollback {
   private static final int ATOMIC_NAMES_MAX = 32;
 
   private static final int BATCH_NAMES = 128;
-  private static final int OWNER_ONLY = 0700;
 
   private final TreeServices mount;
   private final NamespaceClient namespace;
@@ -76,7 +74,7 @@ final class StagedRollback {
 
   private void prepare(TreeJobContext job, TreeClone clone, DirectoryChanges directory)
       throws IOException {
-    mount.vfs().trees().chargeInode(job.directory());
+    mount.quotas().chargeInode(job.directory());
     // The restored files are then in their directory's Raft group, like any new file.
     Create.Builder create =
         Create.newBuilder()
@@ -84,7 +82,7 @@ final class StagedRollback {
             .setParent(job.directory().value())
             .setName(counterpartName(directory))
             .setType(FileType.DIRECTORY)
-            .setMode(OWNER_ONLY)
+            .setMode(TreeServices.PRIVATE_DIRECTORY_MODE)
             .setUid(job.caller().uid())
             .setGid(job.caller().gid());
     InodeId counterpart = namespace.mutator().create(create).id();
@@ -160,7 +158,7 @@ final class StagedRollback {
     template.countLosses(job);
     new BatchWriter(id, namespace.batches()::create)
         .setAttributes(template.entry().toBuilder().clearXattrs().build());
-    mount.vfs().trees().invalidateKernelAttributes(id);
+    mount.invalidateKernelAttributes(id);
     job.count(RestoreCounts.APPLIED, 1);
   }
 
@@ -197,13 +195,13 @@ final class StagedRollback {
           ? new ErrorCodeException(ErrorCode.ESTALE, "another program has removed a directory")
           : e;
     } finally {
-      TreeSupport kernel = mount.vfs().trees();
+
       pairs.forEach(
-          pair -> kernel.invalidateKernelEntry(new InodeId(pair.getParent()), pair.getName()));
+          pair -> mount.invalidateKernelEntry(new InodeId(pair.getParent()), pair.getName()));
       pairs.stream()
           .map(pair -> new InodeId(pair.getParent()))
           .distinct()
-          .forEach(kernel::invalidateKernelAttributes);
+          .forEach(mount::invalidateKernelAttributes);
     }
     job.count(RestoreCounts.APPLIED, pairs.size());
   }

@@ -1,7 +1,9 @@
 package io.curvefs.client.tree.snapshot;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.file.RangeCloner;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.InlineBlockDrain;
 import io.curvefs.client.meta.bulk.TreeView;
@@ -10,8 +12,6 @@ import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.clone.CloneMode;
 import io.curvefs.client.tree.clone.CloneTemplate;
-import io.curvefs.client.vfs.FileCloner;
-import io.curvefs.client.vfs.TreeSupport;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -34,7 +34,6 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -53,12 +52,11 @@ import java.util.concurrent.TimeoutException;
 record SnapshotCloneMode(
     TreeView source,
     NamespaceClient destination,
-    TreeSupport trees,
+    TreeServices mount,
     TreeJobContext job,
     InodeId snapshots,
     Map<InodeId, String> unflushed)
     implements CloneMode {
-  private static final int OWNER_ONLY = 0700;
 
   @Override
   public boolean isLive() {
@@ -100,13 +98,13 @@ record SnapshotCloneMode(
   @Override
   public InodeId makeDirectory(InodeId parent, ByteString name, Inode original)
       throws ErrorCodeException {
-    trees.chargeInode(parent);
+    mount.quotas().chargeInode(parent);
     Create.Builder create =
         Create.newBuilder()
             .setParent(parent.value())
             .setName(name)
             .setType(FileType.DIRECTORY)
-            .setMode(OWNER_ONLY)
+            .setMode(TreeServices.PRIVATE_DIRECTORY_MODE)
             .setUid(job.caller().uid())
             .setGid(job.caller().gid())
             .setSnapshot(SnapshotLayout.markOf(original));
@@ -127,10 +125,10 @@ record SnapshotCloneMode(
     boolean isUnversioned = false;
     for (long begin = 0, end; begin < length; begin = end) {
       job.checkCancelled();
-      end = Math.min(length, begin + (long) FileCloner.CHUNKS_MAX * ChunkLayout.CHUNK_BYTES);
+      end = Math.min(length, begin + (long) RangeCloner.CHUNKS_MAX * ChunkLayout.CHUNK_BYTES);
       ReadReply chunks =
           source.chunks(
-              new InodeId(original.getId()), ChunkLayout.chunkIndex(begin), FileCloner.CHUNKS_MAX);
+              new InodeId(original.getId()), ChunkLayout.chunkIndex(begin), RangeCloner.CHUNKS_MAX);
       if (chunks.getChunksCount() > 0 || end == length) {
         InodeContents range =
             InodeContents.newBuilder()
@@ -138,7 +136,7 @@ record SnapshotCloneMode(
                 .addAllChunks(chunks.getChunksList())
                 .build();
         shareChunks(List.of(range));
-        destination.commit(FileCloner.commit(chunks, begin, end).setInode(copy.value()));
+        destination.commit(RangeCloner.commit(chunks, begin, end).setInode(copy.value()));
         isUnversioned |= isUnversioned(range);
       }
     }
@@ -174,7 +172,7 @@ record SnapshotCloneMode(
     List<CompletableFuture<Void>> puts = new ArrayList<>();
     for (InlineBlock block : source.inlineBlocks(files)) {
       if (slices.contains(block.getSlice())) {
-        puts.add(Objects.requireNonNull(trees.sliceUploader()).upload(block));
+        puts.add(mount.upload(block));
       }
     }
     await(CompletableFuture.allOf(puts.toArray(CompletableFuture<?>[]::new)));

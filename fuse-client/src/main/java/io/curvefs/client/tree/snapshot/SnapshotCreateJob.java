@@ -2,18 +2,17 @@ package io.curvefs.client.tree.snapshot;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.TreeView;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.clone.CloneCounts;
 import io.curvefs.client.tree.clone.CloneDirectory;
 import io.curvefs.client.tree.clone.CloneMode;
 import io.curvefs.client.tree.clone.TreeClone;
-import io.curvefs.client.vfs.TreeSupport;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -42,7 +41,7 @@ public final class SnapshotCreateJob implements TreeJob {
   private static final int ATTEMPTS_MAX = 5;
 
   private final NamespaceClient namespace;
-  private final TreeSupport trees;
+  private final TreeServices mount;
   private final SnapshotTree request;
   private final @Nullable InodeId givenTree;
 
@@ -58,7 +57,7 @@ public final class SnapshotCreateJob implements TreeJob {
 
   private SnapshotCreateJob(TreeServices mount, SnapshotTree request, @Nullable InodeId givenTree) {
     this.namespace = mount.namespace();
-    this.trees = mount.vfs().trees();
+    this.mount = mount;
     this.request = request;
     this.givenTree = givenTree;
   }
@@ -68,9 +67,9 @@ public final class SnapshotCreateJob implements TreeJob {
     check(job);
     SnapshotDirectory snapshots =
         givenTree != null
-            ? new SnapshotDirectory(namespace, trees, job.caller(), job.directory())
+            ? new SnapshotDirectory(namespace, mount, job.caller(), job.directory())
             : SnapshotDirectory.findOrCreate(
-                namespace, trees, job.caller(), job.directory(), request.getSource());
+                namespace, mount, job.caller(), job.directory(), request.getSource());
     snapshots.removeAbandoned(job);
     for (int attempt = 1; !tryCreate(job, snapshots); attempt++) {
       if (attempt == ATTEMPTS_MAX) {
@@ -154,7 +153,7 @@ public final class SnapshotCreateJob implements TreeJob {
       TreeJobContext job, TreeJobContext step, InodeId tree, StagingName staging)
       throws IOException {
     step.setWaiting("this mount is flushing its writes");
-    Map<InodeId, String> unflushed = trees.drainAll();
+    Map<InodeId, String> unflushed = mount.drainAll();
     step.checkCancelled();
     try (TreeView view = TreeView.open(namespace.meta(), step::checkCancelled, step::setWaiting)) {
       step.setWaiting("");
@@ -170,7 +169,7 @@ public final class SnapshotCreateJob implements TreeJob {
       step.count(CloneCounts.FOUND, 1);
       CloneMode mode =
           new SnapshotCloneMode(
-              view, namespace.forSnapshotJob(), trees, step, ownSnapshots(step), unflushed);
+              view, namespace.forSnapshotJob(), mount, step, ownSnapshots(step), unflushed);
       InodeId top = mode.makeDirectory(step.directory(), staging.name(), found.get(0).getInode());
       new TreeClone(mode, step, top, Set.of())
           .fill(found.get(0), new CloneDirectory(top, ByteString.EMPTY, false), 0);

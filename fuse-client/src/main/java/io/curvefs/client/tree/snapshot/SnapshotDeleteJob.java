@@ -1,8 +1,8 @@
 package io.curvefs.client.tree.snapshot;
 
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.DeleteSnapshot;
@@ -15,11 +15,7 @@ public record SnapshotDeleteJob(TreeServices mount, DeleteSnapshot request) impl
   public void run(TreeJobContext job) throws IOException {
     SnapshotDirectory snapshots =
         SnapshotDirectory.find(
-            mount.namespace(),
-            mount.vfs().trees(),
-            job.caller(),
-            job.directory(),
-            request.getSource());
+            mount.namespace(), mount, job.caller(), job.directory(), request.getSource());
     Inode top = snapshots == null ? null : snapshots.get(request.getName());
     if (snapshots != null && top != null && snapshots.mayDelete(top)) {
       snapshots.hide(); // otherwise deleting the last snapshot of release 0.4 would reveal it

@@ -3,6 +3,7 @@ package io.curvefs.client.tree.snapshot;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
@@ -10,7 +11,6 @@ import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.remove.RemoveJob;
-import io.curvefs.client.vfs.TreeSupport;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -54,7 +54,7 @@ public final class SnapshotDirectory {
   /** For changes to the directory itself, which is not part of a snapshot. */
   private final NamespaceClient ordinary;
 
-  private final @Nullable TreeSupport kernel;
+  private final @Nullable TreeServices kernel;
   private final JobCaller caller;
   private final InodeId id;
 
@@ -64,7 +64,7 @@ public final class SnapshotDirectory {
    * @param kernel null without a FUSE mount
    */
   public SnapshotDirectory(
-      NamespaceClient namespace, @Nullable TreeSupport kernel, JobCaller caller, InodeId id) {
+      NamespaceClient namespace, @Nullable TreeServices kernel, JobCaller caller, InodeId id) {
     this.namespace = namespace.forSnapshotJob();
     this.ordinary = namespace;
     this.kernel = kernel;
@@ -80,7 +80,7 @@ public final class SnapshotDirectory {
    */
   public static @Nullable SnapshotDirectory find(
       NamespaceClient namespace,
-      @Nullable TreeSupport kernel,
+      @Nullable TreeServices kernel,
       JobCaller caller,
       InodeId parent,
       ByteString source)
@@ -110,7 +110,7 @@ public final class SnapshotDirectory {
    */
   public static SnapshotDirectory findOrCreate(
       NamespaceClient namespace,
-      @Nullable TreeSupport kernel,
+      @Nullable TreeServices kernel,
       JobCaller caller,
       InodeId parent,
       ByteString source)
@@ -249,7 +249,7 @@ public final class SnapshotDirectory {
     }
   }
 
-  private static void invalidate(@Nullable TreeSupport kernel, InodeId parent, ByteString name) {
+  private static void invalidate(@Nullable TreeServices kernel, InodeId parent, ByteString name) {
     if (kernel != null) {
       kernel.invalidateKernelEntry(parent, name);
       kernel.invalidateKernelAttributes(parent);

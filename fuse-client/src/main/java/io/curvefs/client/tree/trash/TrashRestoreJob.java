@@ -1,12 +1,12 @@
 package io.curvefs.client.tree.trash;
 
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.trash.TrashEntry;
 import io.curvefs.client.trash.TrashRestorer;
 import io.curvefs.client.trash.TrashTotals;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -70,7 +70,11 @@ public record TrashRestoreJob(TreeServices mount, TrashSelection selection) impl
       }
       totals = totals.plus(entry.inode());
     }
-    mount.vfs().trees().restore(directory, entries.stream().map(TrashEntry::inode).toList());
+    List<Inode> inodes = entries.stream().map(TrashEntry::inode).toList();
+    mount.quotas().restore(directory, inodes);
+    inodes.forEach(inode -> mount.invalidateKernelEntry(directory, inode.getTrashed().getName()));
+    inodes.forEach(inode -> mount.invalidateKernelAttributes(new InodeId(inode.getId())));
+    mount.invalidateKernelAttributes(directory);
     job.count(FILES, totals.files());
     job.count(DIRECTORIES, totals.directories());
     job.count(BYTES, totals.bytes());

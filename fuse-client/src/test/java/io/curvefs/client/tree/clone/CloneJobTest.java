@@ -15,7 +15,6 @@ import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -151,9 +150,7 @@ class CloneJobTest {
   private TreeStatus runClone(TreeJobContext job, String name) throws IOException {
     job.run(
         new CloneJob(
-            new TreeServices(mount.namespace, mount.vfs),
-            source,
-            CloneTree.newBuilder().setName(name(name)).build()));
+            mount.vfs.trees(), source, CloneTree.newBuilder().setName(name(name)).build()));
     return job.status();
   }
 

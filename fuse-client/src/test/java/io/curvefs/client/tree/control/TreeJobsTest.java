@@ -6,9 +6,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
+import io.curvefs.objectstore.s3.SourcePolicy;
 import io.curvefs.proto.CopyTree;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
@@ -66,7 +66,7 @@ class TreeJobsTest {
 
   @BeforeEach
   void startJob() throws IOException {
-    jobs.serve(new TreeServices(mount.namespace, mount.vfs));
+    jobs.serve(mount.vfs, SourcePolicy.DEFAULT);
     startCopy("running");
     unusedTicket = jobs.get(CALLER, ROOT, TreeJobs.TREE_ADMIN_TICKET).toStringUtf8();
   }

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.testing.LocalCluster;
@@ -14,7 +15,6 @@ import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.clone.CloneJob;
 import io.curvefs.client.tree.restore.RollbackJob;
 import io.curvefs.client.tree.restore.SnapshotRestoreJob;
@@ -23,6 +23,7 @@ import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.s3.SourcePolicy;
 import io.curvefs.objectstore.testing.MemoryS3Server;
 import io.curvefs.proto.CheckSource;
 import io.curvefs.proto.CloneTree;
@@ -146,7 +147,7 @@ class ImportJobTest {
     TreeJobContext job = new TreeJobContext(caller, destination, threads);
     assertThat(job.offerInput(ByteString.copyFrom(input.toByteArray()))).isTrue();
     assertThat(job.offerInput(ByteString.EMPTY)).isTrue();
-    job.run(new ImportJob(new TreeServices(mount.namespace, mount.vfs), request.build()));
+    job.run(new ImportJob(mount.vfs, request.build()));
     return job.status();
   }
 
@@ -426,7 +427,7 @@ class ImportJobTest {
     request.setPrefix("set/").getSourceBuilder().clearNonce();
     assertThatThrownBy(() -> run("a")).hasMessageContaining("not registered");
     CheckSource check = CheckSource.newBuilder().setSource(request.getSource().getId()).build();
-    TreeJob job = new SourceCheckJob(new TreeServices(mount.namespace, mount.vfs), check);
+    TreeJob job = new SourceCheckJob(mount.meta, SourcePolicy.DEFAULT, check);
     assertThatThrownBy(() -> new TreeJobContext(caller, ROOT, 1).run(job))
         .hasMessageContaining("not registered");
 
@@ -438,7 +439,7 @@ class ImportJobTest {
     ImportOpenSource open =
         ImportOpenSource.newBuilder().setBucket("datasets").setTree(tree).build();
     TreeJobContext job = new TreeJobContext(caller, destination, threads);
-    job.run(new OpenSourceImportJob(services(), open));
+    job.run(new OpenSourceImportJob(mount.vfs, SourcePolicy.DEFAULT, open));
     return job.status();
   }
 
@@ -516,7 +517,7 @@ class ImportJobTest {
   private static final long LARGE = 5L << 30;
 
   private TreeServices services() {
-    return new TreeServices(mount.namespace, mount.vfs);
+    return mount.vfs.trees();
   }
 
   /** Imports into the directory "set", and changes the files whose names start with "edited". */

@@ -7,13 +7,13 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.diff.SnapshotDiffJob;
 import io.curvefs.client.tree.diff.TreeDiff;
 import io.curvefs.client.tree.snapshot.SnapshotCreateJob;
@@ -95,7 +95,7 @@ class SnapshotRestoreJobTest {
   }
 
   private static TreeServices services(LocalMount of) {
-    return new TreeServices(of.namespace, of.vfs);
+    return of.vfs.trees();
   }
 
   private static InodeId directory(InodeId in, String name) throws IOException {

@@ -16,7 +16,6 @@ import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.clone.CloneCounts;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.OpenMode;
@@ -200,7 +199,7 @@ class SnapshotCreateJobTest {
   private TreeStatus snapshot(TreeJobContext job, String name, int keep) throws IOException {
     SnapshotTree request =
         SnapshotTree.newBuilder().setSource(name("src")).setName(name(name)).setKeep(keep).build();
-    job.run(new SnapshotCreateJob(new TreeServices(mount.namespace, mount.vfs), request));
+    job.run(new SnapshotCreateJob(mount.vfs.trees(), request));
     return job.status();
   }
 

@@ -11,7 +11,6 @@ import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.TreeServices;
 import io.curvefs.client.tree.remove.RemoveJob;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.error.ErrorCode;
@@ -129,7 +128,7 @@ class TrashJobsTest {
   private List<Integer> restore(JobCaller caller, TrashSelection.Builder selection)
       throws IOException {
     TreeJobContext job = new TreeJobContext(caller, top, 1);
-    job.run(new TrashRestoreJob(new TreeServices(mount.namespace, mount.vfs), selection.build()));
+    job.run(new TrashRestoreJob(mount.vfs.trees(), selection.build()));
     return job.status().getSkippedList().stream().map(TreeProblem::getErrno).toList();
   }
 

@@ -1,11 +1,11 @@
-package io.curvefs.client.vfs;
+package io.curvefs.client.quota;
 
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
-import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.RpcFutures;
@@ -28,6 +28,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -39,7 +40,7 @@ import org.slf4j.LoggerFactory;
  * grows. An operation waits for a refresh only in a tree that was idle, or before it is rejected.
  * Sends no requests outside trees with a quota. Thread-safe.
  */
-final class QuotaEnforcer {
+public final class QuotaEnforcer {
   private static final Logger log = LoggerFactory.getLogger(QuotaEnforcer.class);
 
   private static final long FRESH_NANOS = TimeUnit.SECONDS.toNanos(1);
@@ -61,23 +62,32 @@ final class QuotaEnforcer {
   private static final int TREES_MAX = 10_000;
 
   private final NamespaceClient namespace;
-  private final OpenFiles files;
+  private final Function<InodeId, @Nullable FileAttributeView> openFiles;
   private final Executor refreshes;
   private final LongSupplier nanoClock;
 
   private final Cache<Long, DirectoryQuota> trees =
       Caffeine.newBuilder().maximumSize(TREES_MAX).build();
 
-  QuotaEnforcer(NamespaceClient namespace, OpenFiles files) {
-    this(namespace, files, refreshThreads(), System::nanoTime);
+  /**
+   * Creates the enforcer.
+   *
+   * @param openFiles finds a file that may have uncommitted data
+   */
+  public QuotaEnforcer(
+      NamespaceClient namespace, Function<InodeId, @Nullable FileAttributeView> openFiles) {
+    this(namespace, openFiles, refreshThreads(), System::nanoTime);
   }
 
-  QuotaEnforcer(
-      NamespaceClient namespace, OpenFiles files, Executor refreshes, LongSupplier nanoClock) {
+  public QuotaEnforcer(
+      NamespaceClient namespace,
+      Function<InodeId, @Nullable FileAttributeView> openFiles,
+      Executor refreshes,
+      LongSupplier nanoClock) {
     this.refreshes = refreshes;
     this.nanoClock = nanoClock;
     this.namespace = namespace;
-    this.files = files;
+    this.openFiles = openFiles;
   }
 
   /** Idle threads end, so the pool needs no shutdown. It has at most one task for each quota. */
@@ -95,7 +105,7 @@ final class QuotaEnforcer {
   }
 
   /** Charges inodes and their bytes that are about to be created in a directory. */
-  void chargeCreate(InodeId parent, long bytes, int inodes) throws ErrorCodeException {
+  public void chargeCreate(InodeId parent, long bytes, int inodes) throws ErrorCodeException {
     charge(treesOf(parent), bytes, inodes, null);
   }
 
@@ -105,13 +115,26 @@ final class QuotaEnforcer {
   }
 
   /** Charges a file's growth, if any, before it is extended to {@code end}. */
-  void chargeGrowth(FileIo file, long end) throws ErrorCodeException {
+  public void chargeGrowth(FileAttributeView file, long end) throws ErrorCodeException {
     List<Long> counting = treesOf(file.inode());
     if (!counting.isEmpty()) {
-      long more = end - file.withUncommitted(() -> namespace.lastKnown(file.inode())).quotaBytes();
-      if (more > 0) {
-        charge(counting, more, 0, file.inode());
-      }
+      chargeGrowth(counting, file.withUncommitted(() -> namespace.lastKnown(file.inode())), end);
+    }
+  }
+
+  /** Like {@link #chargeGrowth(FileAttributeView, long)}, for a file without uncommitted data. */
+  public void chargeGrowth(InodeId file, long end) throws ErrorCodeException {
+    List<Long> counting = treesOf(file);
+    if (!counting.isEmpty()) {
+      chargeGrowth(counting, namespace.lastKnown(file), end);
+    }
+  }
+
+  private void chargeGrowth(List<Long> directories, Attributes file, long end)
+      throws ErrorCodeException {
+    long more = end - file.quotaBytes();
+    if (more > 0) {
+      charge(directories, more, 0, file.id());
     }
   }
 
@@ -119,7 +142,8 @@ final class QuotaEnforcer {
    * Charges an entry that is about to move to another directory. The contents of a moved directory
    * are counted afterwards.
    */
-  void chargeMove(InodeId parent, ByteString name, InodeId newParent) throws ErrorCodeException {
+  public void chargeMove(InodeId parent, ByteString name, InodeId newParent)
+      throws ErrorCodeException {
     List<Long> entered = new ArrayList<>(treesOf(newParent));
     if (!entered.isEmpty()) {
       Attributes moved = namespace.attributes(namespace.child(parent, name));
@@ -154,7 +178,8 @@ final class QuotaEnforcer {
    * Returns the usage that {@code df} shows at an inode: that of the enclosing quota, or of the
    * file system, with the least remaining.
    */
-  FileSystemUsage effectiveUsage(InodeId inode, FileSystemUsage whole) throws ErrorCodeException {
+  public FileSystemUsage effectiveUsage(InodeId inode, FileSystemUsage whole)
+      throws ErrorCodeException {
     List<Long> directories = namespace.attributes(inode).extras().getTreesList();
     if (directories.isEmpty()) {
       return whole;
@@ -313,7 +338,7 @@ final class QuotaEnforcer {
       long bytes = 0;
       for (Map.Entry<InodeId, Long> charged : new HashMap<>(grown).entrySet()) {
         InodeId inode = charged.getKey();
-        FileIo file = files.find(inode);
+        FileAttributeView file = openFiles.apply(inode);
         Attributes committed = file == null ? null : namespace.lastKnown(inode);
         if (file == null || committed == null || committed.nlink() == 0) {
           grown.remove(inode, charged.getValue());

@@ -1,0 +1,82 @@
+package io.curvefs.client.quota;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.posix.UsageAccounting;
+import io.curvefs.proto.CreateBatch;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.NewEntry;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** Charges the changes of tree jobs to the quotas, and applies them. Thread-safe. */
+public final class BatchQuotaEnforcer {
+  private final NamespaceClient namespace;
+  private final QuotaEnforcer quotas;
+
+  /**
+   * Held from charging a batch until it is applied. A refresh of the usage cannot see batches in
+   * flight, so each of them could otherwise exceed the quota.
+   */
+  private final Object quotaLock = new Object();
+
+  public BatchQuotaEnforcer(NamespaceClient namespace, QuotaEnforcer quotas) {
+    this.namespace = namespace;
+    this.quotas = quotas;
+  }
+
+  /**
+   * Charges a batch to the quotas and creates it; see {@link BatchClient#create}.
+   *
+   * @throws ErrorCodeException EDQUOT, or ENOSPC for the quota of the file system
+   */
+  @CanIgnoreReturnValue
+  public @Nullable InodeId create(CreateBatch batch) throws ErrorCodeException {
+    return create(namespace.batches(), batch);
+  }
+
+  /** Like {@link #create(CreateBatch)}, through another client, such as that of a snapshot job. */
+  public @Nullable InodeId create(BatchClient batches, CreateBatch batch)
+      throws ErrorCodeException {
+    InodeId parent = new InodeId(batch.getParent());
+    if (!quotas.covers(parent)) {
+      return batches.create(batch);
+    }
+    long bytes = 0;
+    for (NewEntry entry : batch.getEntriesList()) {
+      Inode inode = entry.getInode();
+      bytes += UsageAccounting.bytes(inode.getType(), inode.getLength(), inode.getExtras());
+    }
+    synchronized (quotaLock) {
+      quotas.chargeCreate(parent, bytes, batch.getEntriesCount());
+      return batches.create(batch);
+    }
+  }
+
+  /**
+   * Charges inodes in the trash to the quotas, and gives them their former names in a directory.
+   *
+   * @throws ErrorCodeException EDQUOT, or ENOSPC for the quota of the file system
+   */
+  public void restore(InodeId parent, List<Inode> inodes) throws ErrorCodeException {
+    List<InodeId> ids = inodes.stream().map(inode -> new InodeId(inode.getId())).toList();
+    if (quotas.covers(parent)) {
+      long bytes = inodes.stream().mapToLong(inode -> Attributes.of(inode).quotaBytes()).sum();
+      synchronized (quotaLock) {
+        quotas.chargeCreate(parent, bytes, inodes.size());
+        namespace.mutator().restore(parent, ids);
+      }
+    } else {
+      namespace.mutator().restore(parent, ids);
+    }
+  }
+
+  /** Charges an empty inode that the caller is about to create to the quotas. */
+  public void chargeInode(InodeId parent) throws ErrorCodeException {
+    quotas.chargeCreate(parent, 0, 1);
+  }
+}
