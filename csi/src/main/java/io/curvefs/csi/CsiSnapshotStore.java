@@ -3,12 +3,12 @@ package io.curvefs.csi;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.tree.snapshot.SnapshotDirectory;
 import io.curvefs.client.tree.snapshot.SnapshotLayout;
 import io.curvefs.csi.proto.Csi.Snapshot;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.SnapshotInfo;
 import io.grpc.Status;
 import java.io.IOException;
@@ -147,11 +147,16 @@ record CsiSnapshotStore(CsiSession session) {
 
   private List<String> names(String path, String start) throws IOException {
     InodeId directory = session.find(path);
+    if (directory == null) {
+      return List.of();
+    }
     List<String> names = new ArrayList<>();
-    for (ByteString after = ByteString.copyFromUtf8(start); directory != null && after != null; ) {
-      ReadReply page = session.namespace().batches().names(directory, after, BatchClient.ENTRIES);
-      page.getEntriesList().forEach(entry -> names.add(entry.getName().toStringUtf8()));
-      after = page.getEnd() ? null : page.getEntries(page.getEntriesCount() - 1).getName();
+    DirectoryPager pager =
+        new DirectoryPager(
+            ByteString.copyFromUtf8(start),
+            after -> session.namespace().batches().names(directory, after, BatchClient.ENTRIES));
+    while (pager.hasNext()) {
+      pager.next().getEntriesList().forEach(entry -> names.add(entry.getName().toStringUtf8()));
     }
     return names;
   }

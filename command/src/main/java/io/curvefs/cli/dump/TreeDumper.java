@@ -1,6 +1,7 @@
 package io.curvefs.cli.dump;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.NamespaceRows;
@@ -11,6 +12,7 @@ import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.ReadReply;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
@@ -24,7 +26,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Walks a file system's metadata from the root and passes on every reachable inode as the entries
@@ -62,7 +63,7 @@ final class TreeDumper {
     write(DumpEntry.ROOT, inode(DumpEntry.ROOT, InodeId.ROOT.value()));
     while (!directoryStack.isEmpty()) {
       DirectoryCursor directory = directoryStack.element();
-      DirectoryEntry entry = directory.next();
+      DirectoryEntry entry = directory.entries.poll();
       if (entry == null) {
         directoryStack.pop();
       } else {
@@ -176,31 +177,27 @@ final class TreeDumper {
   private final class DirectoryCursor {
     final ByteString path;
     private final InodeId id;
-    private final Deque<DirectoryEntry> page = new ArrayDeque<>();
+    final DirectoryPager.Entries entries = new DirectoryPager(this::list).entries();
 
     /** The first chunks of some files of the page, by inode. */
     final Map<Long, RowView.Row> firstChunks = new HashMap<>();
-
-    private ByteString after = ByteString.EMPTY;
-    private boolean isLastPage;
 
     DirectoryCursor(ByteString path, InodeId id) {
       this.path = path;
       this.id = id;
     }
 
-    @Nullable DirectoryEntry next() {
-      if (page.isEmpty() && !isLastPage) {
-        page.addAll(rows.list(id, after, NAMES_PER_PAGE));
-        isLastPage = page.size() < NAMES_PER_PAGE;
-        after = isLastPage ? after : page.getLast().getName();
-        prefetchChunks();
-      }
-      return page.poll();
+    private ReadReply list(ByteString after) {
+      List<DirectoryEntry> page = rows.list(id, after, NAMES_PER_PAGE);
+      prefetchChunks(page);
+      return ReadReply.newBuilder()
+          .addAllEntries(page)
+          .setEnd(page.size() < NAMES_PER_PAGE)
+          .build();
     }
 
     /** Files that were created together have adjacent ids, in whatever order their names sort. */
-    private void prefetchChunks() {
+    private void prefetchChunks(List<DirectoryEntry> page) {
       firstChunks.clear();
       Map<Long, Set<Long>> ranges = new HashMap<>();
       for (DirectoryEntry entry : page) {
@@ -209,10 +206,10 @@ final class TreeDumper {
       }
       ranges.values().stream()
           .filter(ids -> ids.size() >= SCANNED_MIN)
-          .forEach(this::prefetchChunks);
+          .forEach(this::prefetchRange);
     }
 
-    private void prefetchChunks(Set<Long> ids) {
+    private void prefetchRange(Set<Long> ids) {
       byte[] prefix = RowKeys.chunks(rows.fileSystem(), ids.iterator().next());
       for (RowView.Row row : scanRange(prefix, SCANNED_ROWS_MAX)) {
         long file = RowKeys.inodeOf(row.key());

@@ -192,7 +192,10 @@ class CsiSnapshotTest {
 
     String clone = copy("sparse-clone", 2048 * MIB, ofVolume(source));
 
-    assertThat(Shell.bash(path(clone), "stat -c %s file; for i in 0 16 17; do dd if=file bs=2 skip=$((i << 25)) count=1; done"))
+    assertThat(
+            Shell.bash(
+                path(clone),
+                "stat -c %s file; for i in 0 16 17; do dd if=file bs=2 skip=$((i << 25)) count=1; done"))
         .isEqualTo((17 * 64 * MIB + 2) + "\n102627");
   }
 

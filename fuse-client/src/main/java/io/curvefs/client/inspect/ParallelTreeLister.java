@@ -2,6 +2,7 @@ package io.curvefs.client.inspect;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.InodeBitmap;
+import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.bulk.PagedTreeWalker;
 import io.curvefs.client.meta.bulk.PagedTreeWalker.Cursor;
 import io.curvefs.error.ErrorCode;
@@ -132,10 +133,7 @@ public final class ParallelTreeLister<T> {
       }
     }
     Collections.reverse(subdirectories); // the order decides where a hard-linked file counts
-    walker.listed(
-        asked.page,
-        reply.getEnd() ? null : reply.getEntries(reply.getEntriesCount() - 1).getName(),
-        subdirectories);
+    walker.listed(asked.page, DirectoryPager.resumeAfter(reply), subdirectories);
     files.addAll(reads.inodes(elsewhere));
     files.removeIf(file -> file.getNlink() > 1 && !linked.add(file.getId()));
     visitor.files(handle, files);

@@ -3,6 +3,7 @@ package io.curvefs.client.trash;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -97,11 +98,9 @@ final class TrashDirectoryPaths {
     if (wanted == null || !scope.caller().may(directory, JobCaller.READ | JobCaller.SEARCH)) {
       return;
     }
-    ByteString after = ByteString.EMPTY;
-    for (boolean isLast = false; !isLast && !wanted.isEmpty(); ) {
-      ReadReply page = names(id, after);
-      for (DirectoryEntry entry : page.getEntriesList()) {
-        after = entry.getName();
+    DirectoryPager pager = new DirectoryPager(after -> names(id, after));
+    while (pager.hasNext() && !wanted.isEmpty()) {
+      for (DirectoryEntry entry : pager.next().getEntriesList()) {
         Inode child = wanted.remove(entry.getDentry().getChild());
         if (child != null) {
           ByteString below = path.concat(TrashEntry.SLASH).concat(entry.getName());
@@ -110,7 +109,6 @@ final class TrashDirectoryPaths {
           }
         }
       }
-      isLast = page.getEnd();
     }
   }
 
@@ -123,7 +121,7 @@ final class TrashDirectoryPaths {
       if (e.errorCode() != ErrorCode.ENOENT && e.errorCode() != ErrorCode.ESTALE) {
         throw e;
       }
-      return ReadReply.newBuilder().setEnd(true).build();
+      return DirectoryPager.END;
     }
   }
 }

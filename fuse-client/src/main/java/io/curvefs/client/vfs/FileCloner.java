@@ -22,7 +22,6 @@ import java.util.function.Predicate;
  * Thread-safe.
  */
 public final class FileCloner {
-
   private final NamespaceClient namespace;
   private final OpenFiles files;
   private final QuotaEnforcer quotas;

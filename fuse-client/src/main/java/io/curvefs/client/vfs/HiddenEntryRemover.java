@@ -3,8 +3,8 @@ package io.curvefs.client.vfs;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
-import io.curvefs.client.meta.DirectoryPage;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
+import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.text.FileNameCodec;
@@ -92,8 +92,9 @@ final class HiddenEntryRemover {
   /** Returns no entries if a listing shows any. */
   private List<NamedInode> entriesIfAllHidden(InodeId directory) throws ErrorCodeException {
     List<NamedInode> hidden = new ArrayList<>();
-    for (ByteString after = ByteString.EMPTY; after != null; ) {
-      ReadReply page = namespace.batches().names(directory, after, PAGE);
+    DirectoryPager pager = namespace.batches().namePages(directory, PAGE);
+    while (pager.hasNext()) {
+      ReadReply page = pager.next();
       List<InodeId> children = new ArrayList<>();
       for (DirectoryEntry entry : page.getEntriesList()) {
         InodeId child = new InodeId(entry.getDentry().getChild());
@@ -110,7 +111,6 @@ final class HiddenEntryRemover {
           hidden.add(new NamedInode(entry.getName(), inode));
         }
       }
-      after = new DirectoryPage(page.getEntriesList(), page.getEnd()).resumeAfter();
     }
     return hidden;
   }

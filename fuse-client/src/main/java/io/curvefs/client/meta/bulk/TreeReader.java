@@ -17,6 +17,11 @@ public interface TreeReader {
    */
   ReadReply names(InodeId directory, ByteString after, int max) throws ErrorCodeException;
 
+  /** Iterates over all pages of {@link #names}. */
+  default DirectoryPager namePages(InodeId directory, int pageEntriesMax) {
+    return new DirectoryPager(after -> names(directory, after, pageEntriesMax));
+  }
+
   /** Reads the inodes that exist with their chunks, in no particular order. */
   List<InodeContents> contents(Collection<InodeId> ids, boolean xattrs) throws ErrorCodeException;
 

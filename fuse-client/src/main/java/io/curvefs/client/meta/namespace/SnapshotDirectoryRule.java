@@ -2,14 +2,13 @@ package io.curvefs.client.meta.namespace;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.DirectoryPage;
+import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.bulk.TreeReader;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
-import io.curvefs.proto.ReadReply;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -80,10 +79,10 @@ public final class SnapshotDirectoryRule {
       throws ErrorCodeException {
     boolean hasLinks = false;
     boolean hasDirectories = false;
-    for (ByteString after = ByteString.EMPTY; after != null; ) {
-      ReadReply page = reader.names(directory, after, PAGE);
+    DirectoryPager pager = reader.namePages(directory, PAGE);
+    while (pager.hasNext()) {
       List<InodeId> tops = new ArrayList<>();
-      for (DirectoryEntry entry : page.getEntriesList()) {
+      for (DirectoryEntry entry : pager.next().getEntriesList()) {
         if (entry.getDentry().getType() == FileType.SYMLINK) {
           hasLinks = true;
         } else if (entry.getDentry().getType() != FileType.DIRECTORY) {
@@ -99,7 +98,6 @@ public final class SnapshotDirectoryRule {
           .allMatch(top -> top.getInode().getExtras().hasSnapshot())) {
         return Kind.ORDINARY;
       }
-      after = new DirectoryPage(page.getEntriesList(), page.getEnd()).resumeAfter();
     }
     if (hasDirectories) {
       return Kind.UNMARKED;

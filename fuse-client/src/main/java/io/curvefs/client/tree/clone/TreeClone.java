@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
@@ -87,15 +88,15 @@ public final class TreeClone {
   private boolean cloneEntries(
       InodeId original, CloneDirectory copy, NewEntry attributes, int depth) throws IOException {
     TaskGroup pages = job.newGroup();
-    for (ByteString next = ByteString.EMPTY; next != null; ) {
-      ByteString after = next;
-      ReadReply page = list(original, after, copy);
-      if (after.isEmpty() && page.getEnd() && depth > 0) {
+    DirectoryPager pager = new DirectoryPager(after -> list(original, after, copy));
+    while (pager.hasNext()) {
+      ByteString after = pager.position();
+      ReadReply page = pager.next();
+      if (after.isEmpty() && !pager.hasNext() && depth > 0) {
         clonePage(page.getEntriesList(), after, copy, attributes, depth);
         return true;
       }
       pages.run(() -> clonePage(page.getEntriesList(), after, copy, null, depth));
-      next = page.getEnd() ? null : page.getEntries(page.getEntriesCount() - 1).getName();
     }
     pages.join();
     return false;
@@ -110,7 +111,7 @@ public final class TreeClone {
         throw e;
       }
       job.skip(Objects.requireNonNull(copy.path()), ErrorCode.ENOENT, "");
-      return ReadReply.newBuilder().setEnd(true).build();
+      return DirectoryPager.END;
     }
   }
 
@@ -213,15 +214,14 @@ public final class TreeClone {
     }
     Comparator<ByteString> order = ByteString.unsignedLexicographicalComparator();
     ByteString last = page.get(page.size() - 1).getName();
-    ByteString reached = after;
-    for (boolean end = false; !end && order.compare(reached, last) < 0; ) {
-      ReadReply listed =
-          mode.destination().batches().names(copy.id(), reached, BatchClient.ENTRIES);
-      for (DirectoryEntry entry : listed.getEntriesList()) {
-        reached = entry.getName();
-        found.put(reached, new InodeId(entry.getDentry().getChild()));
+    DirectoryPager pager =
+        new DirectoryPager(
+            after,
+            name -> mode.destination().batches().names(copy.id(), name, BatchClient.ENTRIES));
+    while (pager.hasNext() && order.compare(pager.position(), last) < 0) {
+      for (DirectoryEntry entry : pager.next().getEntriesList()) {
+        found.put(entry.getName(), new InodeId(entry.getDentry().getChild()));
       }
-      end = listed.getEnd();
     }
     return found;
   }

@@ -5,6 +5,7 @@ import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
@@ -18,16 +19,14 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeContents;
 import io.curvefs.proto.PathChange;
-import io.curvefs.proto.ReadReply;
 import java.io.IOException;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.Deque;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
@@ -243,40 +242,33 @@ public final class TreeDiff {
     private static final int PAGE = 1024;
 
     private final Inode directory;
-    private final Deque<DirectoryEntry> fetched = new ArrayDeque<>();
-    private ByteString last = ByteString.EMPTY;
-    private boolean ended;
+    private final DirectoryPager.Entries entries;
 
     Listing(@Nullable InodeContents contents) {
-      directory = contents == null ? Inode.getDefaultInstance() : contents.getInode();
-      ended = directory.getEntries() == 0;
+      Inode inode = contents == null ? Inode.getDefaultInstance() : contents.getInode();
+      directory = inode;
+      entries =
+          DirectoryPager.endingIfRemoved(
+                  after ->
+                      inode.getEntries() == 0
+                          ? DirectoryPager.END
+                          : batches.names(new InodeId(inode.getId()), after, PAGE))
+              .entries();
     }
 
     boolean isPermitted() {
-      return ended || job.caller().may(directory, JobCaller.READ | JobCaller.SEARCH);
+      return directory.getEntries() == 0
+          || job.caller().may(directory, JobCaller.READ | JobCaller.SEARCH);
     }
 
     /** Returns the next name, or null at the end. */
     @Nullable ByteString peek() throws ErrorCodeException {
-      if (fetched.isEmpty() && !ended) {
-        try {
-          ReadReply page = batches.names(new InodeId(directory.getId()), last, PAGE);
-          fetched.addAll(page.getEntriesList());
-          ended = page.getEnd();
-        } catch (ErrorCodeException e) {
-          if (e.errorCode() != ErrorCode.ENOENT) {
-            throw e;
-          }
-          ended = true;
-        }
-      }
-      return fetched.isEmpty() ? null : fetched.getFirst().getName();
+      DirectoryEntry next = entries.peek();
+      return next == null ? null : next.getName();
     }
 
-    InodeId take() {
-      DirectoryEntry entry = fetched.removeFirst();
-      last = entry.getName();
-      return new InodeId(entry.getDentry().getChild());
+    InodeId take() throws ErrorCodeException {
+      return new InodeId(Objects.requireNonNull(entries.poll()).getDentry().getChild());
     }
   }
 }

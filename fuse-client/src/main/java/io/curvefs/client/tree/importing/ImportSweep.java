@@ -5,6 +5,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
+import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.copy.CopyRules;
 import io.curvefs.error.ErrorCode;
@@ -19,7 +20,6 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Carries out {@code --delete} after a complete listing. Removes each file that was imported from
@@ -56,11 +56,11 @@ final class ImportSweep {
     long entries = 0;
     AtomicLong removed = new AtomicLong();
     TaskGroup workers = context.job.newGroup();
-    ByteString after = ByteString.EMPTY;
-    for (boolean isLast = false; !isLast; ) {
+    DirectoryPager pager = DirectoryPager.endingIfRemoved(after -> list(id, after, prefix));
+    while (pager.hasNext()) {
       context.job.checkCancelled();
-      ReadReply page = list(id, after, prefix);
-      if (page == null || page.getEntriesCount() == 0) {
+      ReadReply page = pager.next();
+      if (page.getEntriesCount() == 0) {
         break;
       }
       Attributes directory = Attributes.of(page.getInodes(0));
@@ -74,27 +74,16 @@ final class ImportSweep {
       }
       workers.run(() -> removed.addAndGet(removeFiles(directory, prefix, unlisted)));
       entries += page.getEntriesCount();
-      after = page.getEntries(page.getEntriesCount() - 1).getName();
-      isLast = page.getEnd();
     }
     workers.join();
     return entries > 0 && removed.get() == entries;
   }
 
-  /** Returns null if the directory is gone or in a snapshot, or if the caller may not list it. */
-  private @Nullable ReadReply list(InodeId id, ByteString after, String prefix)
-      throws ErrorCodeException {
-    ReadReply page;
-    try {
-      page = context.namespace.batches().list(id, after, PAGE);
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.ENOENT) {
-        throw e;
-      }
-      return null;
-    }
+  /** Returns no entries if the directory is in a snapshot, or if the caller may not list it. */
+  private ReadReply list(InodeId id, ByteString after, String prefix) throws ErrorCodeException {
+    ReadReply page = context.namespace.batches().list(id, after, PAGE);
     if (page.getInodes(0).getExtras().hasSnapshot()) {
-      return null;
+      return DirectoryPager.END;
     }
     if (context.job.caller().may(page.getInodes(0), JobCaller.READ | JobCaller.SEARCH)) {
       return page;
@@ -102,7 +91,7 @@ final class ImportSweep {
     if (context.listed.contains(id.value())) {
       context.skip(prefix, "no permission to list the directory, so nothing is removed from it");
     }
-    return null;
+    return DirectoryPager.END;
   }
 
   private int removeFiles(Attributes directory, String prefix, List<DirectoryEntry> unlisted)

@@ -5,6 +5,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.bulk.BatchRemover;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
+import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.bulk.PagedTreeWalker;
 import io.curvefs.client.meta.bulk.PagedTreeWalker.Cursor;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -263,8 +264,7 @@ public final class RemoveJob implements TreeJob {
           files.add(entry);
         }
       }
-      ByteString resumeAfter =
-          reply.getEnd() ? null : reply.getEntries(reply.getEntriesCount() - 1).getName();
+      ByteString resumeAfter = DirectoryPager.resumeAfter(reply);
       directory.pending.addAndGet(subdirectories.size() + (resumeAfter == null ? 0 : 1));
       synchronized (this) {
         walker.listed(page, resumeAfter, subdirectories);

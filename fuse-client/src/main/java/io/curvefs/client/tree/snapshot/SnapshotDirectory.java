@@ -7,6 +7,7 @@ import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
+import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.tree.TreeJobContext;
@@ -18,7 +19,6 @@ import io.curvefs.posix.Acl;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.RemoveTree;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetRights;
@@ -284,14 +284,14 @@ public final class SnapshotDirectory {
   /** Returns the top directories of the published snapshots, oldest first. */
   public List<Inode> list() throws IOException {
     List<Inode> tops = new ArrayList<>();
-    for (ByteString after = ByteString.EMPTY; after != null; ) {
-      ReadReply page = namespace.batches().list(id, after, BatchClient.ENTRIES);
-      for (NamedInode entry : namespace.remover().withInodes(page.getEntriesList())) {
+    DirectoryPager pager =
+        new DirectoryPager(after -> namespace.batches().list(id, after, BatchClient.ENTRIES));
+    while (pager.hasNext()) {
+      for (NamedInode entry : namespace.remover().withInodes(pager.next().getEntriesList())) {
         if (SnapshotLayout.infoOf(entry.inode()).getName().equals(entry.name())) {
           tops.add(entry.inode());
         }
       }
-      after = page.getEnd() ? null : page.getEntries(page.getEntriesCount() - 1).getName();
     }
     tops.sort(Comparator.comparing(SnapshotLayout::infoOf, OLDEST_FIRST));
     return tops;

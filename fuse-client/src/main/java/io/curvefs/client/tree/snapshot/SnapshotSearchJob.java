@@ -2,8 +2,8 @@ package io.curvefs.client.tree.snapshot;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.meta.DirectoryPage;
 import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJob;
@@ -15,7 +15,6 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.SnapshotInfo;
 import io.curvefs.proto.TreeProblem;
 import java.io.IOException;
@@ -62,12 +61,14 @@ public record SnapshotSearchJob(NamespaceClient namespace) implements TreeJob {
       return;
     }
     TaskGroup tasks = job.newGroup();
-    ByteString after = directory.getNlink() > LEAF_LINKS ? ByteString.EMPTY : null;
-    while (after != null) {
+    InodeId id = new InodeId(directory.getId());
+    DirectoryPager pager =
+        DirectoryPager.endingIfRemoved(
+            after -> namespace.batches().names(id, after, BatchClient.ENTRIES));
+    while (directory.getNlink() > LEAF_LINKS && pager.hasNext()) {
       job.checkCancelled();
-      DirectoryPage page = list(new InodeId(directory.getId()), after);
       Map<InodeId, ByteString> names = new HashMap<>();
-      for (DirectoryEntry entry : page.entries()) {
+      for (DirectoryEntry entry : pager.next().getEntriesList()) {
         if (entry.getDentry().getType() == FileType.DIRECTORY) {
           names.put(new InodeId(entry.getDentry().getChild()), entry.getName());
         }
@@ -82,21 +83,7 @@ public record SnapshotSearchJob(NamespaceClient namespace) implements TreeJob {
           tasks.run(() -> search(job, child, below));
         }
       }
-      after = page.resumeAfter();
     }
     tasks.join();
-  }
-
-  /** A directory that has been removed counts as empty. */
-  private DirectoryPage list(InodeId directory, ByteString after) throws ErrorCodeException {
-    try {
-      ReadReply page = namespace.batches().names(directory, after, BatchClient.ENTRIES);
-      return new DirectoryPage(page.getEntriesList(), page.getEnd());
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.ENOENT) {
-        throw e;
-      }
-      return new DirectoryPage(List.of(), true);
-    }
   }
 }
