@@ -1,6 +1,6 @@
 """The benchmarks of CurveFS.
 
-bench/run SUITE [OPTION...]                 runs a suite; --help lists its options
+bench/run SUITE [OPTION...]                 runs a suite; --help gives its method and options
 bench/run store [OPTION...]                 runs only the object store, for peers
 bench/run report FILE.json [NAME=LABEL...]  rewrites the tables and the chart, for these systems
 """
@@ -36,7 +36,7 @@ def parse(command: str, name: str, suite: ModuleType | None, words: list[str]) -
     parser.shared()
     parser.set_defaults(suite=name, out=OUTPUT / name)
     if suite:
-        parser.description = suite.__doc__
+        parser.description, parser.formatter_class = suite.__doc__, argparse.RawDescriptionHelpFormatter
         suite.add_options(parser)
     options = legacy.parse(command, parser, words)
     if suite and options.smoke:

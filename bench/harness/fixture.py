@@ -29,11 +29,17 @@ UNITS: dict[str, Callable[[Json], float]] = {
 }
 
 
+def processor() -> str:
+    lines = Path("/proc/cpuinfo").read_text().splitlines()
+    return next((line.partition(":")[2].strip() for line in lines if line.startswith("model name")), os.uname().machine)
+
+
 class Fixture:
     def __init__(self, options: Namespace, host: Host, save: Callable[[Json], None]) -> None:
         self.options, self.host, self.save = options, host, save
         self.round = 1
         self.results: Json = {"suite": options.suite, "cores": os.cpu_count(), "options": vars(options), "runs": []}
+        self.results["processor"] = processor()
         self.builds = [] if options.peers_only else [Build("CurveFS", HOME)]
         self.builds += [Build("baseline", options.baseline)] if options.baseline else []
         self.is_built = bool(os.environ.get("CURVEFS_LIB"))

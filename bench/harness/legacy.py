@@ -1,4 +1,7 @@
-"""Keeps the arguments, store settings and JSON keys of the released commands, which are links to bench/run."""
+"""Keeps the arguments, store settings and JSON keys of the released commands, which are links to bench/run.
+
+The functions below define those keys. 'bench/far' ignores --cap, and 'bench/questions --data' does not keep its file system.
+"""
 
 from argparse import SUPPRESS, Namespace
 from statistics import median

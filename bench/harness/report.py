@@ -78,7 +78,8 @@ class Report:
             setup.append(f"{store['scheme'].upper()} store, {store['latency_seconds'] * 1000:g} ms away, {bandwidth}.")
         if cluster := self.results.get("cluster"):
             setup.append(f"Metaservers: {cluster['metaservers']}, authentication {'on' if cluster['auth'] else 'off'}.")
-        setup += [f"{self.results['cores']} cores.", f"Medians of {rounds} rounds." if rounds > 1 else "One round."]
+        machine = " of ".join(filter(None, [f"{self.results['cores']} cores", self.results.get("processor")]))
+        setup += [f"{machine}.", f"Medians of {rounds} rounds." if rounds > 1 else "One round."]
         return [self.results.get("command", ""), " ".join(setup)]
 
     def columns(self, row: str) -> list[list[Json]]:
@@ -121,6 +122,7 @@ class Report:
         left = 30 + 7 * max(map(len, self.rows))
         width, x, y = max(900, left + 560), 16, 66
         parts = [text(16, 24, self.caption()[1])]
+        width = max(width, 32 + 6 * len(self.caption()[1]))
         for i, system in enumerate(self.systems):
             parts += [bar(x, 40, 13, i), text(x + 18, 51, system)]
             x += 44 + 8 * len(system)

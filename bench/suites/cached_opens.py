@@ -1,4 +1,7 @@
-"""The rate of cached opens, and with --baseline the slowdown against another build, with its standard error."""
+"""The rate of cached opens, and with --baseline the slowdown against another build, with its standard error.
+
+The builds take short alternating turns, on a new pair of mounts in each round.
+"""
 
 import math
 import random

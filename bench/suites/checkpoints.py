@@ -1,4 +1,13 @@
-"""Throughput of saving and loading checkpoints, and of reading shards and samples."""
+"""Throughput of saving and loading checkpoints, and of reading shards and samples.
+
+The datasets are a checkpoint of 1 GiB, 8 shards of 128 MiB, 64 tars of 32 MiB and 2,000 samples. A
+tar is read as a data loader does, with a pause of 5 ms after every 112 KB. The second epoch follows
+a complete first one.
+
+--model FILE adds safetensors load_file, and --scaling saves, loads and warms one 4 GiB file at 30
+ms and at 200 ms. --limit DIR adds a mount of bench/far-fuse.c, a minimal C program that moves the
+same blocks. Its first lines say how to start it.
+"""
 
 import mmap
 import os

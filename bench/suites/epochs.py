@@ -1,4 +1,23 @@
-"""Shuffled epochs from the store, memcached, the disk cache and the page cache, beside a local directory."""
+"""Shuffled epochs from the store, memcached, the disk cache and the page cache, beside a local directory.
+
+Eight threads read and verify shuffled epochs. The files are 20,000 files of 4 to 200 KiB. Four
+files of 256 MiB are read as records of 128 KiB to 1 MiB, and whole as shards. The mounts have the
+options for an immutable dataset, and the store's link carries 256 MiB/s. Only the warm and local
+epochs are repeated in rounds.
+
+  cold              Nothing is cached by the mount, its host or memcached.
+  s3_alone          There is no mount. A minimal client in Python fetches the same objects with the
+                    concurrency of a warmup.
+  warmup_ahead      As cold, but curvefs warmup add --detached has just been started for the same
+                    order.
+  second_host       The second mount has nothing cached, and memcached has everything.
+  warm_disk         The disk cache has everything. The memory tier and the kernel's pages of the
+                    mount and of the cache files are dropped; metadata stays cached.
+  warm_page_cache   The state that the warm_disk epoch left.
+  local_disk        The same files in a local directory. Their pages are dropped; metadata stays
+                    cached.
+  local_page_cache  The state that the local_disk epoch left.
+"""
 
 import contextlib
 import itertools

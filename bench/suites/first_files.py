@@ -1,4 +1,7 @@
-"""The first files of a new cluster with the embedded store, as in quickstart, beside the later rate."""
+"""The first files of a new cluster with the embedded store, as in quickstart, beside the later rate.
+
+The store options have no effect.
+"""
 
 import os
 import tempfile

@@ -1,4 +1,39 @@
-"""Requests, Raft entries and server CPU for each phase of one training job on many hosts, without FUSE."""
+"""Requests, Raft entries and server CPU for each phase of one training job on many hosts, without FUSE.
+
+  bench/run fleet --hosts 125 --only log --log-seconds 600    # 1,000 logs for ten minutes
+
+The suite plays a training job with 8 ranks a host against three metaservers. Each host is a client
+with its own session, connections, caches and data path, which the driver calls in place of the
+kernel. The hosts of a JVM (--per-process) share one client of the object store. They have no kernel
+caches, disk cache or memcached, and only the metadata options of -o apply.
+
+The defaults are for a machine with two cores: no TLS, only the C1 compiler, and 50 hosts at work at
+a time while the others keep their sessions and leases. All hosts act at once in mkdir, lock and
+host-loss, and while they append to their logs. On a large machine, add --tls --jit c2 --active
+1000.
+
+  import       One rank of each host reads --modules small files.
+  dataset      All ranks list a directory of --samples files.
+  mkdir        All ranks create the same directory unless it exists.
+  log          Each rank appends a line a second to its own file. The extents of each log are
+               counted every 10 s.
+  checkpoint   Each rank writes a shard of 2 kB, and then lists all shards. It writes a second
+               checkpoint and removes its first shard.
+  lock         Each host takes and releases the same exclusive lock.
+  shared-lock  All ranks hold a shared lock on one file.
+  host-loss    A host with a lease on a directory disconnects. Each other host creates a file there.
+  leader-loss  The metaserver that leads the most groups is killed. After 10 s, each host imports
+               again and writes a file.
+
+The metaservers count the requests, so retries are included. Heartbeats, open-file reports and lease
+polls are reported separately, as liveness requests a second. The requests of a listing are divided
+by the directory's pages of 2,048 entries. Bytes are those of the RPC connections that are open at
+the end of the phase, without Raft replication.
+
+Counts per host are followed by their ratio to the smallest job. The run fails if a call fails or a
+live host's session expires. Clients and servers share the machine's cores, so the times do not
+predict those of a cluster.
+"""
 
 import contextlib
 import math

@@ -1,4 +1,7 @@
-"""The memory of idle mounts, the CPU time of idle metaservers and of commands, and a new mount's first save."""
+"""The memory of idle mounts, the CPU time of idle metaservers and of commands, and a new mount's first save.
+
+Each round starts new processes, which take about 1 GiB for each build until the end.
+"""
 
 import os
 import random

@@ -1,4 +1,14 @@
-"""The locks that a mount's request threads wait for during cached reads, from a Java Flight Recorder profile."""
+"""The locks that a mount's request threads wait for during cached reads, from a Java Flight Recorder profile.
+
+64 threads open, read and close small files from the page cache, the memory tier and the disk cache.
+The kernel caches no names or attributes, so each lookup and getattr reaches the mount. Java Flight
+Recorder records every wait of a request thread for a monitor, and every park, which needs the JDK's
+jcmd and jfr.
+
+Each class of lock gets two rows: its waits, and the instances that were waited for. Many waits for
+one instance indicate a mount-wide lock. Instances are counted by address, so one that the JVM has
+moved counts again.
+"""
 
 import contextlib
 import json

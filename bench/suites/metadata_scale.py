@@ -1,4 +1,20 @@
-"""Time and memory per file of tree commands, restarts and opens, as a dataset grows to millions of files."""
+"""Time and memory per file of tree commands, restarts and opens, as a dataset grows to millions of files.
+
+Each size gets a new cluster, and the largest needs 10 GiB of disk space. --only selects parts.
+
+  tree     500,000 and 5 million, 1,000 in a directory: clone of one half of the tree, which creates
+           the other half; restart after SIGKILL, until the metaserver leads every group; summary;
+           backup; find -type f on a new mount; remove
+  flat     100,000 and a million empty files in one directory: The same rows as for tree. clone
+           copies the whole directory, so restart and backup cover twice as many files.
+  opens    100,000 and 1.3 million: Two epochs on a new mount, in which 8 threads open and close
+           every file in shuffled order
+  latency  1.3 million: Creates on a second mount, 5 ms apart: when idle, and while the first mount
+           removes the tree
+
+Trees are clones of 10,000 files of 100 bytes. Times include the start of the command's JVM. Ratios
+compare a row with the same row at the smallest size, or with the idle value.
+"""
 
 import contextlib
 import itertools

@@ -1,4 +1,15 @@
-"""Time and memory of a backup to the bucket, recover and load, beside a clone of the same tree."""
+"""Time and memory of a backup to the bucket, recover and load, beside a clone of the same tree.
+
+Each size gets a new cluster, whose tree consists of clones of up to 25,000 files of 100 bytes,
+1,000 in a directory. The suite backs the tree up to the bucket, dumps it and clones it. It then
+kills the cluster, and runs recover and load, each against a new cluster. The old cluster's
+heartbeats are deleted first, so recover does not wait for it.
+
+Times include the start of the command's JVM. Those of recover and load also include the listing of
+the bucket, which has few objects, and their final backup. A time is compared with the clone's, and
+a peak memory with that at the smallest size. The peak memory is that of the process that walks the
+tree: the metaserver for a backup, the mount for a clone, and otherwise the command.
+"""
 
 import json
 import math

@@ -1,4 +1,24 @@
-"""Round trips and bytes of a job on a mount that is far from the metaservers and the store."""
+"""Round trips and bytes of a job on a mount that is far from the metaservers and the store.
+
+A nearby mount writes the datasets. For each distance, a new mount then starts in a network
+namespace, from which a relay reaches the metaservers and the store. The relay adds the round-trip
+time to the store's own latency, and has no bandwidth limit, loss or TCP slow start. The mount
+belongs to a site with one memcached server. With --no-site, and for a --baseline, it has neither.
+The default is one round.
+
+  epochs       A listing of 2,000 samples of 112 KB, and two shuffled epochs with 16 threads. At a
+               site, also the first epoch of a second host
+  warmup       A warmup of another such dataset, and an epoch 12 s later (--quiet-seconds)
+  numpy        import numpy, cold and again
+  checkpoint   Eight threads write shards of 1 MiB, and their directory is renamed
+  log, create  50 times open, append and close; 50 small files, one at a time
+
+Each run has millis, requests by operation, link_bytes_sent, link_bytes_received and round_trips.
+Round trips are sequential: everything that the site sends within one round-trip time counts as one.
+A busy machine therefore hardly changes the count of a program that does one thing at a time.
+Heartbeats and lease polls are left out of requests, but add a round trip if the link is otherwise
+idle.
+"""
 
 import contextlib
 import os

@@ -1,4 +1,10 @@
-"""Creates, stats, listings, reads, renames and unlinks, in a new tree and in one that is no longer changed."""
+"""Creates, stats, listings, reads, renames and unlinks, in a new tree and in one that is no longer changed.
+
+Two threads work on 1,500 files of 112 KB in 10 directories. The kernel caches names only in
+directories that have not changed for 10 s. Stats, listings and cached reads are therefore measured
+in a tree that has just been changed, and in one that has been unchanged for a minute
+(--quiet-seconds). A row with again repeats the previous row without dropping the kernel's caches.
+"""
 
 import collections
 import itertools

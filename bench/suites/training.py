@@ -1,4 +1,29 @@
-"""How many simulated accelerators a mount feeds, cold and cached, beside a local disk."""
+"""How many simulated accelerators a mount feeds, cold and cached, beside a local disk.
+
+The suite borrows the parameters that MLPerf Storage (https://github.com/mlcommons/storage) gives
+for a B200. Its figures are not MLPerf results: the datasets are small, the files have equal sizes,
+and nothing is decoded.
+
+Each simulated accelerator has its own worker processes, which read whole files in shuffled order.
+All accelerators wait for a batch and then sleep for a step. The suite runs an epoch with 1, 2, 4
+and more accelerators, until their utilization, the share of the time spent in steps, is below the
+required one. "Accelerators fed" is the highest product of their number and utilization, so a figure
+below 1 is the utilization of a single accelerator.
+
+The page cache is dropped before each epoch. The local disk is the one under --data, which also
+holds the cache. --states selects the epochs:
+
+  cold (default)    From the store
+  cached (default)  From the disk cache, after a warmup
+  buffered          Like cached, with Python's default open and one read, as a user who does not own
+                    the files
+  snapshot          Like cached, through a snapshot. Other file systems repeat cached. Add -o
+                    passthrough to measure that option
+
+--limit adds a column for local-fuse.c, a minimal C program that serves the files of the local disk.
+It needs libfuse3-dev. --retinanet-accelerators 8 skips the epochs with fewer accelerators, which
+last longest.
+"""
 
 import multiprocessing
 import os

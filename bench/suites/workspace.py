@@ -1,4 +1,15 @@
-"""Everyday work on small files by one process at a time: tar, git, pip, Python imports, SQLite and a log."""
+"""Everyday work on small files by one process at a time: tar, git, pip, Python imports, SQLite and a log.
+
+One program at a time works on numpy 2.2.6, whose wheel pip downloads once. tar and git clone write
+its 491 Python files, and pip installs the wheel. A second mount with its own caches runs grep -r
+and import numpy three seconds later, and verifies the tree, the database and the log. The first
+round runs on a new cluster, without a warm-up; with --new-clusters, every round does.
+
+--second NAME=DIR names a peer's directory in its second mount. A cluster of three metaservers gets
+a column of its own, unless --replicated 0 is given. For CurveFS, each run has requests by
+operation, raft_entries and raft_log_writes, summed over the metaservers. Each log write waits for
+an fsync.
+"""
 
 import sys
 import time
