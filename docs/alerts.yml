@@ -1,4 +1,4 @@
-# Prometheus alert rules. List this file under rule_files; docs/reference/metrics.md explains each rule.
+# Prometheus alert rules. List this file under rule_files; docs/reference/metrics.md lists the rules.
 # If one scrape job covers the metaservers of several clusters, give the targets a 'cluster' label.
 groups:
   - name: curvefs-metaservers

@@ -52,7 +52,8 @@ class MetricsTest {
 
   /** Names of statistics in the documentation's tables: what a row begins with. */
   private static final Pattern DOCUMENTED =
-      Pattern.compile("^\\| `((?:curvefs|process)\\.[a-z0-9.]+)(?:\\{[^`]*})?`", Pattern.MULTILINE);
+      Pattern.compile(
+          "^\\| `((?:curvefs|process)\\.[a-z0-9.]+)(?:\\{[^`]*})?` \\| (\\w+)", Pattern.MULTILINE);
 
   private static final Pattern METRIC = Pattern.compile("\\b(?:curvefs|process)_[a-z0-9_]+");
 
@@ -356,8 +357,13 @@ class MetricsTest {
     Matcher rows =
         DOCUMENTED.matcher(Files.readString(Checkout.HOME.resolve("docs/reference/metrics.md")));
     while (rows.find()) {
-      documented.add(underscored(rows.group(1)));
+      String name = underscored(rows.group(1));
+      documented.add(name);
+      if (rows.group(2).equals("timer")) {
+        documented.addAll(List.of(name + "_seconds", name + "_max_seconds"));
+      }
     }
+    documented.remove("curvefs_s3_answers_max_seconds"); // the page names this exception
     Set<String> served = new TreeSet<>(mountMetrics().statisticsNames());
     served.addAll(serverMetrics().statisticsNames());
     served.addAll(metrics(other).statisticsNames());

@@ -4,7 +4,7 @@ import java.util.Map;
 import java.util.stream.Collectors;
 
 /**
- * The one-line Prometheus help text of each meter; docs/reference/metrics.md has the details. Pure.
+ * The one-line Prometheus help text of each meter, which docs/reference/metrics.md repeats. Pure.
  */
 final class MetricHelpTexts {
   /**
@@ -24,7 +24,7 @@ final class MetricHelpTexts {
       curvefs.fuse.operations Latency of FUSE requests, from arrival to reply.
       curvefs.fuse.bytes.read Bytes returned by FUSE READ requests.
       curvefs.fuse.bytes.written Bytes accepted by FUSE WRITE requests.
-      curvefs.fuse.invalidations.timeouts Replies sent before the kernel had dropped stale pages
+      curvefs.fuse.invalidations.timeouts Replies sent before the kernel had dropped stale pages.
       curvefs.fuse.opens.local Opens whose reads the kernel serves directly from the disk cache.
       curvefs.meta.requests Requests to the metaservers; a retried request counts once.
       curvefs.meta.answers Latency of metaserver requests, including retries.
