@@ -20,7 +20,7 @@ priorityQuota: true
 # Omits the jobs that check the mounter's options before an upgrade, and that no pod uses a volume before an uninstallation.
 skipChecks: false
 
-# Three metaservers in the release; see docs/operating/kubernetes-metaservers.md.
+# Three metaservers in the release; see docs/operating/kubernetes.md.
 metaserver:
   enabled: false
   # If empty, the image above.
@@ -75,7 +75,7 @@ storageClass:
   parameters: {}
   mountOptions: []
 
-# VolumeSnapshots; see docs/operating/kubernetes-snapshots.md. Claims can be cloned without this.
+# VolumeSnapshots; see docs/operating/kubernetes.md. Claims can be cloned without this.
 snapshots:
   # Adds the snapshotter and a VolumeSnapshotClass. The cluster must have the snapshot CRDs and the snapshot controller.
   enabled: false

@@ -35,7 +35,7 @@ import picocli.CommandLine.Option;
           + " references, for example after a mount was killed.",
       "Changes nothing without --delete, and can run while the file system is in use."
           + " Objects needed by mounts, write-back journals, the trash, open files or clones"
-          + " are kept. See docs/operating/inspect.md."
+          + " are kept. See docs/operating/maintenance.md."
     })
 public final class GcCommand extends FileSystemArgumentCommand {
   /** It is common for a mount to lose its session for less than this. */

@@ -41,7 +41,7 @@ import picocli.CommandLine.Parameters;
       "Export a file system's metadata as JSON lines. The dump is a consistent"
           + " snapshot; mounts keep working.",
       "It contains no bucket credentials and no file data, which stays in the bucket."
-          + " 'curvefs load' reads it. See docs/operating/dump.md."
+          + " 'curvefs load' reads it. See docs/operating/backup.md."
     })
 public final class DumpCommand extends FileSystemArgumentCommand {
   static final String STANDARD_STREAM = "-";

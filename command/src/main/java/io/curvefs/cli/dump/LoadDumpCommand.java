@@ -48,7 +48,7 @@ import picocli.CommandLine.Parameters;
           + " original, and only one file system may own them: load a dump taken with"
           + " 'curvefs dump --release', or pass --copy or --take-over.",
       "The file system can be mounted once the load is complete. An interrupted load"
-          + " can be run again. See docs/operating/dump.md."
+          + " can be run again. See docs/operating/backup.md."
     })
 public final class LoadDumpCommand extends FileSystemArgumentCommand {
   @Parameters(

@@ -29,7 +29,7 @@ import picocli.CommandLine.Parameters;
       "Paths are relative to the root of the file system; / is the whole file system."
           + " An operation that would exceed a quota fails with 'Disk quota exceeded', or"
           + " with 'No space left on device' for the quota on /. See"
-          + " docs/operating/quotas.md for what is counted."
+          + " docs/operating/maintenance.md for what is counted."
     },
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
