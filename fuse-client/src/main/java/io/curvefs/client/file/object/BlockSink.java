@@ -1,5 +1,6 @@
 package io.curvefs.client.file.object;
 
+import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCodeException;
@@ -62,8 +63,8 @@ public interface BlockSink {
    * @param action sends the change to the metaserver
    * @return the attributes afterwards; empty if the caller must still send the change
    */
-  default Optional<Attributes> change(SetAttributes.Builder set, FileIo.AttributeSource action)
-      throws IOException {
+  default Optional<Attributes> change(
+      SetAttributes.Builder set, FileAttributeView.AttributeSource action) throws IOException {
     return Optional.empty();
   }
 

@@ -6,6 +6,7 @@ import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.DurabilityListener;
+import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.volume.VolumeBlockCommitter.CommitInput;
 import io.curvefs.client.meta.Attributes;
@@ -456,7 +457,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     return writtenEnd != 0;
   }
 
-  Attributes withUncommitted(FileIo.AttributeSource source) throws ErrorCodeException {
+  Attributes withUncommitted(FileAttributeView.AttributeSource source) throws ErrorCodeException {
     long end;
     Timestamp modified;
     Timestamp lastChange;

@@ -3,7 +3,7 @@ package io.curvefs.client.file.writeback;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
-import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.object.BlockSink;
 import io.curvefs.client.file.object.BlockUploader;
 import io.curvefs.client.file.object.CommitPolicy;
@@ -486,8 +486,8 @@ final class JournaledBlockUploader
   }
 
   @Override
-  public Optional<Attributes> change(SetAttributes.Builder set, FileIo.AttributeSource action)
-      throws IOException {
+  public Optional<Attributes> change(
+      SetAttributes.Builder set, FileAttributeView.AttributeSource action) throws IOException {
     return changes.change(set, action);
   }
 

@@ -1,6 +1,6 @@
 package io.curvefs.client.file.writeback;
 
-import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.object.BlockSink;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.journal.Journal;
@@ -70,7 +70,7 @@ final class JournaledSetattr {
   }
 
   /** See {@link BlockSink#change}. */
-  Optional<Attributes> change(SetAttributes.Builder set, FileIo.AttributeSource action)
+  Optional<Attributes> change(SetAttributes.Builder set, FileAttributeView.AttributeSource action)
       throws IOException {
     if (set.hasLength()) {
       return set.getLength() == 0 ? truncateToZero(set, action) : Optional.empty();
@@ -124,7 +124,8 @@ final class JournaledSetattr {
    * @return the new attributes, or empty if the caller must drain the file first
    */
   private Optional<Attributes> truncateToZero(
-      SetAttributes.Builder set, FileIo.AttributeSource action) throws ErrorCodeException {
+      SetAttributes.Builder set, FileAttributeView.AttributeSource action)
+      throws ErrorCodeException {
     List<PendingBlock> dropped;
     synchronized (commits.state) {
       commits.awaitNotCommitting();
