@@ -11,6 +11,9 @@ import java.util.TreeMap;
 /**
  * An access control list, acl(5), in Linux's extended attribute format: a version, then each
  * entry's tag, permissions and id, little-endian.
+ *
+ * <p>The file's mode is authoritative for the owner, mask and other entries, so chmod(2) need not
+ * rewrite the stored ACL.
  */
 public record Acl(ByteString bytes) {
   /** The maximum that ext4 supports. */

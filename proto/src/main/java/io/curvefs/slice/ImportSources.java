@@ -14,7 +14,12 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
-/** Identifies and looks up the import sources of a file system. */
+/**
+ * Identifies and looks up the import sources of a file system.
+ *
+ * <p>A moved source keeps its first and its latest 15 former locations. Sources that a move brings
+ * to one location are changed, moved and removed together.
+ */
 public final class ImportSources {
   /** Sources are part of the routing, which every mount fetches. */
   public static final int PER_FILE_SYSTEM_MAX = 1024;

@@ -15,7 +15,13 @@ import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.ReplacedImport;
 import java.util.Optional;
 
-/** Describes an object of an import source as a file, and compares the two on a later import. */
+/**
+ * Describes an object of an import source as a file, and compares the two on a later import.
+ *
+ * <p>A clone has no import record, whereas a snapshot keeps it and a restore copies it back. If a
+ * file in a snapshot has none, the restore derives one, provided that the extents are exactly one
+ * whole object.
+ */
 public final class ImportedFiles {
   /** The largest object that can be imported: all of its chunk rows are written in one entry. */
   public static final long SIZE_MAX = 5L << 40;

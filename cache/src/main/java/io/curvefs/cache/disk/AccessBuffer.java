@@ -10,6 +10,8 @@ import java.util.function.Consumer;
 /**
  * The reads that a {@link DiskCacheIndex} has yet to apply, in their order. Any thread may add
  * without a lock; one thread at a time may drain.
+ *
+ * <p>All readers share it, because a queue per thread would lose that order.
  */
 final class AccessBuffer {
   /** A drain is requested for every this many accesses. */

@@ -46,6 +46,10 @@ import org.jspecify.annotations.Nullable;
  * </ul>
  *
  * Other processes may add and remove files at any time. Thread-safe.
+ *
+ * <p>A file gets its name with link(2), because rename(2) could replace a pinned file. Without hard
+ * links, simultaneous writers may lose a pin. The permissions are {@code rw-------}, or {@code
+ * r--------} if pinned.
  */
 final class CacheDirectory {
   static final String TEMPORARY_SUFFIX = ".tmp";

@@ -27,6 +27,9 @@ import org.slf4j.LoggerFactory;
 /**
  * The directories of the disk tier. A directory whose disk fails or hangs at startup is retried
  * until it opens; until then its share of the blocks goes to the others. Thread-safe.
+ *
+ * <p>The size limit is divided equally, because shares by disk size would be wrong for two
+ * directories on one disk.
  */
 final class CacheDirectorySet implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(CacheDirectorySet.class);

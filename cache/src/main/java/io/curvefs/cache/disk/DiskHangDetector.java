@@ -18,6 +18,8 @@ import org.slf4j.LoggerFactory;
  * call cannot be cancelled, but once one has been blocked too long, the directory is marked
  * <em>hanging</em> and other threads avoid it until a probe on a separate thread returns. Detection
  * runs in the callers; there is no monitoring thread. Thread-safe.
+ *
+ * <p>A process that was stopped during disk I/O mistakes the disk for hung.
  */
 final class DiskHangDetector {
   /** An operation on one file that takes longer than this is considered hung. */

@@ -16,6 +16,8 @@ import java.time.Duration;
  * its own file, which contains its size limit for the directory. All timestamps come from the
  * directory's file system, so different clocks are never compared. A wrong result costs work or
  * accuracy, but never corrupts data. Thread-safe.
+ *
+ * <p>The file holds the limit in bytes as a big-endian number of 8 bytes.
  */
 final class MountHeartbeatFile {
   /** A process that has not touched its file for this long is considered gone. */

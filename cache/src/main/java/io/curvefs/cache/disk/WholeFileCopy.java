@@ -43,6 +43,9 @@ import org.jspecify.annotations.Nullable;
  *
  * Written data never changes, so a file that the kernel has opened always stays correct. Other
  * processes may add blocks, complete the copy or delete it at any time. Thread-safe.
+ *
+ * <p>A copy is evicted as a unit, because the kernel would read a hole in an open backing file as
+ * zeros.
  */
 final class WholeFileCopy {
   private static final String PART = ".part";

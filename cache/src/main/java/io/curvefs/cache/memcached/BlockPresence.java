@@ -6,7 +6,12 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.IntStream;
 
-/** Finds out which blocks a server holds completely. */
+/**
+ * Finds out which blocks a server holds completely.
+ *
+ * <p>It uses {@code touch}, which can be pipelined and counts as a use. A marker item would be
+ * evicted independently of the parts.
+ */
 final class BlockPresence {
   private BlockPresence() {}
 

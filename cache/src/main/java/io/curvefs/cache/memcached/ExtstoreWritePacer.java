@@ -8,6 +8,9 @@ import java.util.concurrent.TimeUnit;
  * Paces writes to an extstore server. memcached has no backpressure: when values arrive faster than
  * it flushes them, it evicts from memory however empty its SSD is. So a writer spends credit, and
  * renews it from the server's statistics. Thread-safe.
+ *
+ * <p>Without {@code ext_item_age=0} a server has only about 3 MiB of room, and several hosts that
+ * write at once can still cause evictions.
  */
 final class ExtstoreWritePacer {
   /** Other hosts see the same free memory, so each takes only a part, and not for long. */

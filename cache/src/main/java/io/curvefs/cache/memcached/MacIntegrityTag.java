@@ -26,6 +26,10 @@ import javax.crypto.spec.SecretKeySpec;
  * <p>The content is encrypted and the ciphertext discarded. GMAC, which treats it as associated
  * data, would be equivalent, but the JDK buffers such data on the heap and processes it in one
  * call, which is not compiled to CPU intrinsics until gigabytes have passed.
+ *
+ * <p>AES-GCM is the JDK's fastest keyed checksum: 700 MiB per CPU second, against 210 for
+ * HMAC-SHA512, 90 for Poly1305 and 30 for GMAC ({@code bench/run micro cache PartIntegrityTag}).
+ * With OpenSSL, GMAC would be cheaper, but earlier releases could not verify it.
  */
 final class MacIntegrityTag implements PartIntegrityTag {
   static final int KEY_BYTES = 32;

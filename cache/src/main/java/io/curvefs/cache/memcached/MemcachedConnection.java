@@ -29,6 +29,10 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>All methods time out according to {@link MemcachedResponseTimeouts} and then throw {@link
  * MemcachedUnavailableException}.
+ *
+ * <p>More connections gain nothing, and neither does verifying on the reactor thread ({@code
+ * bench/run micro cache MemcachedTier}). A server with extstore gets longer timeouts, because it
+ * sends nothing until it has read all parts of a request.
  */
 final class MemcachedConnection implements AutoCloseable {
   /** Maximum number of requests sent before waiting for their responses. */

@@ -10,6 +10,11 @@ import java.util.UUID;
 /**
  * Splits a block into parts and computes their position on the hash ring. All parts except the last
  * are {@link #BYTES} long. Stateless.
+ *
+ * <p>Parts are well below the default item limit of 1 MiB. Smaller ones fill only 88 % of a
+ * server's memory, and larger ones add traffic to small reads. All hosts must agree on the size, so
+ * a server with too small a limit is not used. All parts of a block are on one server, so that one
+ * round trip reads it and a failed server loses only its own blocks.
  */
 final class MemcachedPartLayout {
   /**

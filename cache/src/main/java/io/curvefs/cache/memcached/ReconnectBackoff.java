@@ -8,6 +8,9 @@ import java.time.Duration;
  * fails soon after recovering, and resets once it has stayed up for the maximum delay. A flapping
  * server thus costs readers only a small fraction of their time. Times are from {@link
  * System#nanoTime}. Thread-safe.
+ *
+ * <p>A probe alone is not enough, because it cannot detect slowness that the readers' own load
+ * causes.
  */
 final class ReconnectBackoff {
   private static final int DOUBLED_MAX = 6;

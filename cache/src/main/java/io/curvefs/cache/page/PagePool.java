@@ -19,6 +19,9 @@ import org.jspecify.annotations.Nullable;
  * free cached pages, then waits in FIFO order. A cache that checks {@link #shortage} after each
  * page it retains cannot starve a waiter: either the cache sees the waiter, or the waiter's reclaim
  * call finds the retained page.
+ *
+ * <p>Idle pages are returned with MADV_DONTNEED, because MADV_FREE would keep them resident for no
+ * measurable gain.
  */
 public final class PagePool {
   /** Bytes of one page: 64 KiB. */

@@ -15,6 +15,9 @@ import java.util.function.BiPredicate;
  * of a checkpoint are loaded by name, the rest of the file is fetched if it fits in memory.
  *
  * <p>Not thread-safe: the owner of the open file must synchronize access.
+ *
+ * <p>All handles of a file share its runs, because the page cache distributes one stream's requests
+ * among the handles.
  */
 public final class ReadAheadPlanner {
   static final long WINDOW_INITIAL = 4L << 20;

@@ -3,6 +3,9 @@ package io.curvefs.cache.readahead;
 /**
  * A range of a file that was read without large gaps, and that grows at either end. Not
  * thread-safe.
+ *
+ * <p>A run is sequential only if it has read half of the bytes that it has passed. By distance
+ * alone, all random reads of a small file would look sequential.
  */
 final class SequentialReadRun {
   /** A read this close to an end continues the run: the kernel's requests arrive out of order. */

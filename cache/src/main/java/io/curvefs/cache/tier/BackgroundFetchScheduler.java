@@ -18,6 +18,9 @@ import org.jspecify.annotations.Nullable;
  * Admits background loads (read-ahead and warmup) in FIFO order. The number in flight tracks the
  * bandwidth-delay product ({@link AdaptiveConcurrencyLimit}). Foreground loads bypass the
  * scheduler. Thread-safe.
+ *
+ * <p>The wait for {@code download_limit} counts as transfer time, or the read-ahead window would
+ * grow without gain.
  */
 final class BackgroundFetchScheduler {
   /** A small block counts as this much: its cost is the request, not the transfer. */

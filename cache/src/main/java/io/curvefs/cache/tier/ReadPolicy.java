@@ -13,6 +13,10 @@ import java.util.function.LongSupplier;
 /**
  * Decides whether a read fetches a range or the whole block, from the reader's pattern, the state
  * of the tiers and the block's recent misses. Does no I/O of its own. Thread-safe.
+ *
+ * <p>Readers also fetch a whole block that a warmup is about to fetch, or it would be downloaded
+ * twice. Small reads are exempt, and so are warmups with a bandwidth limit, because readers are not
+ * throttled.
  */
 final class ReadPolicy {
   /** Blocks up to this size are always fetched whole. */

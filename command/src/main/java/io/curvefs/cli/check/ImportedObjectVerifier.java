@@ -24,6 +24,9 @@ import java.util.concurrent.ConcurrentHashMap;
  * Verifies that imported objects can still be read. Listings confirm most objects, and a
  * conditional GET decides for the others. Not thread-safe; single use.
  *
+ * <p>A listing is abandoned if it has far more keys than there are imported objects, so a few files
+ * from a huge bucket cost a few GETs.
+ *
  * @param <F> identifies a file
  */
 public final class ImportedObjectVerifier<F> {

@@ -24,6 +24,8 @@ import java.util.UUID;
  *
  * <p>A mount connects only to registered sources, so new settings are registered under a temporary
  * prefix. No file refers to that prefix, so a failed check cannot affect readers or other imports.
+ *
+ * <p>Any local user can start the check, so the mount also demands the source's nonce.
  */
 final class MountReadCheck implements TreeJobRunner.Listener, AutoCloseable {
   private final AdminClient client;

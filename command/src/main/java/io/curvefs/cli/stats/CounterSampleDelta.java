@@ -5,6 +5,9 @@ import java.util.Map;
 /**
  * The change between two samples of counters.
  *
+ * <p>A remount is detected by the start time of the process, because a new mount may already have
+ * counted more than the old one.
+ *
  * @param before the earlier values, by {@code name{tag=value}}
  * @param after the later values
  * @param seconds the time between them, greater than 0

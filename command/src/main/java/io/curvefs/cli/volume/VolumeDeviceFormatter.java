@@ -28,6 +28,8 @@ import java.util.function.Predicate;
 /**
  * Formats devices as volumes of a file system. All devices are checked before the first is written.
  * Formatting can be rolled back until the volumes are registered with the file system.
+ *
+ * <p>At most one of two concurrent commands keeps a device.
  */
 final class VolumeDeviceFormatter implements AutoCloseable {
   /** The minimum size: a header and one full block group. */

@@ -30,6 +30,9 @@ import org.junit.jupiter.params.provider.MethodSource;
  * large enough, through each disturbance. Contents are compared by checksum each time.
  *
  * <p>{@code -Dcurvefs.test.entries=1000000} has it take hours, and directories of that size.
+ *
+ * <p>With {@code -Dcurvefs.test.metaservers=1} and an empty {@code -Dcurvefs.test.java-flags=},
+ * that run takes an hour and a half. Three metaservers would triple the time to create the files.
  */
 @Tag("long")
 class WarmupMatrixTest {

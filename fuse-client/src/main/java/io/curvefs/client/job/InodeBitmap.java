@@ -7,6 +7,9 @@ import java.util.Map;
 /**
  * A set of inode ids, as a sparse bitmap: inodes that are created together have consecutive ids.
  * Thread-safe.
+ *
+ * <p>A warmup can use a bounded set. An import needs an exact one, because it deletes what the set
+ * lacks.
  */
 public final class InodeBitmap {
   private final Map<Long, Long> words = new HashMap<>();

@@ -11,6 +11,9 @@ import java.util.concurrent.locks.LockSupport;
  * Tells the supervisor that the JVM runs, has no deadlock and is not thrashing. Uses no server,
  * disk, log or lock of the mount, so heartbeats continue through every outage. Confined to its
  * thread.
+ *
+ * <p>The supervisor counts its own read timeouts instead of reading a clock, so a freeze of both
+ * processes is no hang. A request that waits forever without a cycle of locks is not detected.
  */
 final class WorkerHeartbeat {
   /** The supervisor counts only whole seconds of silence, which it also needs in an upgrade. */

@@ -32,6 +32,9 @@ import org.slf4j.LoggerFactory;
  * The locks that processes on this host hold on one file. Locks also order visibility between
  * hosts: written data is committed before a lock is released, and the next holder has no older data
  * in any cache. Thread-safe; the monitor is held during requests to keep them in order.
+ *
+ * <p>FUSE does not distinguish open file description locks from process locks, so an owner's locks
+ * are released with the handle that the owner used last.
  */
 final class HostFileLocks {
   private static final Logger log = LoggerFactory.getLogger(HostFileLocks.class);

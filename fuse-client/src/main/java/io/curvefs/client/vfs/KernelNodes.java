@@ -31,6 +31,12 @@ import org.jspecify.annotations.Nullable;
  * that another host has moved therefore gets a further node, whose id is the inode id with an
  * <i>alias number</i> in the upper bits. Its earlier nodes stay valid for the processes that use
  * them. Thread-safe; a lookup of a known directory takes no lock.
+ *
+ * <p>Invalidating the old dentry instead would need a lock that a rename of that directory may
+ * hold. Returning the old node first would let the kernel move working directories along, but it
+ * does not report whether that succeeded. If the kernel still has a directory that the table has
+ * evicted, and another host moves it, {@code rename} fails with ESTALE until a {@code stat} of the
+ * new path.
  */
 public final class KernelNodes {
   /** The node of the mount's root, whichever directory that is. */

@@ -34,6 +34,11 @@ import java.util.concurrent.atomic.AtomicLong;
  * Linux walks the path again, but only once. Each ESTALE therefore starts a <i>retry period</i>, in
  * which names without a lease keep their inode available briefly. If the retry fails too, it gets
  * ENOENT, as it would on a local file system. Thread-safe.
+ *
+ * <p>Linux does not retry {@code fstat}, or the last lookup of a call that creates a name, so in a
+ * removed directory those get a link count of 0 and ENOENT. A retry can still fail with ESTALE if
+ * the name has become a symbolic link or a special file, or if the mount cannot see the groups that
+ * would grant access.
  */
 public final class NameResolver {
   /** Long enough for a path walk on a slow cluster. */

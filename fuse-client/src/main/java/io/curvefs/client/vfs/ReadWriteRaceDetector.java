@@ -12,6 +12,9 @@ import java.util.Deque;
  * has been served. The kernel would then keep the old content, or zeros in place of appended data.
  * Requests are numbered in the order in which the kernel sends them, which reveals such a read.
  * Thread-safe.
+ *
+ * <p>After such a read, the file's pages are invalidated before the reply to the write. The write
+ * may hold the lock of one of them, so that wait has a timeout, which is counted and logged.
  */
 public final class ReadWriteRaceDetector {
   /** Beyond this, the oldest reads are merged, which can only cause a needless invalidation. */

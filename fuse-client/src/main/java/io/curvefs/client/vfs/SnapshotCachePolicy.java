@@ -22,6 +22,10 @@ import java.util.List;
  * permissions of a directory before it resolves any name in it, even a cached one. Once a deletion
  * has returned, that check sends a GETATTR, which fails. No cached name is therefore reachable,
  * even from a working directory inside the snapshot. Thread-safe.
+ *
+ * <p>Invalidating the names at a deletion would not reach a mount that is partitioned or whose
+ * worker is down. The ordinary rules apply while a snapshot is being built, and to a directory that
+ * is the root of the mount, whose GETATTR succeeds even during an outage.
  */
 public final class SnapshotCachePolicy {
   public static final Duration TIMEOUT = Duration.ofHours(1);

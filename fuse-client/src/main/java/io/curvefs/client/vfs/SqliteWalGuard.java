@@ -24,6 +24,9 @@ import org.slf4j.LoggerFactory;
  * <p>Such a connection holds SQLite's SHARED lock on the database file from before it opens the WAL
  * until after it has closed it. Invariant: while a process holds that lock, its mount holds the
  * <em>guard lock</em> on the same file, exclusively if the process may write. Thread-safe.
+ *
+ * <p>Denying a lock on the {@code -shm} file would be too late. SQLite has opened the WAL by then,
+ * ignores its busy timeout, and fails with "locking protocol" after 10 s.
  */
 final class SqliteWalGuard {
   private static final Logger log = LoggerFactory.getLogger(SqliteWalGuard.class);

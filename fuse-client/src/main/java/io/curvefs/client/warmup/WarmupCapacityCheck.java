@@ -10,6 +10,10 @@ import java.util.StringJoiner;
 /**
  * Sums the space that a job's files need, counting hard-linked files once, and compares it with the
  * capacity of the tiers. Not thread-safe.
+ *
+ * <p>The sum is an estimate. It omits the tiers' overhead, and the pending data of concurrent jobs,
+ * which may be warming the same files. Beyond about six million files, a file counts once per hard
+ * link.
  */
 final class WarmupCapacityCheck {
   private final WarmupJobRequest request;

@@ -28,6 +28,11 @@ import tools.jackson.databind.json.JsonMapper;
  * {@code <id>.list} the paths; both are fsynced before a job is acknowledged. Per-file results are
  * kept for queries after the job has ended; a resumed job rewrites them. Only one process may use
  * the store at a time.
+ *
+ * <p>A {@code .job} file is a header with a version and a CRC32C, followed by a {@code
+ * SavedWarmupJob} as JSON. The paths in a {@code .list} start at the request's subtree if it has
+ * one. The {@code .failed} and {@code .skipped} files list those outcomes, and {@code next} has the
+ * next job id.
  */
 final class WarmupJobStore implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(WarmupJobStore.class);

@@ -36,6 +36,9 @@ import tools.jackson.databind.json.JsonMapper;
  *
  * The kernel rejects setxattr on a read-only mount. There, getting {@code say.VERB.VALUE}, with the
  * value in URL-safe Base64, is equivalent to setting VERB.
+ *
+ * <p>Commands use the system prefix, for which the kernel checks no permission on the inode, and
+ * fall back to the other if the mount is older.
  */
 public final class WarmupProtocol {
   public static final String PREFIX = "curvefs.warmup.";

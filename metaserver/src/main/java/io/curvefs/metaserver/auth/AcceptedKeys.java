@@ -12,6 +12,9 @@ import java.util.stream.Stream;
 /**
  * The keys that a metaserver accepts: the cluster key and, during a rotation, the staged or the
  * previous one. Immutable.
+ *
+ * <p>A server with two keys presents the older one unless it is asked for the other, as earlier
+ * releases expect.
  */
 final class AcceptedKeys {
   /** What a key is good for. */

@@ -16,6 +16,9 @@ import java.util.function.Supplier;
  * <p>To bound the memory, a transaction also counts as committed if it is far older than one that
  * has, or from an earlier term of the same home. That is safe, because a refused PREPARE only makes
  * the driver start a new transaction. Thread-safe.
+ *
+ * <p>A replica does not know the commits from before the replica's start, which no message in
+ * flight can follow, and those that it skipped by installing a Raft snapshot.
  */
 public final class CommittedTransactions {
   static final int WINDOW = 1 << 14;

@@ -17,7 +17,12 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
-/** A leader's upload queues, one for each file system, and their budget. Thread-safe. */
+/**
+ * A leader's upload queues, one for each file system, and their budget. Thread-safe.
+ *
+ * <p>After a failed upload or a leader change with a backlog, commits are declined until one PUT
+ * has succeeded. An empty queue accepts one commit as a probe.
+ */
 public final class InlineUploadQueues {
   /** The budget of one file system in one group. */
   public static final long BYTES_MAX = 32L << 20;

@@ -32,6 +32,9 @@ import org.slf4j.LoggerFactory;
 /**
  * Transfers the leadership of this server's groups to other members: one group on command, or all
  * groups before shutdown. Thread-safe.
+ *
+ * <p>Leadership goes only to a member that has applied the log, because any other could not serve
+ * yet.
  */
 public final class LeadershipTransfer {
   private static final Logger log = LoggerFactory.getLogger(LeadershipTransfer.class);

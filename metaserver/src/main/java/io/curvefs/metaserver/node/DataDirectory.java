@@ -37,6 +37,16 @@ import org.slf4j.LoggerFactory;
  * A metaserver's data directory. Only one process may use it at a time, and once a file system has
  * been created it can never be used by another server or cluster. Holds {@code
  * identity.properties}, {@code groups/N/} and {@code groups/log/}. Thread-safe.
+ *
+ * <p>Besides those, the directory has {@code lock}, and {@code restored/} with {@code
+ * restored.properties} and one RocksDB per group, from a restore or rebuild until the first start.
+ * A rebuild prepares that as {@code rebuilding/}. A group's directory has {@code state}, {@code
+ * log}, {@code vote}, {@code snapshot}, {@code members} (the initial members), and {@code joining}
+ * if the replica started empty.
+ *
+ * <p>In {@code identity.properties}, {@code server.id} and {@code cluster.uuid} identify the server
+ * and its cluster. {@code raft.tag} is the prefix of the Raft group names, and {@code raft.name}
+ * this server's name in Raft configurations. The constants below describe the other keys.
  */
 public final class DataDirectory implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(DataDirectory.class);

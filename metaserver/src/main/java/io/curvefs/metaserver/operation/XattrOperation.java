@@ -12,7 +12,11 @@ import io.curvefs.proto.Xattr;
 import java.util.ArrayList;
 import java.util.List;
 
-/** setxattr(2) and removexattr(2). Whether the attribute exists is a condition of the effect. */
+/**
+ * setxattr(2) and removexattr(2). Whether the attribute exists is a condition of the effect.
+ *
+ * <p>Concurrent additions can exceed the limit on the number of attributes by a few.
+ */
 final class XattrOperation {
   /** XATTR_NAME_MAX and XATTR_SIZE_MAX of Linux. */
   private static final int NAME_BYTES_MAX = 255;

@@ -38,6 +38,11 @@ import org.slf4j.LoggerFactory;
  * Stores the logs of all Raft groups of a process in one RocksDB, identified by number, so that
  * concurrent writes of several groups share one fsync. Every change is durable when the method
  * returns, even across a power loss. Thread-safe, with one writer per log.
+ *
+ * <p>With 24 groups and 64 clients, creates reach 0.75 to 0.87 of the rate of one group. With a
+ * RocksDB for each group they reach 0.6 to 0.7, and write twice the bytes ({@code bench/run
+ * raft-groups}). With 24 logs of 10 MB the store takes up to 0.7 GB, and longer logs have the same
+ * overhead.
  */
 final class SharedRaftLogStore implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(SharedRaftLogStore.class);

@@ -9,6 +9,10 @@ import java.time.Duration;
  * <p>Invariant: no period exceeds its default. A new leader assumes the default for everything that
  * earlier leaders granted, so the servers of a cluster need not agree on the periods.
  *
+ * <p>The hidden options {@code --session-lease-millis}, {@code --metadata-lease-millis} and {@code
+ * --lease-cooldown-millis} of the metaserver shorten the periods, and the system property {@code
+ * curvefs.orphan_retention_seconds} the retention.
+ *
  * @param session how long a session lasts without a heartbeat
  * @param metadata how long a metadata lease lasts after the request that renews it
  * @param cooldown how long a changed inode is not leased, because it is likely to change again

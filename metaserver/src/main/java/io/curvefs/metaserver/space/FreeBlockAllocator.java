@@ -34,6 +34,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>If a pool is restricted to some of its volumes, allocations and counts cover only those
  * volumes.
+ *
+ * <p>A partly free block group takes 4.2 KiB of the heap, and a full or empty one about 250 bytes.
  */
 public final class FreeBlockAllocator {
   private static final Logger log = LoggerFactory.getLogger(FreeBlockAllocator.class);

@@ -10,6 +10,14 @@ import java.util.List;
  * Pure functions on a file's per-journal high-water marks, which record the committed blocks of
  * each mount's write-back journal. They ensure that a block is committed only once, despite lost
  * responses, mount crashes or later changes to the file.
+ *
+ * <p>A truncation to zero raises the mark over the blocks that it drops. So does committing a block
+ * that bypassed the journal, because a failed disk may later present blocks that it never
+ * acknowledged.
+ *
+ * <p>An inode keeps the marks of only a few writers, because a mark is needed for milliseconds or,
+ * after a disk failure, until the next mount. A block whose mark was displaced, or that predates
+ * writer ids, is committed a second time if its slices have since been truncated or compacted away.
  */
 public final class JournalCommitWatermarks {
   /** Maximum number of journals tracked per file. The one that wrote least recently is evicted. */

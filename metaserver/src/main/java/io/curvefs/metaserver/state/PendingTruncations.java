@@ -8,6 +8,12 @@ import java.util.List;
 /**
  * Pure functions on pending truncations: chunks that were removed from a file but whose rows still
  * exist. See {@link io.curvefs.proto.Inode#getCutsList}.
+ *
+ * <p>A truncation takes effect at once, but one log entry frees a bounded number of extents. The
+ * rest is recorded in the inode as a cut, a range of chunks and a log index, and counts as
+ * allocated until it is freed in the background. A write to a hidden chunk first frees the old
+ * extents, and numbers the new row with its own log index, so that the earlier cut neither hides
+ * nor frees the new data. An operation that would exceed the number of cuts waits.
  */
 public final class PendingTruncations {
   /** Maximum number of pending truncations per file. */

@@ -14,6 +14,9 @@ import io.curvefs.proto.Trashed;
  * an inode in the trash is marked as trashed, has no links, is indexed by its last name and by its
  * removal time, and is included in its partition's counters. It leaves the trash by being restored
  * or by becoming an orphan.
+ *
+ * <p>The request's {@code Deleter} is stored as a whole message, so a replica that does not know
+ * the field writes the same row.
  */
 record TrashTable(WriteSet rows, int fileSystem, InodeRowUpdater inodes) {
   private static final byte[] EMPTY_VALUE = new byte[0];

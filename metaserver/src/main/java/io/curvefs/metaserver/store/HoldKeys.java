@@ -2,7 +2,12 @@ package io.curvefs.metaserver.store;
 
 import java.nio.ByteBuffer;
 
-/** The part of {@link RowKeys} for holds and the objects that they retain. */
+/**
+ * The part of {@link RowKeys} for holds and the objects that they retain.
+ *
+ * <p>Table 0x66 has the retained blocks by file system, hold and slice, and 0x67 the sum of their
+ * bytes by file system and hold. Table 0xAD, in group 0, has the filter of each complete backup.
+ */
 public final class HoldKeys {
   private HoldKeys() {}
 

@@ -48,6 +48,8 @@ import org.slf4j.LoggerFactory;
  * is returned, and a duplicate request to end loans does not affect loans made or renewed after it
  * was sent. A borrower's operations on one file system are serialized, because a loan in flight is
  * indistinguishable from a lost one. Never blocks. Thread-safe.
+ *
+ * <p>Filling a nearly full volume takes several loans of a few MiB.
  */
 public final class SpaceBorrower {
   private static final Logger log = LoggerFactory.getLogger(SpaceBorrower.class);

@@ -11,6 +11,8 @@ import java.util.HexFormat;
 /**
  * Builds the minimal X.509 certificate (RFC 5280, version 1) that TLS accepts. It only wraps a
  * public key that peers identify by fingerprint; its name and dates are never checked.
+ *
+ * <p>Java has no public API for this, and a library would have to be loaded by every command.
  */
 final class SelfSignedCertificate {
   private static final int SEQUENCE = 0x30;

@@ -30,6 +30,8 @@ import software.amazon.awssdk.services.s3.model.S3Error;
  * batch, and all keys on a store that does not support batch deletes, are deleted individually and
  * in parallel, each with its own retries and a specific error. Every attempt, including a retry,
  * stays within the {@link DeletionLimiter}.
+ *
+ * <p>A batch carries Content-MD5, because some stores require it.
  */
 final class BatchDeleter {
 

@@ -19,6 +19,9 @@ import org.jspecify.annotations.Nullable;
  * Decides when each put is sent. Small and large puts have separate lanes, so that a log's fsync
  * does not wait behind the blocks of a checkpoint. Each lane sends in FIFO order, within a window
  * that tracks the bandwidth-delay product. Thread-safe; invokes puts without holding its lock.
+ *
+ * <p>The window does not grow with the write buffer: more puts would slow {@code close}, and would
+ * time each other out on a slow link.
  */
 final class PutQueue {
   /** The unit of the windows. */

@@ -29,6 +29,9 @@ import software.amazon.awssdk.services.s3.model.HeadObjectResponse;
  *
  * <p>Thread-safe. Calls are retried; futures fail with {@link ObjectStoreException}. The buffers of
  * an upload must stay unchanged until its future completes.
+ *
+ * <p>Uploads and their completion have separate clients, so that an interrupted export can close
+ * those and still abort its uploads.
  */
 public final class S3TargetBucket implements AutoCloseable {
   /** S3's limit for one object. */

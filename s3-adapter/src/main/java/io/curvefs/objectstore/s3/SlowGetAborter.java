@@ -12,6 +12,8 @@ import java.util.function.LongSupplier;
 /**
  * Aborts GETs that take far longer than recent ones of similar size, so that their callers can
  * re-issue them. Thread-safe.
+ *
+ * <p>A slow GET is not hedged, because a parallel request would need another thread and buffer.
  */
 final class SlowGetAborter {
   /** Shorter delays are as likely to come from this host as from the store. */

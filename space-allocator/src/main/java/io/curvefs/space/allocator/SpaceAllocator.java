@@ -30,12 +30,16 @@ import org.jspecify.annotations.Nullable;
  *       ranges.
  * </ul>
  *
- * <p>It does not use next fit, which fragments one long run after another;
- * docs/internals/volumes.md has the measurements.
+ * <p>It does not use next fit, which fragments one long run after another; {@code AgeingTest} has
+ * the measurements.
  *
  * <p>Deterministic: the same calls give the same results. Its state is not persisted: it is rebuilt
  * from the stored bitmaps, and stays correct as long as every change is applied to it. Not
  * thread-safe.
+ *
+ * <p>Larger requests reduce fragmentation more than anything else, so a write-out takes all its
+ * blocks at once. The allocator keeps only upper bounds on free runs, because an index of them
+ * would cost memory and an update for every hole.
  */
 public final class SpaceAllocator {
   /** The largest request that counts as small; requests of 1 MiB or more are large. */

@@ -3,7 +3,23 @@ package io.curvefs.e2e.volume.crash;
 import java.util.LinkedHashMap;
 import java.util.Map;
 
-/** Results of the crash test, as text or JSON. */
+/**
+ * Results of the crash test, as text or JSON.
+ *
+ * <p>{@code leaked_blocks} and {@code double_allocated_blocks} are the most blocks that one check
+ * found used without an owner, or with two owners or owned but free. {@code wrong_bytes} is data
+ * that differed from the model; a missing or unexpected file counts as at least one byte. {@code
+ * unsound_checks} counts the runs of fsck that reported a problem, and {@code
+ * free_blocks_when_full} is the most blocks that were free when no file could grow. The run fails
+ * if any of these is not 0, or if {@code backing_bytes_freed} is less than half of {@code
+ * deleted_bytes}.
+ *
+ * <p>A check follows each of the {@code kills}, and {@code fault_points} counts those at each
+ * {@code CrashPoint}. {@code truncate_call_seconds} is the time until the truncation of the sparse
+ * file returned. {@code truncate_seconds}, which includes the quarantine, and {@code
+ * truncate_entries} are the time and the Raft entries until its blocks were free. The other keys
+ * count operations or repeat the parameters.
+ */
 public record CrashTestReport(
     CrashTestOptions options,
     CrashTestCounters findings,
@@ -17,7 +33,7 @@ public record CrashTestReport(
     return findings.hasErrors();
   }
 
-  /** The JSON output. Its keys are stable; docs/internals/volumes.md explains them. */
+  /** The JSON output. Its keys are stable; the class comment explains them. */
   public Map<String, Object> values() {
     Map<String, Object> values = new LinkedHashMap<>();
     values.put("leaked_blocks", findings.leakedBlocks.get());

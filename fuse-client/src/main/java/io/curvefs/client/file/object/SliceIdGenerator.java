@@ -14,6 +14,8 @@ import io.curvefs.id.SliceId;
  * metaservers run an older version, or if more than one session per second was created. A worker
  * continues the counter of its predecessor, whose session it resumes. Each cycle through the
  * counter's values uses other sessions, so no ID repeats. Thread-safe.
+ *
+ * <p>From the second cycle on, {@code curvefs clients} therefore lists the mount twice.
  */
 public final class SliceIdGenerator {
   /** The number of counter values; 0 is not used. */

@@ -43,6 +43,10 @@ import org.slf4j.LoggerFactory;
  * writers. The metaserver applies a merge only if the chunk still starts with the extents that were
  * read, which makes it safe against any concurrent change. Nothing depends on a file staying open.
  * Thread-safe.
+ *
+ * <p>The file's next commit waits for a merge, so appends cannot outrun it. After an inline commit
+ * the writer must not wait for the store, so a small merge is inline too, and any other runs in the
+ * background. Chunks with imported data are left to the metaserver.
  */
 public final class TailMerger {
   private static final Logger log = LoggerFactory.getLogger(TailMerger.class);

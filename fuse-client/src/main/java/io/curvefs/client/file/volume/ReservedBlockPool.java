@@ -24,6 +24,11 @@ import org.jspecify.annotations.Nullable;
  * first earmarks blocks, so that write(2) itself reports a full volume, takes them at write-out,
  * and returns any it does not need. Blocks are reserved ahead, in batches that grow with the rate
  * of use, so that streaming writes do not wait for a request. Thread-safe.
+ *
+ * <p>When space is scarce, a write requests all its blocks at once and none in advance, so a 0.7
+ * MiB file costs 2 log entries instead of 14. It halves a request that gets nothing, so a large
+ * write takes the last blocks and returns a short count. Without SPACE_HELD_OPEN, every writer that
+ * had recently closed a file would have to retry for a second before it failed.
  */
 final class ReservedBlockPool {
   /** Minimum reservation: 1 MiB. */

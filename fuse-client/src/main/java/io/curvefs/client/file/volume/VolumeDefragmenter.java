@@ -18,6 +18,10 @@ import java.util.function.LongSupplier;
 /**
  * Defragments closed files by moving their blocks into fewer extents. Holds the resources shared by
  * all files, and processes one file at a time.
+ *
+ * <p>Defragmentation does not empty block groups, because loans reach scattered free space. The
+ * table of open files errs on the side of open, after a close and after a leader change, so a run
+ * may skip an unused file.
  */
 public final class VolumeDefragmenter implements AutoCloseable {
   private static final int TRANSFER_THREADS = 4;

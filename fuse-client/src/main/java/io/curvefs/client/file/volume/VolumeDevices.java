@@ -31,6 +31,9 @@ import org.slf4j.LoggerFactory;
 /**
  * The file system's volumes that this mount can reach. A failing volume is reopened if that helps:
  * its address may have changed, or its disk may have been detached and reattached. Thread-safe.
+ *
+ * <p>The mount gets blocks only on volumes that it has opened, and starts to use an added volume a
+ * few seconds late unless it needs the space. Accessing data on any other volume fails with EIO.
  */
 final class VolumeDevices implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(VolumeDevices.class);

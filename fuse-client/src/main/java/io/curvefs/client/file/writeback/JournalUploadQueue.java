@@ -41,6 +41,11 @@ import org.slf4j.LoggerFactory;
  * caller is waiting for, then the oldest. A failed upload is retried for the lifetime of the mount.
  * Only a block that can no longer be read from any source is given up: it is set aside and its file
  * is committed without the object, so that readers get an error instead of zeros. Thread-safe.
+ *
+ * <p>After the deadline, writers are slowed but not stopped, because the journal should keep a job
+ * alive during an outage. The default deadline is that of the kernel's dirty pages. A caller that
+ * waits for an upload gets EIO when an attempt for its file fails, or when no upload of any file
+ * has succeeded for the write timeout.
  */
 final class JournalUploadQueue implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(JournalUploadQueue.class);

@@ -41,6 +41,9 @@ import org.slf4j.LoggerFactory;
  * whether a commit from the journal was carried out, that is found out before the next.
  * Write-through uploads and all commit requests are delegated to a {@link BlockUploader}, for which
  * this is the policy. Thread-safe; the file's lock is never held over a request.
+ *
+ * <p>A change of the modification time is journaled. One of the mode or owner is not: if it
+ * precedes the journaling, it reaches the metaserver before close or fsync returns.
  */
 final class JournaledBlockUploader
     implements BlockSink, CommitPolicy, JournalUploadQueue.BlockOwner {

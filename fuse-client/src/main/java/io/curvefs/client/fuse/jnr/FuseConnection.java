@@ -23,6 +23,11 @@ import org.slf4j.LoggerFactory;
  * <p>The supervisor's descriptor is the <i>anchor</i>. A request belongs to the descriptor through
  * which it was read, and fails when that is closed. The worker therefore reads through the anchor,
  * provided that a successor can recover the requests.
+ *
+ * <p>The supervisor does not hold the descriptors of earlier supervisors, so lock waiters that were
+ * read through one of those fail in a crash. If an OPEN or RELEASE is not resent, because the
+ * kernel is too old or the caller was killed, its file can stay open at the metaserver until the
+ * unmount.
  */
 public final class FuseConnection {
   private static final Logger log = LoggerFactory.getLogger(FuseConnection.class);

@@ -12,6 +12,10 @@ import java.nio.ByteOrder;
  * otherwise handles them correctly. This class therefore enlarges the channel's buffer size, has
  * libfuse reply into a pipe, and adds the missing fields before forwarding the reply. See struct
  * fuse_init_in and fuse_init_out of linux/fuse.h.
+ *
+ * <p>Requests of 1 MiB speed up writes to an in-memory volume by 13 to 28 %, and leave reads
+ * unchanged. Listings always have attributes, at 10 to 33 % more CPU time for names alone, or
+ * {@code du} would gain nothing.
  */
 final class FuseInitHandshake {
   /** Requests may have as many pages as the reply specifies, since Linux 4.20. */

@@ -19,6 +19,9 @@ import org.slf4j.LoggerFactory;
 /**
  * Invalidates kernel page cache entries on a dedicated thread. An invalidation waits for in-flight
  * reads of those pages, so it must not occupy the request threads that serve them. Thread-safe.
+ *
+ * <p>With {@code no_open}, stale pages are dropped before newer attributes are returned, or a
+ * timeout is counted and logged.
  */
 final class PageInvalidator implements StalePageListener, AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(PageInvalidator.class);

@@ -23,6 +23,10 @@ import org.slf4j.LoggerFactory;
  * process (FUSE passthrough, see Documentation/filesystems/fuse-passthrough). The kernel requires
  * all concurrent opens of an inode to use the same mode and the same backing file, so the first
  * open decides for the others. Thread-safe.
+ *
+ * <p>Another host's change is therefore seen only after this host's last close. A small file's
+ * backing file is registered again at each open. Keeping it would be 1.3 to 1.8 times as fast, but
+ * the kernel would pin an inode for each file, and evicted files would keep their disk space.
  */
 final class PassthroughFiles {
   private static final Logger log = LoggerFactory.getLogger(PassthroughFiles.class);

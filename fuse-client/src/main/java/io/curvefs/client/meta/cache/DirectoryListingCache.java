@@ -29,6 +29,9 @@ import org.jspecify.annotations.Nullable;
  * listed from the cache until the entry timeout expires. When names are looked up one by one, a
  * page of the listing is prefetched once the lookups have cost about as much as that page.
  * Thread-safe.
+ *
+ * <p>A prefetched listing is not served after this mount has changed the directory, or once a newer
+ * version of it is known.
  */
 public final class DirectoryListingCache {
   /**

@@ -29,6 +29,16 @@ import org.jspecify.annotations.Nullable;
  * <p>A file is two packed records within one size limit: its entry in the {@link
  * DirectoryListingCache}, and its inode in the {@link InodeCache}, which the kernel's requests
  * reach by inode number. This class has the operations that need both. Thread-safe.
+ *
+ * <p>The cache must hold a whole dataset, so a file takes less than 200 bytes, or about 210 plus
+ * its version id if it is imported. A record stores the epoch of its lease. Recalls and this
+ * mount's mutations clear the epoch of exactly the inodes that they name, so writing checkpoints
+ * does not cost a cached dataset its leases.
+ *
+ * <p>An inode that is older than its cached copy is ignored, unless it was requested after that
+ * copy arrived: the metadata was then restored from a backup. A full cache prefetches only the
+ * first page of a directory in which lookups fail. A lookup then also fetches the file's first
+ * chunks, so that a miss costs one request.
  */
 public final class MetadataCache {
   /** The two records of a file with one extent and a name of about 30 bytes. */

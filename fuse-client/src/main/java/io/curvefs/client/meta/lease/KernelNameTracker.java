@@ -15,6 +15,9 @@ import java.util.function.LongSupplier;
  * <p>Invariant: a name is {@linkplain #add added} before its lease is checked, and a recall ends
  * the lease before it reads the deadline. The leader therefore learns of every name that the kernel
  * gets. Thread-safe.
+ *
+ * <p>A pause in pinning covers the whole mount. A rename that replaces a name, as the writer of a
+ * status file does repeatedly, therefore starts none.
  */
 public final class KernelNameTracker {
   /** The longest timeout of a tracked name. Another host's rename may have to wait for it. */

@@ -35,6 +35,9 @@ import org.jspecify.annotations.Nullable;
  * <p>Invariant: a record gets a new epoch only if the leader has leased its inode in that epoch, at
  * a version that the inode already had when the record was read. Versions never repeat, so nothing
  * has changed in between. Skipping a revalidation only causes cache misses. Thread-safe.
+ *
+ * <p>Freeing the blocks of a large truncation keeps a file's version, so a revalidated {@code
+ * st_blocks} stays too high until the inode is fetched again.
  */
 final class CacheRevalidator {
   private static final int SEGMENT_INODES = InodeRanges.SIZE * InodeRanges.PER_REQUEST_MAX;

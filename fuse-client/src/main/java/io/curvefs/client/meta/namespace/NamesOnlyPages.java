@@ -13,6 +13,10 @@ import org.jspecify.annotations.Nullable;
 /**
  * The pages of one directory that were listed without attributes. Detects from the lookups that
  * follow whether the attributes are used after all. Thread-safe.
+ *
+ * <p>A directory of several pages is listed this way if its names cannot be cached, or if it has
+ * changed recently and is listed again and again, like a checkpoint. Its first {@code ls -l} then
+ * costs a few lookups and up to one more request per page.
  */
 final class NamesOnlyPages {
   /** The ranks of a host may look up their own shards without causing a refetch. */

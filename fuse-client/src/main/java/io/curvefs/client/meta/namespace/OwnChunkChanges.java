@@ -29,6 +29,9 @@ import java.util.function.Predicate;
  * Every change to the content advances that version, so a commit that returns the next one was the
  * only change, and a merge that returns the same one met none. In any other case the next open
  * fetches the chunks. Thread-safe.
+ *
+ * <p>Reopening a log for each line costs only the commit. An open for writing is never served by
+ * {@code open_cache} alone, nor on volumes, where the leader may move the blocks of a closed file.
  */
 final class OwnChunkChanges {
   /** Bounds the size of a record, and the time to encode it for each commit. */

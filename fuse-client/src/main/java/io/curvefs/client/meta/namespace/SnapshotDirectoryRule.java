@@ -17,6 +17,9 @@ import java.util.List;
  * directory is outside all snapshots, has a name that ends in {@link #SUFFIX}, and either has the
  * {@link #MARKER} or contains entries of snapshot jobs and otherwise only symbolic links. The
  * second case covers release 0.4, which sets no marker.
+ *
+ * <p>Hiding a snapshot directory leaves its parent's link count unchanged, because find(1) skips
+ * subdirectories only if that is too low.
  */
 public final class SnapshotDirectoryRule {
   public static final String SUFFIX = ".snapshots";

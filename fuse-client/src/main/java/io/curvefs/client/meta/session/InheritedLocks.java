@@ -23,6 +23,9 @@ import java.util.stream.Collectors;
  * Restores the file locks of earlier workers, with their claims and fences, before anything can
  * change a file. Sends a request only for a file that was delegated, or whose lock change was in
  * flight. Thread-safe.
+ *
+ * <p>If a worker dies between a grant and its reply and the session then expires, the resent
+ * request fails with EIO if another host has taken the lock.
  */
 final class InheritedLocks {
   @GuardedBy("this")

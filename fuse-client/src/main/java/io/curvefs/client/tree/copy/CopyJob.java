@@ -24,6 +24,11 @@ import org.jspecify.annotations.Nullable;
  * Creates the entries that {@code curvefs copy} sends. One thread reads them and decides what to
  * do, in their order; uploads and commits run in parallel behind it. A file gets its name only when
  * it is complete. Paths are resolved by inode and never through a symbolic link. Single use.
+ *
+ * <p>No name refers to a partial copy, so comparing size and modification time is enough to resume.
+ * A small file is uploaded first and then created in a batch, and others are written under a
+ * temporary name. The job deletes the objects of cancelled and rejected batches; a killed mount
+ * leaks those of unfinished ones.
  */
 public final class CopyJob {
   // The names of the job's counts.

@@ -35,6 +35,11 @@ import org.jspecify.annotations.Nullable;
  * Makes a directory follow the listing that {@code curvefs import} sends. Pages are independent of
  * each other and are imported in parallel. Files are removed only once the listing is complete.
  * Every batch leaves a valid tree, so the job keeps no state between runs. Single use.
+ *
+ * <p>Pages arrive in any order, and if both {@code a} and {@code a/b} exist, the result must not
+ * depend on it. A new object therefore waits for the end of the job if another key could make a
+ * directory of its name. A replacement is part of a batched create, which is never a transaction,
+ * so an old inode in another Raft group is removed first.
  */
 public final class ImportJob implements TreeJob {
   // The names of the job's counts. OBJECTS counts the entries of the pages that are finished.

@@ -27,6 +27,9 @@ import java.util.function.BiConsumer;
  * are complete and its present state is saved, and a replaced entry is deleted only after it has
  * left the tree and was found in the saved state. A rollback keeps no state, so running it again
  * after a crash finds and applies the remaining changes.
+ *
+ * <p>Before the first exchange, the staging directory is renamed to {@code NAME.replaced}, which no
+ * cleanup removes. From then on the job ignores cancellation.
  */
 public record RollbackJob(TreeServices mount, InodeId snapshot, RollBackTree request)
     implements TreeJob {

@@ -29,6 +29,10 @@ import org.slf4j.LoggerFactory;
  * Expands a cluster that has gained metaservers: creates Raft groups for them, and a partition of
  * every file system in each group, so that new directories are placed there too. If interrupted,
  * the next leader resumes from the tables. Not thread-safe.
+ *
+ * <p>Groups are added while all have leaders, and the cluster has more than three settled servers
+ * and fewer than four groups per server. A new server is not settled at once, because it may be a
+ * replacement.
  */
 public record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
   private static final Logger log = LoggerFactory.getLogger(ClusterExpander.class);

@@ -18,6 +18,10 @@ import java.util.List;
  * Applies changes to memcached clusters, and to the file systems that use them, in the state
  * machine of group 0. Every change that mounts must learn of increments the routing epoch. All
  * changes are idempotent.
+ *
+ * <p>The cluster has one epoch because changes are rare, whereas an epoch per file system would
+ * travel with every heartbeat. A removal carries the version that its caller listed, so a retry
+ * neither fails nor removes a cluster that was registered in the meantime.
  */
 final class CacheClusterChanges {
   private CacheClusterChanges() {}

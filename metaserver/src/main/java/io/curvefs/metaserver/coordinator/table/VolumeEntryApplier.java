@@ -26,6 +26,10 @@ import org.jspecify.annotations.Nullable;
 /**
  * Applies group 0's log entries that change volumes or assign their block groups to Raft groups. A
  * block group has a single row, so it belongs to at most one Raft group.
+ *
+ * <p>The rows are an {@code AssignedBlockGroup} for each assigned address, an empty marker for each
+ * block group that has grown since its Raft group was told its size, and a {@code VolumeAllotment}
+ * for each volume.
  */
 public final class VolumeEntryApplier {
   /** Maximum number of block groups in one change. */

@@ -11,6 +11,9 @@ import java.util.function.LongSupplier;
  * logical unit can be replaced under a session, and a disk under an open descriptor; during the
  * replacement, commands either fail or are not issued. Thread-safe and lock-free: concurrent
  * callers each run the check.
+ *
+ * <p>I/O to the wrong volume fails immediately, because that volume may stay there indefinitely.
+ * The size is not part of the identity, because mounts keep the old size during an expansion.
  */
 public final class DeviceIdentityCheck {
   /** A volume cannot be swapped for another within this time. */

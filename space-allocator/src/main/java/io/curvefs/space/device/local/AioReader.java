@@ -13,6 +13,11 @@ import org.jspecify.annotations.Nullable;
  * Performs small direct I/O reads through kernel AIO, without a handoff to another thread. The
  * caller waits on the kernel itself and can still time out. Reads that the kernel cannot start
  * without blocking are left to {@link BlockingIoPool}. Thread-safe.
+ *
+ * <p>A small read through FUSE takes 3 to 6 context switches, and even a C program on libfuse
+ * reaches only 0.38 to 0.47 of the rate without FUSE. This class saves two switches, and is 1.6
+ * times as fast as a separate thread ({@code FioComparison loop}). One thread for all completions
+ * would gain at most 30 %, and containers forbid io_uring by default.
  */
 final class AioReader {
   /** For larger reads, the cost of a thread handoff is negligible. */

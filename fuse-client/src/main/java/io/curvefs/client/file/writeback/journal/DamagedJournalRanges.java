@@ -20,6 +20,9 @@ import org.slf4j.LoggerFactory;
  * Tracks journal ranges that are corrupt or unreadable. The affected segment may hold the only
  * copy, so it is preserved unchanged, with a note for the operator, until the operator deletes it.
  * Thread-safe.
+ *
+ * <p>The segment is kept as a hard link in {@code damaged/}, which needs no space on a full disk
+ * and no reads from a failing one.
  */
 final class DamagedJournalRanges {
   private static final Logger log = LoggerFactory.getLogger(DamagedJournalRanges.class);

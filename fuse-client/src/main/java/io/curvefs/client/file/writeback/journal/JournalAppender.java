@@ -22,6 +22,9 @@ import org.slf4j.LoggerFactory;
  * Appends records to the journal with group commit: a single thread writes and fsyncs all records
  * that have queued up. Rejects new records while the journal is full or its disk is failing or
  * hung. Thread-safe.
+ *
+ * <p>Every batch is fsynced, whether or not a caller waits, so that a block in the journal is
+ * always durable and its pages are freed early.
  */
 final class JournalAppender {
   private static final Logger log = LoggerFactory.getLogger(JournalAppender.class);

@@ -19,6 +19,10 @@ import org.slf4j.LoggerFactory;
  * Replays the journal left by an earlier mount, from the oldest segment to the newest. In the
  * fsynced part it reads only the records; block data is verified when it is needed. Damaged ranges
  * are set aside, and an unacknowledged tail is truncated. Not thread-safe.
+ *
+ * <p>A {@code JournalBatch} record repeats the description of each synced batch, so one damaged
+ * record loses nothing. It is synced only with the next batch, so a corrupt last batch that lacks
+ * one is truncated as a torn write, unless the disk returned a read error.
  */
 final class JournalRecovery {
   private static final Logger log = LoggerFactory.getLogger(JournalRecovery.class);
