@@ -60,6 +60,7 @@ class LeaderKillTest {
 
   @Test
   @Order(1)
+  @Tag("long")
   void killing_each_server_in_turn_during_copies_loses_nothing() throws Exception {
     awaitReplicas();
     String memcached = "127.0.0.1:1"; // nobody asks it

@@ -72,7 +72,7 @@ class SnapshotConsistencyTest {
   }
 
   @Test
-  @Tag("extended")
+  @Tag("long")
   void every_snapshot_shows_a_state_that_existed() throws Exception {
     snapshotDuringChanges(1);
     deleteEachSide();
