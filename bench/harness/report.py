@@ -122,7 +122,7 @@ class Report:
         left = 30 + 7 * max(map(len, self.rows))
         width, x, y = max(900, left + 560), 16, 66
         parts = [text(16, 24, self.caption()[1])]
-        width = max(width, 32 + 6 * len(self.caption()[1]))
+        width = max(width, 32 + 7 * len(self.caption()[1]))
         for i, system in enumerate(self.systems):
             parts += [bar(x, 40, 13, i), text(x + 18, 51, system)]
             x += 44 + 8 * len(system)
