@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Daemon;
+import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.objectstore.S3Credentials;
@@ -33,6 +34,9 @@ class StoredDataCompatibilityTest {
 
   private static final List<String> WITHOUT_SNAPSHOTS =
       List.of(FIRST_RELEASE, "42136e6f", "01bde676");
+
+  private static final List<String> WITHOUT_SITES =
+      List.of(FIRST_RELEASE, "42136e6f", "01bde676", "494074ab");
 
   // The stored metadata refers to this directory and these ports.
   private static final Path ROOT = Path.of("/var/tmp/curvefs-sample");
@@ -91,6 +95,9 @@ class StoredDataCompatibilityTest {
         if (!WITHOUT_SNAPSHOTS.contains(release)) {
           checkSnapshotsAndAutomaticBackup();
         }
+        if (!WITHOUT_SITES.contains(release)) {
+          checkSiteMovedSourceAndDump();
+        }
         curvefs("umount", work.resolve("train")).ok(); // waits for the journal's upload
         curvefs("umount", work.resolve("fast")).ok();
       } finally {
@@ -139,6 +146,18 @@ class StoredDataCompatibilityTest {
         "sample",
         "--secret-key",
         "sample-secret");
+  }
+
+  private void checkSiteMovedSourceAndDump() {
+    String moved = "http://localhost:" + S3_PORT;
+    assertThat(asAdmin("site", "list", "--fs", "train")).contains("far", moved);
+    assertThat(asAdmin("source", "list", "train")).contains("s3://sample/plain/", moved, "1234");
+    // The sample's own cluster still owns the objects, so another one checks the dump.
+    List<String> load =
+        line(
+            List.of("load", "loaded", ROOT.resolve("train.jsonl"), "--dry-run", "--take-over"),
+            LocalClusterArguments.keys("sample", "sample-secret"));
+    assertThat(SharedCluster.get().run(load).ok().out()).contains("21 files");
   }
 
   private Path mountAndCompare(String name, String... more) throws IOException {
