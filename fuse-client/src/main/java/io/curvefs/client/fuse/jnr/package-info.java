@@ -1,6 +1,6 @@
 /**
- * The FUSE front end, built on jnr-fuse and the inode-based (low-level) API of libfuse 2. No other
- * package depends on libfuse.
+ * The FUSE front end, which binds the inode-based (low-level) API of libfuse 2 through jnr-ffi. It
+ * takes only struct layouts from jnr-fuse. No other package depends on libfuse.
  */
 @NullMarked
 package io.curvefs.client.fuse.jnr;
