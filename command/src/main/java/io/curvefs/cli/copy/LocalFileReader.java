@@ -5,6 +5,7 @@ import io.curvefs.cli.copy.CopySource.UnreadableFileException;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
 import java.io.IOException;
@@ -24,6 +25,9 @@ final class LocalFileReader implements AutoCloseable {
   private final Inode inode;
   private final FileChannel channel;
 
+  /** Read after the open, which changes it if it makes a mount write back mapped pages. */
+  private @Nullable Timestamp mtime;
+
   /** A second descriptor for lseek(2), which Java lacks; negative if holes are read as zeros. */
   private int seeker = -1;
 
@@ -33,7 +37,7 @@ final class LocalFileReader implements AutoCloseable {
   /**
    * Opens a file.
    *
-   * @param inode the attributes that it must still have once it is read
+   * @param inode has the length that it must still have once it is read
    */
   LocalFileReader(Path path, Inode inode) throws UnreadableFileException {
     this.path = path;
@@ -57,12 +61,15 @@ final class LocalFileReader implements AutoCloseable {
   /** See {@link CopySource#read}. */
   @Nullable Segment read(byte[] buffer) throws UnreadableFileException {
     try {
+      if (mtime == null) {
+        mtime = LocalInodes.read(path).getMtime();
+      }
       if (position == dataEnd && position < inode.getLength()) {
         seekData();
       }
       if (position == inode.getLength()) {
         Inode now = LocalInodes.read(path);
-        requireUnchanged(now.getLength() == position && now.getMtime().equals(inode.getMtime()));
+        requireUnchanged(now.getLength() == position && now.getMtime().equals(mtime));
         return null;
       }
       Segment segment = new Segment(position, (int) Math.min(buffer.length, dataEnd - position));

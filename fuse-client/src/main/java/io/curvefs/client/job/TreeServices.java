@@ -46,11 +46,11 @@ public interface TreeServices {
    */
   CompletableFuture<Void> upload(InlineBlock block) throws IOException;
 
-  /** Blocks until the data that this process wrote to a file is committed. */
+  /** Blocks until the data written to a file through this mount, or its mappings, is committed. */
   void drain(InodeId file) throws IOException;
 
   /**
-   * Blocks until all data that this process wrote so far is committed.
+   * As {@link #drain}, for all files.
    *
    * @return the error message of each file that could not be written
    */

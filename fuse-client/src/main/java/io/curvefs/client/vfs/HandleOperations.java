@@ -53,6 +53,7 @@ public final class HandleOperations {
   public OpenResult open(InodeId inode, OpenMode access) throws ErrorCodeException {
     if (access == OpenMode.READ) {
       staleReads.beforeOpen(inode);
+      writeBackIfSparse(inode);
     } else {
       options.requireWritable();
     }
@@ -74,10 +75,27 @@ public final class HandleOperations {
     return new OpenResult(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
   }
 
+  /**
+   * Fetches the dirty pages that may lie in a file's holes. Leaving that to lseek(2) is too late
+   * for tar(1), which takes a file without blocks for zeros, and fails if the times change as it
+   * reads.
+   */
+  private void writeBackIfSparse(InodeId inode) {
+    Attributes last = files.mayBeMapped(inode) ? namespace.lastCached(inode) : null;
+    if (last != null && last.allocated() < last.length()) {
+      files.writeBackPages(inode);
+    }
+  }
+
   /** Call it before the reply to an open, with an action that invalidates the file's attributes. */
   public void refreshLength(long handle, Runnable invalidate) throws ErrorCodeException {
     OpenFiles.FileHandle open = files.get(handle);
     kernelCache.refreshLength(open.data.inode(), open.version, invalidate);
+  }
+
+  /** Records that a handle is open for reading and writing, as a shared, writable mapping needs. */
+  public void allowMapping(long handle) throws ErrorCodeException {
+    files.get(handle).allowMapping();
   }
 
   /** Keeps the length that a handle was opened with, while the kernel reads a backing file. */

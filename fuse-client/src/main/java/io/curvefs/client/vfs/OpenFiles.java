@@ -27,6 +27,8 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
+import java.util.function.Consumer;
+import java.util.function.LongSupplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -46,6 +48,8 @@ final class OpenFiles {
   private final Set<InodeId> writtenBeforeRestart = new HashSet<>();
 
   private volatile @Nullable OpenListener listener;
+
+  private volatile Consumer<InodeId> pageWriteBack = inode -> {};
 
   /** Set before the final flush of the mount. */
   private volatile boolean refusesWrites;
@@ -81,8 +85,14 @@ final class OpenFiles {
     final StaleLengthGuard staleLength = new StaleLengthGuard();
     final ReadWriteRaceDetector races = new ReadWriteRaceDetector();
 
-    SharedFileState(FileIo data) {
+    /** Handles that allow a shared, writable mapping. The kernel does not report mmap(2). */
+    final Set<FileHandle> mappable = ConcurrentHashMap.newKeySet();
+
+    final MappedWriteCommitter mappedWrites;
+
+    SharedFileState(FileIo data, LongSupplier nanoTime) {
       this.data = data;
+      this.mappedWrites = new MappedWriteCommitter(nanoTime);
     }
   }
 
@@ -223,6 +233,14 @@ final class OpenFiles {
       return file.races;
     }
 
+    void allowMapping() {
+      file.mappable.add(this);
+    }
+
+    MappedWriteCommitter mappedWrites() {
+      return file.mappedWrites;
+    }
+
     void onAppended(long kernelLength, long length) {
       if (saved != null) {
         file.staleLength.onAppended(saved, kernelLength, length);
@@ -278,6 +296,7 @@ final class OpenFiles {
         return; // a reader neither waits for the data of writers nor gets their errors
       }
       TierTrace.current().served(ServiceTier.WRITES, 0);
+      file.mappedWrites.onDescriptorClosed();
       boolean wrote = written.getAndSet(false);
       try {
         flush(wrote ? () -> data.flushOnClose(writesSince.get()) : data::flush);
@@ -319,6 +338,10 @@ final class OpenFiles {
     if (saved.hasWritten()) {
       shared.writers.add(handle);
     }
+    if (saved.isWritable()) { // the record has neither fact, so both are assumed
+      handle.allowMapping();
+      shared.mappedWrites.onDescriptorClosed();
+    }
     if (saved.hasWritten() || saved.hasLostData()) {
       writtenBeforeRestart.add(saved.inode());
     }
@@ -329,7 +352,9 @@ final class OpenFiles {
     Map<InodeId, SharedFileState> files = stripes.of(inode);
     synchronized (files) {
       SharedFileState shared =
-          files.computeIfAbsent(inode, id -> new SharedFileState(data.open(id)));
+          files.computeIfAbsent(
+              inode,
+              id -> new SharedFileState(data.open(id), namespace.meta().scheduler()::nanoTime));
       shared.handles++;
       kernelCache.lengths().add(inode);
       shared.generation = Math.max(shared.generation, generation);
@@ -519,6 +544,35 @@ final class OpenFiles {
     }
   }
 
+  /** See {@link Vfs#setPageWriteBack}. */
+  void setPageWriteBack(Consumer<InodeId> writeBack) {
+    pageWriteBack = writeBack;
+  }
+
+  /** Whether the kernel may have dirty pages of a file, which only a mapping causes. */
+  boolean mayBeMapped(InodeId inode) {
+    Map<InodeId, SharedFileState> files = stripes.of(inode);
+    synchronized (files) {
+      SharedFileState file = files.get(inode);
+      return file != null && !file.mappable.isEmpty();
+    }
+  }
+
+  /** Returns the files that {@link #mayBeMapped}. */
+  List<InodeId> mappableFiles() {
+    return allFiles().stream()
+        .filter(file -> !file.mappable.isEmpty())
+        .map(file -> file.data.inode())
+        .toList();
+  }
+
+  /** Blocks until the kernel has sent what was written through the mappings of a file. */
+  void writeBackPages(InodeId inode) {
+    if (mayBeMapped(inode)) {
+      pageWriteBack.accept(inode);
+    }
+  }
+
   /**
    * As {@link #drain}, before a file gets a new name. Also fails while a writer whose data was
    * dropped has the file open.
@@ -530,6 +584,7 @@ final class OpenFiles {
       shared = files.get(inode);
     }
     List<FileHandle> writers = shared == null ? List.of() : List.copyOf(shared.writers);
+    writeBackPages(inode);
     drain(inode);
     for (FileHandle writer : writers) {
       writer.throwIfDataDropped();
@@ -594,6 +649,7 @@ final class OpenFiles {
       released.file.staleLength.onReleased(released.saved);
       released.saved.remove();
     }
+    released.file.mappable.remove(released);
     InodeId inode = released.data.inode();
     try {
       if (!released.closeFailed && released.data.isDirty()) {

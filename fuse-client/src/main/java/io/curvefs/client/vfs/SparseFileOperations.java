@@ -210,7 +210,8 @@ public final class SparseFileOperations {
   }
 
   /**
-   * Implements lseek(2) with SEEK_HOLE or SEEK_DATA. Commits this mount's dirty data first.
+   * Implements lseek(2) with SEEK_HOLE or SEEK_DATA. Commits this mount's dirty data first, and
+   * that of mappings before it reports a hole.
    *
    * @throws ErrorCodeException ENXIO at or past the end of the file, or if SEEK_DATA finds no more
    *     data
@@ -219,10 +220,19 @@ public final class SparseFileOperations {
     if (offset < 0 || offset >= ChunkLayout.FILE_BYTES_MAX) {
       throw new ErrorCodeException(ErrorCode.ENXIO);
     }
+    return seek(inode, offset, toHole, files.mayBeMapped(inode));
+  }
+
+  private long seek(InodeId inode, long offset, boolean toHole, boolean mayHaveDirtyPages)
+      throws IOException {
     files.drain(inode);
     HoleScanner holes = new HoleScanner(namespace, inode, offset);
     long length = holes.length();
     long found = toHole ? holes.nextHole(offset, length) : holes.nextData(offset, length);
+    if (mayHaveDirtyPages && (toHole ? found < length : found > offset)) {
+      files.writeBackPages(inode);
+      return seek(inode, offset, toHole, false);
+    }
     if (offset >= length || (!toHole && found == length)) {
       throw new ErrorCodeException(ErrorCode.ENXIO);
     }

@@ -109,6 +109,7 @@ public final class TreeSupport implements TreeServices {
 
   @Override
   public Map<InodeId, String> drainAll() throws IOException {
+    files.mappableFiles().forEach(files::writeBackPages);
     return files.drainAll();
   }
 
@@ -119,6 +120,7 @@ public final class TreeSupport implements TreeServices {
 
   @Override
   public void drain(InodeId file) throws IOException {
+    files.writeBackPages(file);
     files.drain(file);
   }
 

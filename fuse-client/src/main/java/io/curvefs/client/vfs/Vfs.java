@@ -105,6 +105,11 @@ public final class Vfs {
     kernelCache.setAttributeInvalidator(invalidator);
   }
 
+  /** Sets what makes the kernel write back the dirty pages of a file, and waits for that. */
+  public void setPageWriteBack(Consumer<InodeId> writeBack) {
+    files.setPageWriteBack(writeBack);
+  }
+
   /**
    * Invalidates the kernel's pages of the files that were being written when the previous worker
    * ended: their data may be lost, or an invalidation may have been pending. Call it just before

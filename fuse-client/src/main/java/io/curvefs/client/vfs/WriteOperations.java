@@ -13,9 +13,13 @@ import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Writes, appends and flushes file data, subject to quotas and locks. Thread-safe. */
 public final class WriteOperations {
+  private static final Logger log = LoggerFactory.getLogger(WriteOperations.class);
+
   private final NamespaceClient namespace;
   private final OpenFiles files;
   private final QuotaEnforcer quotas;
@@ -46,9 +50,26 @@ public final class WriteOperations {
   }
 
   /**
-   * Writes all data, or fails if only part of it fits. Required for pages of a mapped file: the
-   * kernel treats any byte count as success, so msync(2) would hide the loss.
+   * Writes pages of a mapped file, and may flush them; see {@link MappedWriteCommitter}. Fails if
+   * only a part fits: the kernel treats any byte count as success, so msync(2) would hide the loss.
    */
+  public void writePages(long handle, long offset, ByteBuffer src, boolean isOnePage)
+      throws IOException {
+    OpenFiles.FileHandle open = files.use(handle);
+    open.mappedWrites()
+        .serve(offset, isOnePage, () -> writeFully(handle, offset, src), () -> flushPages(open));
+  }
+
+  /** An error in the reply would fail the next msync(2), even if its own flush succeeded. */
+  private static void flushPages(OpenFiles.FileHandle open) {
+    try {
+      open.flush();
+    } catch (IOException e) {
+      log.warn("inode {}: cannot flush mapped pages: {}", open.data.inode(), e.getMessage());
+    }
+  }
+
+  /** Writes all data, or fails if only part of it fits. */
   public void writeFully(long handle, long offset, ByteBuffer src) throws IOException {
     OpenFiles.FileHandle open = files.use(handle);
     open.throwIfDataDropped();
@@ -97,6 +118,7 @@ public final class WriteOperations {
    */
   public void flush(long handle) throws IOException {
     OpenFiles.FileHandle open = files.use(handle);
+    open.mappedWrites().onSynced();
     open.flush();
     if (locks.areHeldOn(open.data.inode())) {
       open.data.drain();

@@ -36,6 +36,7 @@ final class FuseOperations {
 
   private static final int READ_ONLY = 0;
   private static final int WRITE_ONLY = 1;
+  private static final int READ_WRITE = 2;
 
   private static final long PAGE_BYTES = PageManager.getInstance().pageSize();
 
@@ -241,6 +242,7 @@ final class FuseOperations {
     long handle = opened.handle();
     boolean delivered = false;
     try {
+      allowMappingIfReadWrite(handle, fileInfo);
       Attributes attributes = vfs.attributes().get(vfs.handles().inodeOf(handle));
       beforeReply(attributes);
       long node = vfs.nodes().assign(parent, name, attributes);
@@ -250,6 +252,12 @@ final class FuseOperations {
       if (!delivered) {
         abortOpen(FuseOperation.CREATE, () -> vfs.handles().release(handle));
       }
+    }
+  }
+
+  private void allowMappingIfReadWrite(long handle, long fileInfo) throws ErrorCodeException {
+    if ((FuseReplies.flags(fileInfo) & ACCESS_MODE) == READ_WRITE) {
+      vfs.handles().allowMapping(handle);
     }
   }
 
@@ -279,6 +287,7 @@ final class FuseOperations {
             ? 0
             : passthroughFiles.open(inode, () -> vfs.reads().localCopy(handle));
     try {
+      allowMappingIfReadWrite(handle, fileInfo);
       if (local > 0) {
         vfs.handles().beginPassthrough(handle);
       }
@@ -349,7 +358,7 @@ final class FuseOperations {
     }
     int written = (int) size;
     if (FuseReplies.isMmapWriteback(fileInfo)) {
-      vfs.writes().writeFully(handle, offset, data);
+      vfs.writes().writePages(handle, offset, data, size <= PAGE_BYTES);
     } else {
       // The parts of a direct write arrive in any order, so they must keep the offsets that the
       // kernel assigned.

@@ -120,6 +120,8 @@ public final class JnrFuseMount {
     KernelNotifier kernel = new KernelNotifier(connection);
     this.pages = new PageInvalidator(kernel::dropPages, registry);
     vfs.setAttributeInvalidator(inode -> kernel.invalidateAttributes(inode.value()));
+    // No other notification makes the kernel write back pages.
+    vfs.setPageWriteBack(inode -> kernel.dropPages(inode.value()));
     if (options.noOpen()) {
       vfs.setStalePageListener(pages);
     } else {
