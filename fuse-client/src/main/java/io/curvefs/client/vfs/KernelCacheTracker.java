@@ -249,7 +249,7 @@ public final class KernelCacheTracker implements FileDataListener {
   /**
    * Records an open at this version. The kernel drops older pages only when it receives the
    * response, so other opens must not keep pages until {@link #recordFirstUse} is called. Blocks if
-   * another host has extended a file that was already open.
+   * the kernel may have an older length.
    */
   CacheValidity recordOpen(Attributes attributes) {
     long version = attributes.dataVersion();
@@ -261,7 +261,14 @@ public final class KernelCacheTracker implements FileDataListener {
           found[0] = before;
           return before.pages >= version ? null : new CachedVersions(before.length, NONE);
         });
-    lengths.onOpened(attributes, found[0].length == version);
+    long length = found[0].length;
+    // A later version may be a truncate, which the length of this open must not undo.
+    boolean isSuperseded = length > version || length < unconfirmed(version);
+    if (length == version || isSuperseded) {
+      lengths.onOpened(attributes, length == version);
+    } else {
+      lengths.onOpenedWithStaleLength(attributes, found[0].pages >= version);
+    }
     return new CacheValidity(found[0].length == version, found[0].pages >= version);
   }
 

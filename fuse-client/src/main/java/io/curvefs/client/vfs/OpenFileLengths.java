@@ -42,7 +42,10 @@ public final class OpenFileLengths {
   }
 
   void add(InodeId inode) {
-    files.computeIfAbsent(inode, id -> new FileLength());
+    FileLength known = files.putIfAbsent(inode, new FileLength());
+    if (known != null) {
+      known.isShared = true;
+    }
   }
 
   void remove(InodeId inode) {
@@ -52,7 +55,7 @@ public final class OpenFileLengths {
   /** Call it before a reply with these attributes. Blocks if another host has extended the file. */
   public void beforeReply(Attributes attributes) {
     FileLength file = files.get(attributes.id());
-    if (file != null && dropPagesIfExtended(file, attributes)) {
+    if (file != null && dropPagesIfExtended(file, attributes, false)) {
       file.raise(attributes, false);
       file.record(attributes);
     }
@@ -78,11 +81,25 @@ public final class OpenFileLengths {
   void onOpened(Attributes attributes, boolean kernelHasLength) {
     FileLength file = files.get(attributes.id());
     if (file != null) {
-      dropPagesIfExtended(file, attributes);
+      dropPagesIfExtended(file, attributes, false);
       file.raise(attributes, false);
       if (kernelHasLength) {
         file.recordIfUnknown(attributes);
       }
+    }
+  }
+
+  /**
+   * Like {@link #onOpened}, if the kernel may have an older length. Invalidating it is not enough:
+   * sendfile, splice, copy_file_range and page faults use it without requesting the attributes. No
+   * notification can lower it, but the kernel does that at the first short read.
+   */
+  void onOpenedWithStaleLength(Attributes attributes, boolean pagesAreCurrent) {
+    FileLength file = files.get(attributes.id());
+    if (file != null) {
+      // The reply to the open drops the pages in time for the opener, but not for other readers.
+      dropPagesIfExtended(file, attributes, file.isShared && !pagesAreCurrent);
+      file.raiseUnlessSuperseded(attributes);
     }
   }
 
@@ -108,10 +125,10 @@ public final class OpenFileLengths {
   }
 
   /** Returns false after a timeout. */
-  private boolean dropPagesIfExtended(FileLength file, Attributes attributes) {
+  private boolean dropPagesIfExtended(FileLength file, Attributes attributes, boolean orUnknown) {
     Kernel target = kernel;
     return target == null
-        || !file.startDropIfExtended(attributes, target)
+        || !file.startDropIfExtended(attributes, orUnknown, target)
         || target.awaitDropped.getAsBoolean();
   }
 
@@ -134,6 +151,9 @@ public final class OpenFileLengths {
     @GuardedBy("notifying")
     private long droppedVersion;
 
+    /** Whether the file has had more than one handle. */
+    volatile boolean isShared;
+
     synchronized boolean isExtended(Attributes attributes) {
       return attributes.dataVersion() > version && attributes.length() > length;
     }
@@ -142,9 +162,9 @@ public final class OpenFileLengths {
       return length;
     }
 
-    boolean startDropIfExtended(Attributes attributes, Kernel target) {
+    boolean startDropIfExtended(Attributes attributes, boolean orUnknown, Kernel target) {
       synchronized (notifying) {
-        if (!isExtended(attributes)) {
+        if (!isExtended(attributes) && !(orUnknown && length() == UNKNOWN)) {
           return false;
         }
         if (attributes.dataVersion() > droppedVersion) {
@@ -169,6 +189,18 @@ public final class OpenFileLengths {
       }
     }
 
+    /** Records only an extension, because the kernel may keep a greater length. */
+    void raiseUnlessSuperseded(Attributes attributes) {
+      synchronized (notifying) {
+        if (mustRaise(attributes, true)) {
+          send(attributes.id(), attributes.length());
+          if (isExtended(attributes)) {
+            update(attributes);
+          }
+        }
+      }
+    }
+
     private synchronized boolean mustRaise(Attributes attributes, boolean afterDrop) {
       if (length == UNKNOWN) {
         version = Math.max(version, attributes.dataVersion()); // ignore older replies
@@ -178,7 +210,7 @@ public final class OpenFileLengths {
 
     private void send(InodeId inode, long newLength) {
       Kernel target = kernel;
-      if (target != null && newLength > 0) {
+      if (target != null && newLength > 0 && newLength != UNKNOWN) {
         target.raiseLength.accept(inode, newLength);
       }
     }

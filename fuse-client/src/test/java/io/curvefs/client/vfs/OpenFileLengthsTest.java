@@ -63,6 +63,26 @@ class OpenFileLengthsTest {
   }
 
   @Test
+  void a_first_open_raises_a_stale_length_and_drops_pages_only_for_other_readers() {
+    lengths.remove(FILE);
+    lengths.add(FILE);
+    tracker.recordOpen(at(2, 20));
+    assertThat(sent).containsExactly("raise 20");
+    lengths.add(FILE);
+    tracker.recordOpen(at(3, 30));
+    assertThat(sent).containsExactly("raise 20", "drop", "raise 30");
+  }
+
+  @Test
+  void a_first_open_does_not_undo_a_truncate_that_overtook_it() {
+    lengths.remove(FILE);
+    tracker.recordAttributes(at(3, 0));
+    lengths.add(FILE);
+    tracker.recordOpen(at(2, 20));
+    assertThat(sent).isEmpty();
+  }
+
+  @Test
   void a_truncate_during_the_drop_is_not_undone() {
     awaitDropped =
         () -> {
