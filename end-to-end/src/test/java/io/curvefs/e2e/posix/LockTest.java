@@ -386,6 +386,53 @@ class LockTest {
   }
 
   @Test
+  void a_process_whose_first_wal_connection_is_read_only_writes_only_while_its_host_is_alone() {
+    Python ours = program(here, "wal-pool");
+    Python theirs = program(there, "wal-pool");
+    ours.run("create_wal(name); add_rows(2); db.close()");
+    for (Python program : List.of(ours, theirs)) {
+      program.run("connect(name, 'ro'); rows(); reader = db; connect(name); rows()");
+    }
+    assertThat(ours.ask("add_rows(1)")).isEqualTo(LOCKED);
+    assertThat(theirs.ask("add_rows(1)")).isEqualTo(LOCKED);
+    assertThat(ours.ask("sql('pragma wal_checkpoint(truncate)')[0]")).as("busy").isEqualTo("1");
+
+    theirs.run("db.close(); reader.close()");
+    ours.run("add_rows(1)");
+    assertThat(theirs.ask("connect(name, 'ro'); rows()")).isEqualTo(LOCKED);
+    ours.run("reader.close(); db.close()");
+    assertThat(theirs.ask("rows()")).isEqualTo("(3, 'ok')");
+  }
+
+  @Test
+  void wal_commits_after_a_crash_of_the_worker_survive_although_another_process_stays_connected() {
+    Mount mount = SharedCluster.get().mount(here.fileSystem());
+    Python writer = program(mount, "wal-lost");
+    Python idle = program(mount, "wal-lost");
+    writer.run("create_wal(name); sql('create table later (n)'); db.close(); connect(name)");
+    idle.run("connect(name); rows()");
+    writer.run("add_rows(20); sql('pragma synchronous=full'); sql('pragma wal_checkpoint')");
+    writer.run("wal = opened(name + '-wal')"); // the next frames overwrite its start
+    do { // on a slow host, the background flush may save the rows
+      writer.run("add_rows(5)");
+      mount.killWorker();
+      mount.awaitServing();
+    } while (!writer.ask("fsync(wal)").equals("EIO"));
+
+    assertThat(idle.ask("rows()")).endsWith(", 'ok')");
+    writer.run("db.close(); connect(name)");
+    writer.run("for n in range(3): sql('insert into later values (1)')");
+    String counts = "sql('select count(*) from later')[0], rows()[1]";
+    assertThat(idle.ask(counts)).isEqualTo("(3, 'ok')");
+    endPrograms();
+    mount.unmount();
+
+    Python theirs = program(there, "wal-lost");
+    theirs.run("connect(name)");
+    assertThat(theirs.ask(counts)).isEqualTo("(3, 'ok')");
+  }
+
+  @Test
   @Tag("long")
   void a_wal_database_stays_locked_for_other_hosts_through_a_crash_of_the_worker() {
     Python ours = program(journaled, "wal-restart");

@@ -61,6 +61,7 @@ public final class FileLocks implements AutoCloseable {
   private final KernelCacheTracker seen;
   private final boolean isStrict;
   private final SqliteWalGuard walGuard;
+  private final SqliteWalIndex walIndex;
   private final Map<InodeId, HostFileLocks> locked = new ConcurrentHashMap<>();
   private final LockWaitQueue waits = new LockWaitQueue(this);
   private final LockReplyGate replies = new LockReplyGate();
@@ -82,6 +83,7 @@ public final class FileLocks implements AutoCloseable {
     this.files = files;
     this.seen = seen;
     this.walGuard = new SqliteWalGuard(files, seen);
+    this.walIndex = new SqliteWalIndex(namespace, files);
     for (LockedFile inherited : client.takeInherited()) {
       locked.put(
           inherited.saved().inode(),
@@ -124,7 +126,7 @@ public final class FileLocks implements AutoCloseable {
     if (now != null) {
       files.onLocked(now.id());
     }
-    if (now == null || seen.isCurrent(now)) {
+    if (now == null || (seen.isCurrent(now) && outdatedWalIndex(now.id()) == null)) {
       waiter.granted();
       return;
     }
@@ -132,7 +134,8 @@ public final class FileLocks implements AutoCloseable {
         () -> {
           try {
             refresh(now);
-          } catch (RuntimeException e) {
+            invalidateWalIndex(now.id());
+          } catch (IOException | RuntimeException e) {
             waiter.failed(e);
             return;
           }
@@ -148,6 +151,71 @@ public final class FileLocks implements AutoCloseable {
       }
       pages.onStale(now.id());
       seen.recordInvalidation(now);
+    }
+  }
+
+  /** Returns the file's locks if it is a WAL index that may count lost frames, otherwise null. */
+  private @Nullable HostFileLocks outdatedWalIndex(InodeId inode) {
+    HostFileLocks file = locked.get(inode);
+    if (file == null || file.lossesHandled == files.losses()) {
+      return null;
+    }
+    return file.held().stream()
+            .filter(SqliteWalIndex::isUseLock)
+            .flatMap(lock -> walDatabasesOf(LockOwner.of(lock)))
+            .anyMatch(database -> SqliteWalGuard.isExclusive(database.getValue().held()))
+        ? file
+        : null;
+  }
+
+  private void invalidateWalIndex(InodeId inode) throws IOException {
+    if (outdatedWalIndex(inode) == null) {
+      return;
+    }
+    synchronized (walIndex) {
+      long losses = files.losses();
+      HostFileLocks file = outdatedWalIndex(inode);
+      if (file != null) {
+        walIndex.invalidate(inode, pages);
+        file.lossesHandled = losses;
+      }
+    }
+  }
+
+  /** Returns the SQLite databases in WAL mode to which a process is connected. */
+  private Stream<Map.Entry<InodeId, HostFileLocks>> walDatabasesOf(LockOwner process) {
+    return locked.entrySet().stream()
+        .filter(file -> SqliteWalGuard.isHeld(file.getValue().held()))
+        .filter(file -> !file.getValue().heldBy(process).isEmpty());
+  }
+
+  /**
+   * Checks a request if it is for a lock on a WAL index. The index's database is not known, so a
+   * write needs the guard lock of each database of the process that is open for writing.
+   *
+   * @throws ErrorCodeException EAGAIN if another mount has a connection; EIO if the handle's
+   *     mapping has lost data
+   */
+  private void checkWalIndexLock(InodeId inode, long handle, FileLock change) throws IOException {
+    HostFileLocks file = locked.get(inode);
+    if (file == null || change.getType() == FileLock.Type.NONE) {
+      return;
+    }
+    LockOwner process = LockOwner.of(change);
+    List<FileLock> own = file.heldBy(process);
+    if (own.stream().noneMatch(SqliteWalIndex::isUseLock)) {
+      return;
+    }
+    files.get(handle).throwIfDataDropped();
+    if (SqliteWalIndex.beginsWrite(change, own)) {
+      for (InodeId database : walDatabasesOf(process).map(Map.Entry::getKey).toList()) {
+        with(
+            database,
+            locks -> {
+              locks.upgradeGuard(change.getPid());
+              return null;
+            });
+      }
     }
   }
 
@@ -173,6 +241,7 @@ public final class FileLocks implements AutoCloseable {
    */
   public void set(long handle, FileLock change, LockWaiter waiter) throws IOException {
     InodeId inode = files.use(handle).data.inode();
+    checkWalIndexLock(inode, handle, change);
     awaitLateRelease(inode, change);
     LockContention contention =
         change.getFlock()
@@ -206,6 +275,7 @@ public final class FileLocks implements AutoCloseable {
    * behind the holder's commit.
    */
   @Nullable Attributes attempt(InodeId inode, long handle, FileLock change) throws IOException {
+    checkWalIndexLock(inode, handle, change);
     if (!localConflicts(inode, change).isEmpty() && !hasAny(inode, LockOwner.of(change))) {
       throw new ErrorCodeException(ErrorCode.EAGAIN);
     }

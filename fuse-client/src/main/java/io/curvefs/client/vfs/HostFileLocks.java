@@ -64,6 +64,13 @@ final class HostFileLocks {
   @GuardedBy("this")
   private final FileLockRecord saved;
 
+  /** Whether an exclusive guard lock was granted. One in {@link #held} may be in doubt. */
+  @GuardedBy("this")
+  private boolean isGuardExclusive;
+
+  /** The value of {@link OpenFiles#losses} that this file, if it is a WAL index, accounts for. */
+  volatile long lossesHandled;
+
   /** Number of threads using this object; guarded by the map that contains it. */
   int users;
 
@@ -74,6 +81,7 @@ final class HostFileLocks {
       OpenFiles files,
       SqliteWalGuard walGuard) {
     this(new FileLockRecord(namespace.state(), inode), namespace, client, files, walGuard);
+    lossesHandled = files.losses(); // SQLite rebuilds an index that no process has locked
   }
 
   private HostFileLocks(
@@ -133,6 +141,10 @@ final class HostFileLocks {
 
   List<FileLock> held() {
     return held;
+  }
+
+  List<FileLock> heldBy(LockOwner owner) {
+    return held.stream().filter(owner::owns).toList();
   }
 
   /** Returns the locks of other local owners that conflict with {@code wanted}. */
@@ -211,16 +223,40 @@ final class HostFileLocks {
         return now;
       }
       // Sent for every connection, because a recorded guard lock may be lost or in doubt.
-      return send(
-          walGuard.guardLock(handle, held),
-          anyLockOf(SqliteWalGuard.OWNER),
-          LockContention.IMMEDIATE);
+      return sendGuard(walGuard.guardLock(handle, held), granted.getPid());
     } catch (IOException e) {
-      if (e instanceof ErrorCodeException why && why.errorCode() == ErrorCode.EAGAIN) {
-        walGuard.logDenial(inode, granted.getPid());
-      }
       FileLock unlock = granted.toBuilder().setType(FileLock.Type.NONE).build();
       send(unlock, anyLockOf(LockOwner.of(granted)), LockContention.IMMEDIATE);
+      throw e;
+    }
+  }
+
+  /**
+   * Makes the guard lock exclusive, if there is one and the database is open for writing.
+   *
+   * @throws ErrorCodeException EAGAIN if another mount has a connection
+   */
+  synchronized void upgradeGuard(int pid) throws IOException {
+    if (!isGuardExclusive && SqliteWalGuard.isHeld(held) && files.isOpenForWriting(inode)) {
+      try {
+        sendGuard(SqliteWalGuard.guardLock(FileLock.Type.EXCLUSIVE), pid);
+      } finally {
+        save(null);
+      }
+    }
+  }
+
+  @GuardedBy("this")
+  @CanIgnoreReturnValue
+  private @Nullable Attributes sendGuard(FileLock guard, int pid) throws IOException {
+    try {
+      Attributes now = send(guard, anyLockOf(SqliteWalGuard.OWNER), LockContention.IMMEDIATE);
+      isGuardExclusive = guard.getType() == FileLock.Type.EXCLUSIVE;
+      return now;
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() == ErrorCode.EAGAIN) {
+        walGuard.logDenial(inode, pid);
+      }
       throw e;
     }
   }
@@ -379,6 +415,7 @@ final class HostFileLocks {
   @GuardedBy("this")
   private void updateHeld(List<FileLock> locks) {
     held = locks;
+    isGuardExclusive &= SqliteWalGuard.isHeld(locks);
     save(null);
     namespace.locks().fence(inode, fence());
     for (HeldFileLocks claim : List.copyOf(claims)) {

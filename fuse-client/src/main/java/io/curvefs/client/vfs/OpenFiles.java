@@ -47,6 +47,8 @@ final class OpenFiles {
   /** Files whose pages in the kernel may differ from their data because of a restart. */
   private final Set<InodeId> writtenBeforeRestart = new HashSet<>();
 
+  private final AtomicLong losses = new AtomicLong();
+
   private volatile @Nullable OpenListener listener;
 
   private volatile Consumer<InodeId> pageWriteBack = inode -> {};
@@ -345,6 +347,9 @@ final class OpenFiles {
     if (saved.hasWritten() || saved.hasLostData()) {
       writtenBeforeRestart.add(saved.inode());
     }
+    if (saved.hasLostData()) {
+      losses.incrementAndGet();
+    }
     handles.inherit(saved.handle(), handle);
   }
 
@@ -359,7 +364,14 @@ final class OpenFiles {
       kernelCache.lengths().add(inode);
       shared.generation = Math.max(shared.generation, generation);
       if (writable && shared.dirty == null) {
-        DirtyFileRecord dirty = new DirtyFileRecord(state, inode, shared.staleLength::onDataLost);
+        DirtyFileRecord dirty =
+            new DirtyFileRecord(
+                state,
+                inode,
+                end -> {
+                  shared.staleLength.onDataLost(end);
+                  losses.incrementAndGet();
+                });
         shared.dirty = dirty;
         shared.races.enable();
         shared.data.setDurabilityListener(dirty);
@@ -437,6 +449,27 @@ final class OpenFiles {
   Set<InodeId> openForReadingOnly() {
     return handles.values().stream()
         .filter(handle -> handle.saved != null && handle.file.dirty == null)
+        .map(handle -> handle.data.inode())
+        .collect(Collectors.toSet());
+  }
+
+  boolean isOpenForWriting(InodeId inode) {
+    Map<InodeId, SharedFileState> files = stripes.of(inode);
+    synchronized (files) {
+      SharedFileState file = files.get(inode);
+      return file != null && file.staleLength.hasWriter();
+    }
+  }
+
+  /** Increases whenever an open file loses dirty data. Starts above 0 if one has lost some. */
+  long losses() {
+    return losses.get();
+  }
+
+  /** Returns the files with a handle that was open when dirty data was lost. */
+  Set<InodeId> withLostData() {
+    return handles.values().stream()
+        .filter(handle -> handle.saved != null && handle.saved.hasLostData())
         .map(handle -> handle.data.inode())
         .collect(Collectors.toSet());
   }

@@ -23,10 +23,13 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Such a connection holds SQLite's SHARED lock on the database file from before it opens the WAL
  * until after it has closed it. Invariant: while a process holds that lock, its mount holds the
- * <em>guard lock</em> on the same file, exclusively if the process may write. Thread-safe.
+ * <em>guard lock</em> on the same file, exclusively before the process writes. Thread-safe.
  *
- * <p>Denying a lock on the {@code -shm} file would be too late. SQLite has opened the WAL by then,
- * ignores its busy timeout, and fails with "locking protocol" after 10 s.
+ * <p>Denying a reader's lock on the {@code -shm} file would be too late. SQLite has opened the WAL
+ * by then, ignores its busy timeout, and fails with "locking protocol" after 10 s. However, a
+ * process takes the SHARED lock only for its first connection. If that is read-only, the guard lock
+ * becomes exclusive when a later connection {@linkplain SqliteWalIndex#beginsWrite begins to
+ * write}.
  */
 final class SqliteWalGuard {
   private static final Logger log = LoggerFactory.getLogger(SqliteWalGuard.class);
@@ -89,14 +92,17 @@ final class SqliteWalGuard {
    * @param held this mount's locks on the file
    */
   FileLock guardLock(long handle, List<FileLock> held) throws IOException {
-    boolean exclusive =
-        files.get(handle).isWritable()
-            || held.stream()
-                .anyMatch(lock -> OWNER.owns(lock) && lock.getType() == FileLock.Type.EXCLUSIVE);
-    return OWNER.unlock().toBuilder()
-        .setFirst(LockList.END)
-        .setType(exclusive ? FileLock.Type.EXCLUSIVE : FileLock.Type.SHARED)
-        .build();
+    boolean exclusive = files.get(handle).isWritable() || isExclusive(held);
+    return guardLock(exclusive ? FileLock.Type.EXCLUSIVE : FileLock.Type.SHARED);
+  }
+
+  static FileLock guardLock(FileLock.Type type) {
+    return OWNER.unlock().toBuilder().setFirst(LockList.END).setType(type).build();
+  }
+
+  static boolean isExclusive(List<FileLock> held) {
+    return held.stream()
+        .anyMatch(lock -> OWNER.owns(lock) && lock.getType() == FileLock.Type.EXCLUSIVE);
   }
 
   static boolean isHeld(List<FileLock> held) {

@@ -41,13 +41,17 @@ final class StaleLengthGuard {
    */
   synchronized void onOpened(FileHandleRecord handle) {
     if (isActive()) {
-      if (handles.stream().anyMatch(FileHandleRecord::isWritable)) {
+      if (hasWriter()) {
         handle.setStaleLength(staleLength);
       } else {
         save(0);
       }
     }
     handles.add(handle);
+  }
+
+  synchronized boolean hasWriter() {
+    return handles.stream().anyMatch(FileHandleRecord::isWritable);
   }
 
   synchronized void onReleased(FileHandleRecord handle) {
