@@ -3,6 +3,7 @@ package io.curvefs.simulation;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.recovery.RecoveryScenario;
 import io.curvefs.simulation.recovery.RecoveryScenario.Procedure;
+import io.curvefs.simulation.recovery.RollbackScenario;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.nio.file.Files;
@@ -29,6 +30,9 @@ record SeedRun(
 
   /** The multiples of this odd number run the procedures of {@link RecoveryScenario} in turn. */
   static final int RECOVERY_SEED_STEP = 7;
+
+  /** The multiples of this number run {@link RollbackScenario}. */
+  static final int ROLLBACK_SEED_STEP = 17;
 
   /** Ends a run in which the driver itself waits for ever. */
   private static final Duration SIMULATED_MAX = Duration.ofHours(3);
@@ -62,7 +66,9 @@ record SeedRun(
   private static void runScenario(Simulation simulation) throws Exception {
     String listed = System.getProperty(Workloads.PROPERTY, "");
     long seed = simulation.seed();
-    if (listed.equals("recovery") || (listed.isEmpty() && seed % RECOVERY_SEED_STEP == 0)) {
+    if (listed.equals("rollback") || (listed.isEmpty() && seed % ROLLBACK_SEED_STEP == 0)) {
+      new RollbackScenario(simulation).run();
+    } else if (listed.equals("recovery") || (listed.isEmpty() && seed % RECOVERY_SEED_STEP == 0)) {
       Procedure[] procedures = Procedure.values();
       new RecoveryScenario(simulation).run(procedures[Math.floorMod(seed, procedures.length)]);
     } else {

@@ -23,6 +23,7 @@ class SimulationTest {
     }
     series.run(3L * SeedRun.RECOVERY_SEED_STEP);
     series.run(4L * SeedRun.RECOVERY_SEED_STEP);
+    series.run(SeedRun.ROLLBACK_SEED_STEP);
     series.finish();
 
     for (Procedure procedure : Procedure.values()) {
@@ -35,7 +36,7 @@ class SimulationTest {
         .containsKeys("network.lost", "network.late", "network.repeated", "network.partitioned")
         .containsKeys("store.PUT", "store.DELETE", "store.error", "raft.elections")
         .containsKeys("markers.created", "names.move", "lifecycle.restore", "lookups.leased")
-        .containsKey("locks.delegated");
+        .containsKeys("locks.delegated", "rollback.restore", "rollback.recover");
   }
 
   @Test

@@ -45,20 +45,35 @@ final class Installation {
 
   private final Simulation simulation;
   private final SimulatedProcess driver;
+  private final SimulatedCluster.Config config;
 
   Installation(Simulation simulation, SimulatedNetwork network, SimulatedBucket bucket, int number)
       throws IOException {
+    this(
+        simulation,
+        network,
+        bucket,
+        new SimulatedCluster.Config(
+            number, simulation.chance(0.5) ? 1 : 3, 2, LeasePeriods.DEFAULT));
+  }
+
+  private Installation(
+      Simulation simulation,
+      SimulatedNetwork network,
+      SimulatedBucket bucket,
+      SimulatedCluster.Config config)
+      throws IOException {
     this.simulation = simulation;
+    this.config = config;
     driver = simulation.driver();
-    int servers = simulation.chance(0.5) ? 1 : 3;
-    cluster =
-        new SimulatedCluster(
-            simulation,
-            network,
-            bucket,
-            new SimulatedCluster.Config(number, servers, 2, LeasePeriods.DEFAULT));
+    cluster = new SimulatedCluster(simulation, network, bucket, config);
     admin = new AdminClient(cluster, driver);
-    job = new CheckpointJob(cluster, "host" + number);
+    job = new CheckpointJob(cluster, "host" + config.number());
+  }
+
+  /** Returns new servers at the addresses of this cluster's founders, which must be stopped. */
+  Installation withEmptyDisks() throws IOException {
+    return new Installation(simulation, cluster.network(), cluster.bucket(), config);
   }
 
   void startServers() throws Exception {

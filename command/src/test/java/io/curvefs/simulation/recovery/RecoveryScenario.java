@@ -40,7 +40,7 @@ public final class RecoveryScenario {
   }
 
   /** Longer than any clock was ahead, as the manual requires of a restore. */
-  private static final Duration DOWNTIME = Duration.ofMinutes(4);
+  static final Duration DOWNTIME = Duration.ofMinutes(4);
 
   private static final String MANIFEST = "/manifest";
 

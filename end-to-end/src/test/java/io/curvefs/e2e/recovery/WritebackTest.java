@@ -17,6 +17,7 @@ import java.util.Map;
 import java.util.Random;
 import java.util.TreeMap;
 import java.util.function.BiConsumer;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -259,6 +260,43 @@ class WritebackTest {
           process.destroy();
           Mount.awaitEnd(process);
         });
+  }
+
+  @Test
+  void a_journal_from_before_a_load_changes_no_file_and_its_data_is_kept() throws Exception {
+    cluster.createFileSystem("loaded", Cluster.NO_SMALL_WRITES);
+    Mount mount = cluster.mount("loaded", "writeback", "upload_limit=1M");
+    Files.createFile(mount.path("last.ckpt"));
+    Files.createFile(mount.path("labels.csv")); // the dump has it first
+    Path checkpoint = Files.write(cluster.directory().resolve("checkpoint"), random(1, 30 << 20));
+    Files.write(mount.path("last.ckpt"), Files.readAllBytes(checkpoint));
+    ProcessHandle process = ProcessHandle.of(mount.pid()).orElseThrow();
+    process.destroy();
+    Mount.awaitEnd(process);
+    String dump = cluster.directory().resolve("dump.jsonl").toString();
+    cluster.run(List.of("dump", "loaded", dump)).ok();
+    cluster.fs("delete", "loaded", "--keep-objects", "--yes").ok();
+    cluster
+        .run(
+            List.of(
+                "load",
+                "loaded",
+                dump,
+                "--take-over",
+                "--access-key",
+                Cluster.ACCESS_KEY,
+                "--secret-key",
+                Cluster.SECRET_KEY))
+        .ok();
+
+    mount.mount();
+
+    awaitUploaded(mount);
+    assertThat(mount.path("labels.csv")).isEmptyFile();
+    Matcher advice = Pattern.compile("'(tail .*) OUT=FILE sh'").matcher(mount.log());
+    assertThat(advice.find()).as(mount.log()).isTrue();
+    mount.unmount();
+    Shell.bash(cluster.directory(), advice.group(1) + " OUT=saved sh; cmp saved checkpoint");
   }
 
   @Test

@@ -4,6 +4,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.hold.RestoredHolds;
 import io.curvefs.metaserver.raft.InitialSnapshotWriter;
+import io.curvefs.metaserver.state.InodeNumbering;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
@@ -129,6 +130,12 @@ public final class DataDirectoryRestorer {
     }
   }
 
+  private static void markRolledBack(ReplicaRowStore store, WallClock taken) {
+    WriteSet changes = new WriteSet(store);
+    InodeNumbering.markRolledBack(changes, taken.idSeconds());
+    store.write(changes);
+  }
+
   private static void completeHolds(Map<Integer, ReplicaRowStore> stores, WallClock taken) {
     ReplicaRowStore coordinator = stores.get(RaftGroupId.COORDINATOR.value());
     if (coordinator != null) {
@@ -195,6 +202,7 @@ public final class DataDirectoryRestorer {
           progress.accept(backup.position());
         }
         completeHolds(stores, backup.header()::getTime);
+        stores.values().forEach(store -> markRolledBack(store, backup.header()::getTime));
         stores.values().forEach(ReplicaRowStore::flush);
       } finally {
         stores.values().forEach(ReplicaRowStore::close);

@@ -57,6 +57,7 @@ final class RestoreRowTransformer {
     }
     if (table == FILE_SYSTEM) {
       FileSystem.Builder fileSystem = row.parse(FileSystem.parser()).toBuilder();
+      fileSystem.setHasEarlierHistory(true);
       if (fileSystem.hasObjectStore()) {
         fileSystem.getBucketBackupBuilder().setResumedFrom(taken.now());
       }

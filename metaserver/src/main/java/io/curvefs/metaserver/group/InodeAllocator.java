@@ -1,11 +1,14 @@
 package io.curvefs.metaserver.group;
 
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.state.InodeNumbering;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.Partition;
+import io.curvefs.runtime.time.WallClock;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.IntPredicate;
 
 /**
  * Allocates unique inode IDs during one term. IDs that earlier terms allocated and used are already
@@ -16,9 +19,13 @@ public final class InodeAllocator {
   private record PartitionKey(int fileSystem, int partition) {}
 
   private final RowView rows;
+  private final IntPredicate hasEarlierHistory;
+  private final WallClock clock;
   private final ConcurrentHashMap<PartitionKey, AtomicLong> next = new ConcurrentHashMap<>();
 
-  InodeAllocator(RowView rows) {
+  InodeAllocator(RowView rows, IntPredicate hasEarlierHistory, WallClock clock) {
+    this.hasEarlierHistory = hasEarlierHistory;
+    this.clock = clock;
     this.rows = rows;
   }
 
@@ -50,6 +57,8 @@ public final class InodeAllocator {
           "partition %s of file system %s is not in this group"
               .formatted(range.partition, range.fileSystem));
     }
-    return new AtomicLong(partition.getNextInode());
+    return new AtomicLong(
+        InodeNumbering.next(
+            partition, hasEarlierHistory.test(range.fileSystem), clock.idSeconds()));
   }
 }

@@ -19,6 +19,7 @@ import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.runtime.time.WallClock;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -27,6 +28,7 @@ import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.IntPredicate;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
@@ -45,7 +47,8 @@ public final class LeaderState {
 
   private final RaftGroupId group;
   private final long term;
-  private final int era;
+  private final WallClock clock;
+  private final Map<Integer, Integer> eras = new ConcurrentHashMap<>();
   private final InodeAllocator inodes;
   private final SessionOpenInodeTracker opens;
   private final RecentRefusals refusals = new RecentRefusals();
@@ -90,6 +93,7 @@ public final class LeaderState {
       RowView rows,
       LeasePeriods periods,
       Predicate<SessionId> mayHaveLeases,
+      IntPredicate hasEarlierHistory,
       RecallCounters recalls,
       RecentRefusals sentRefusals,
       Scheduler scheduler) {
@@ -97,10 +101,10 @@ public final class LeaderState {
     this.sentRefusals = sentRefusals;
     sentRefusals.retainSessions(session -> ReplyCache.isAdmitted(rows, session));
     this.term = term;
-    this.era = scheduler.idSeconds();
+    this.clock = scheduler;
     this.kernelNames = new KernelNameDeadlines(scheduler::nanoTime);
     this.discards = new BlockDiscardDispatcher(scheduler::nanoTime);
-    this.inodes = new InodeAllocator(rows);
+    this.inodes = new InodeAllocator(rows, hasEarlierHistory, scheduler);
     this.locks =
         new FileLockQueues(
             file -> FileLockRows.of(rows, file.fileSystem(), file.inode().value()),
@@ -137,9 +141,12 @@ public final class LeaderState {
     return term;
   }
 
-  /** See {@code Mutation.era}. */
-  public int era() {
-    return era;
+  /**
+   * See {@code Mutation.era}. Each file system has its own, so that a loaded one does not share an
+   * era with the one that it replaces under the same leader.
+   */
+  public int era(int fileSystem) {
+    return eras.computeIfAbsent(fileSystem, id -> clock.idSeconds());
   }
 
   public QuotaUpdateOrder quotaUpdates() {

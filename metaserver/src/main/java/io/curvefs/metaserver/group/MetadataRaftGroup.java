@@ -35,6 +35,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.LongAdder;
+import java.util.function.IntPredicate;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -66,6 +67,7 @@ public final class MetadataRaftGroup {
    * Wraps a Raft group.
    *
    * @param mayHaveLeases whether a session may hold a lease, as far as this server knows
+   * @param hasEarlierHistory {@code FileSystem.has_earlier_history}, by file system id
    * @param foreground shared by all groups of this server
    * @param committed must also be given each entry that the replica applies
    */
@@ -73,6 +75,7 @@ public final class MetadataRaftGroup {
       RaftGroupReplica<Outcome> raft,
       LeasePeriods periods,
       Predicate<SessionId> mayHaveLeases,
+      IntPredicate hasEarlierHistory,
       ForegroundLoad foreground,
       CommittedTransactions committed,
       Scheduler scheduler,
@@ -93,6 +96,7 @@ public final class MetadataRaftGroup {
                     raft.rows(),
                     periods,
                     mayHaveLeases,
+                    hasEarlierHistory,
                     recalls,
                     sentRefusals,
                     scheduler);

@@ -155,6 +155,14 @@ public final class ClusterMap implements PartitionPlacement {
         : reply.getFileSystemsInUseList().contains(fileSystem);
   }
 
+  /**
+   * Returns {@code FileSystem.has_earlier_history}, or true if the file system is not known yet.
+   */
+  public boolean mayHaveEarlierHistory(int fileSystem) {
+    FileSystem found = fileSystems.get(fileSystem);
+    return found == null || found.getHasEarlierHistory();
+  }
+
   private FileSystem fileSystem(int id) throws ErrorCodeException {
     FileSystem fileSystem = fileSystems.get(id);
     if (fileSystem == null) {

@@ -34,6 +34,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.IntPredicate;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -54,6 +55,7 @@ public final class HostedGroups implements AutoCloseable {
   private final Coordinator coordinator;
   private final LeasePeriods periods;
   private final Predicate<SessionId> mayHaveLeases;
+  private final IntPredicate hasEarlierHistory;
   private final Map<RaftGroupId, MetadataRaftGroup> groups = new ConcurrentHashMap<>();
   private final ForegroundLoad foreground;
   private volatile @Nullable RaftGroupReplica<CoordinatorOutcome> coordinatorGroup;
@@ -72,7 +74,8 @@ public final class HostedGroups implements AutoCloseable {
       ServerMetrics metrics,
       Coordinator coordinator,
       LeasePeriods periods,
-      Predicate<SessionId> mayHaveLeases) {
+      Predicate<SessionId> mayHaveLeases,
+      IntPredicate hasEarlierHistory) {
     this.scheduler = scheduler;
     this.clockBounds = clockBounds;
     this.foreground = new ForegroundLoad(scheduler::nanoTime);
@@ -82,6 +85,7 @@ public final class HostedGroups implements AutoCloseable {
     this.coordinator = coordinator;
     this.periods = periods;
     this.mayHaveLeases = mayHaveLeases;
+    this.hasEarlierHistory = hasEarlierHistory;
   }
 
   Scheduler scheduler() {
@@ -127,7 +131,14 @@ public final class HostedGroups implements AutoCloseable {
         host.startGroup(id, directory.group(id), members, applier, metrics.group(id));
     MetadataRaftGroup group =
         new MetadataRaftGroup(
-            raft, periods, mayHaveLeases, foreground, committed, scheduler, clockBounds);
+            raft,
+            periods,
+            mayHaveLeases,
+            hasEarlierHistory,
+            foreground,
+            committed,
+            scheduler,
+            clockBounds);
     groups.put(id, group);
     group.onLeadership(() -> leadershipListener.run());
     metrics.registerGroup(group, () -> load(group));

@@ -70,8 +70,9 @@ final class OperationChecks {
   }
 
   /**
-   * Checks that the inode is the file that the client means. Inode IDs are reused after metadata is
-   * restored from a backup, and a mount may still hold an ID from before.
+   * Checks that the inode is the file that the client means. Inode IDs are reused after a data
+   * directory is rolled back by hand or restored by release 0.5 or earlier, and a mount may still
+   * hold an ID from before.
    *
    * @param born the creation era of the expected file
    */

@@ -101,6 +101,7 @@ public final class ClusterRebuild implements AutoCloseable {
     GroupReconciler reconciler = new GroupReconciler(changes, groups, clock);
     List<String> behindBackups = reconciler.yieldToLaterBackups();
     reconciler.finishTransactionsAndSkipIds();
+    reconciler.skipInodeNumbers(used);
     int dropped = reconciler.dropUnknownFileSystems();
     List<FileSystemRepairs> repairs;
     try (ReplicaRowStore scratch =

@@ -3,6 +3,8 @@ package io.curvefs.metaserver.rebuild;
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.rebuild.RebuildReport.FileSystemRepairs;
+import io.curvefs.metaserver.rebuild.RebuildReport.GroupSource;
+import io.curvefs.metaserver.state.InodeNumbering;
 import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
@@ -18,6 +20,7 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.ObjectHold;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.PreparedTransaction;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
@@ -94,6 +97,23 @@ record GroupReconciler(WriteSet coordinator, Map<Integer, RebuiltGroup> groups, 
       session = Math.max(session, newest == null ? 0 : RowKeys.numberOf(newest.key()));
     }
     coordinator.put(RowKeys.cluster(), cluster.setNextSession(session + SESSIONS_SKIPPED));
+  }
+
+  /** Makes the partitions skip the inode numbers that lost replicas may have assigned. */
+  void skipInodeNumbers(List<GroupSource> sources) {
+    for (GroupSource source : sources) {
+      RebuiltGroup group = groups.get(source.group());
+      if (group != null) {
+        WallClock saved =
+            () -> Objects.requireNonNullElse(source.lastChange(), Timestamp.getDefaultInstance());
+        group.change(rows -> InodeNumbering.markRolledBack(rows, saved.idSeconds()));
+      }
+    }
+    for (FileSystem fileSystem : fileSystems()) {
+      coordinator.put(
+          RowKeys.fileSystem(fileSystem.getId()),
+          fileSystem.toBuilder().setHasEarlierHistory(true));
+    }
   }
 
   private Cluster.Builder cluster() {

@@ -3,6 +3,7 @@ package io.curvefs.metaserver.rebuild;
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.rebuild.RebuildReport.FileSystemRepairs;
+import io.curvefs.metaserver.state.InodeNumbering;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
@@ -325,7 +326,10 @@ final class NamespaceRepair {
     RebuiltGroup group = groupOf(ROOT);
     byte[] partition = RowKeys.partition(id, InodeId.ROOT.partition());
     foundDirectory =
-        Objects.requireNonNull(group.rows().get(partition, Partition.parser())).getNextInode();
+        InodeNumbering.next(
+            Objects.requireNonNull(group.rows().get(partition, Partition.parser())),
+            /* hasEarlierHistory= */ true,
+            clock.idSeconds());
     Inode.Builder directory =
         Inode.newBuilder()
             .setId(foundDirectory)

@@ -214,7 +214,8 @@ public final class MetaServer implements AutoCloseable {
                 metrics,
                 coordinator,
                 config.periods(),
-                map::mayHaveLeases));
+                map::mayHaveLeases,
+                map::mayHaveEarlierHistory));
     List<HostPort> raftPeers =
         config.peers().entrySet().stream()
             .map(peer -> servers.raftName(peer.getKey(), peer.getValue()))

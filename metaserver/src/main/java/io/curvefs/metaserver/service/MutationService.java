@@ -208,7 +208,8 @@ record MutationService(
     private Mutation.Builder mutation(LeaderState leadership, MutationPlan plan) {
       Mutation.Builder mutation =
           TransactionDriver.mutation(plan, request, id, effects(plan))
-              .setEra(placement.haveEras() ? leadership.era() : 0);
+              .setEra(
+                  placement.haveEras() ? leadership.era(request.getTarget().getFileSystem()) : 0);
       // A row in this group is returned as it is after applying, not as planned.
       return plan.replyInode() == null ? mutation : mutation.clearReplyValue();
     }

@@ -2,8 +2,9 @@ package io.curvefs.metaserver.state;
 
 /**
  * Computes the versions of an inode's row and of its data. Versions grow by one within an era,
- * which is the tenure of one leader, and each era starts above all versions of earlier eras. So a
- * version never denotes two different contents, even after metadata is restored from a backup.
+ * which is the tenure of one leader in one file system, and each era starts above all versions of
+ * earlier eras. So a version never denotes two different contents, even after metadata is restored
+ * from a backup.
  */
 public final class InodeVersionCalculator {
   /** Enough bits for more changes than one file can receive in a second. */

@@ -205,7 +205,7 @@ public class LocalPlanningContext implements MutationPlanningContext {
 
   @Override
   public int era() {
-    return leadership.era();
+    return leadership.era(fileSystem);
   }
 
   @Override

@@ -263,7 +263,8 @@ public record TransactionDriver(
 
     private CompletableFuture<ChangeResult> decide(MutationPlan plan, List<Effect> ours) {
       Mutation.Builder mutation = TransactionDriver.mutation(plan, request, requestId, ours);
-      mutation.setEra(placement.haveEras() ? leadership.era() : 0);
+      mutation.setEra(
+          placement.haveEras() ? leadership.era(request.getTarget().getFileSystem()) : 0);
       if (!prepared.isEmpty()) {
         Decision.Builder decision = Decision.newBuilder().setId(id);
         prepared.forEach(group -> decision.addParticipants(group.value()));

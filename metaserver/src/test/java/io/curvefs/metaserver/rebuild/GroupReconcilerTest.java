@@ -6,6 +6,8 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.rebuild.RebuildReport.FileSystemRepairs;
+import io.curvefs.metaserver.rebuild.RebuildReport.GroupSource;
+import io.curvefs.metaserver.state.InodeNumbering;
 import io.curvefs.metaserver.state.SharedSliceIndex;
 import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.RowKeys;
@@ -37,6 +39,7 @@ import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Mutation;
 import io.curvefs.proto.ObjectHold.Kind;
+import io.curvefs.proto.Partition;
 import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.RemoveDentry;
 import io.curvefs.proto.Reparent;
@@ -118,6 +121,29 @@ class GroupReconcilerTest {
     }
     assertThat(removed).isPositive();
     assertThat(found).isPositive();
+  }
+
+  @Test
+  void neither_a_repair_nor_a_new_file_gets_an_inode_number_that_the_survivor_missed()
+      throws IOException {
+    create(ROOT, 1, FileType.REGULAR);
+    create(ROOT, 3, FileType.DIRECTORY);
+    int cut = history.size();
+    create(ROOT, 2, FileType.DIRECTORY); // loses its name
+    long missedInFirst = create(ROOT, 1, FileType.DIRECTORY).child;
+    long missedInThird = create(ROOT, 3, FileType.DIRECTORY).child;
+    survive(cut, history.size(), cut);
+    GroupReconciler reconciler = new GroupReconciler(coordinator, survivor, CLOCK);
+    reconciler.finishTransactionsAndSkipIds();
+
+    reconciler.skipInodeNumbers(
+        List.of(new GroupSource(1, 1, CLOCK.now()), new GroupSource(3, 1, null)));
+
+    assertThat(repair(reconciler).foundInodes()).isOne();
+    assertThat(inodes()).anyMatch(id -> groupOf(id) == 1 && id > missedInFirst);
+    Partition third =
+        Objects.requireNonNull(rows(3).get(RowKeys.partition(FS, 2), Partition.parser()));
+    assertThat(InodeNumbering.next(third, true, CLOCK.idSeconds())).isGreaterThan(missedInThird);
   }
 
   @Test

@@ -73,6 +73,7 @@ public final class LocalGroup implements AutoCloseable {
             startGroup(id, host, address, directory, new DataGroupStateMachine()),
             LeasePeriods.DEFAULT,
             session -> false,
+            fileSystem -> false,
             foreground,
             new CommittedTransactions(),
             Scheduler.SYSTEM,

@@ -102,7 +102,7 @@ final class MetricHelpTexts {
       curvefs.writeback.throttled Closes and fsyncs delayed because of the write-back deadline.
       curvefs.writeback.failures Failed attempts to read, upload or commit a block of the journal.
       curvefs.writeback.failing 1 if the last upload or commit from the journal failed, else 0.
-      curvefs.writeback.damaged File ranges lost by the journal's disk.
+      curvefs.writeback.damaged File ranges lost by the journal's disk, or whose file a recovery has lost.
       curvefs.access.log.lines Lines written to the access log.
       curvefs.access.log.dropped Requests that could not be written to the access log.
 

@@ -15,9 +15,11 @@ import io.curvefs.client.file.object.UncommittedFileWrites;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.SliceId;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.SetAttributes;
@@ -517,7 +519,28 @@ final class JournaledBlockUploader
       recovering = false;
       bucket.onFileDeleted();
     }
+    reportIfFromEarlierSession(dropped);
     dropFromJournal(dropped);
+  }
+
+  /**
+   * Reports blocks whose file may have been lost instead of removed, and keeps a copy if it may
+   * have been lost in a recovery. Every recovery ends all sessions.
+   */
+  private void reportIfFromEarlierSession(List<PendingBlock> dropped) {
+    MetaClient meta = store.namespace().meta();
+    if (dropped.isEmpty() || meta.isCurrentSessionOf(new SliceId(dropped.get(0).id.slice()))) {
+      return;
+    }
+    if (meta.fileSystem().getHasEarlierHistory()) {
+      journal.setAsideWithoutFile(dropped.stream().map(block -> block.id).toList());
+    } else {
+      log.warn(
+          "write-back: inode {} no longer exists, so its {} bytes in {} are discarded",
+          inode,
+          dropped.stream().mapToLong(block -> block.id.length()).sum(),
+          journal.name());
+    }
   }
 
   /**

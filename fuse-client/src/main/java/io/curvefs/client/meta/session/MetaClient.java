@@ -8,6 +8,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
+import io.curvefs.id.SliceId;
 import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.JobLoadReport;
@@ -275,6 +276,12 @@ public final class MetaClient implements AutoCloseable {
   /** Whether there is a session whose lease is certain to be valid now. */
   public boolean hasSession() {
     return sessions.currentNow() != null;
+  }
+
+  /** Whether the current session has assigned this slice id. Never waits. */
+  public boolean isCurrentSessionOf(SliceId slice) {
+    SessionKeeper.ClientSession session = sessions.currentNow();
+    return session != null && SliceId.of(session.id, 1).writer() == slice.writer();
   }
 
   /**

@@ -250,6 +250,12 @@ public final class SessionKeeper implements AutoCloseable {
               + fileSystem
               + "' was deleted and recreated under the same name: unmount the old one");
     }
+    if (!uuid.isEmpty() && routes.fileSystem().getId() != latest.getFileSystem().getId()) {
+      throw new ErrorCodeException(
+          ErrorCode.NO_SUCH_FILE_SYSTEM,
+          "file system '%s' was replaced from a backup or dump: unmount it and mount it again"
+              .formatted(fileSystem));
+    }
     String cacheCluster = Sites.cacheCluster(latest.getFileSystem(), description.getSite());
     if (latest.hasCacheCluster() && !latest.getCacheCluster().getName().equals(cacheCluster)) {
       latest = latest.toBuilder().clearCacheCluster().build(); // older servers ignore the site

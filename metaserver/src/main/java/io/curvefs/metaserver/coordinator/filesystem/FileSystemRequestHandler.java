@@ -172,7 +172,10 @@ public final class FileSystemRequestHandler {
     for (int i = 0; i < Math.max(PARTITIONS_MIN, groups.size()); i++) {
       fileSystem.addPartitionGroups(groups.get(i % groups.size()).getId());
     }
-    return fileSystem.build();
+    // only a load creates a file system that does not own its objects
+    return fileSystem
+        .setHasEarlierHistory(UnownedBucketMarker.of(fileSystem.build()) != null)
+        .build();
   }
 
   /**

@@ -1,14 +1,17 @@
 package io.curvefs.client.file.writeback.journal;
 
+import io.curvefs.proto.Extent;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListMap;
@@ -17,9 +20,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tracks journal ranges that are corrupt or unreadable. The affected segment may hold the only
- * copy, so it is preserved unchanged, with a note for the operator, until the operator deletes it.
- * Thread-safe.
+ * Tracks journal ranges that are corrupt or unreadable, or whose file was lost in a recovery. The
+ * affected segment may hold the only copy, so it is preserved unchanged, with a note for the
+ * operator, until the operator deletes it. Thread-safe.
  *
  * <p>The segment is kept as a hard link in {@code damaged/}, which needs no space on a full disk
  * and no reads from a failing one.
@@ -64,7 +67,7 @@ final class DamagedJournalRanges {
     try {
       Set<String> before = Set.copyOf(notes.keySet());
       Map<String, String> found = store.notes();
-      notes.putAll(found);
+      found.forEach((name, text) -> notes.put(name, text.lines().findFirst().orElse("")));
       before.stream().filter(name -> !found.containsKey(name)).forEach(notes::remove);
     } catch (IOException e) {
       log.warn("write-back journal {}: {}", store.name(), e.getMessage());
@@ -150,9 +153,75 @@ final class DamagedJournalRanges {
     }
   }
 
+  /**
+   * Sets aside the segments with the blocks of a file that no longer exists. The lines of the note
+   * after the first are a script that extracts them. Synchronized, because files share segments.
+   */
+  synchronized void setAsideWithoutFile(List<JournalState.StoredBlock> blocks) {
+    JournalState.StoredBlock first = blocks.get(0);
+    String problem =
+        String.format(
+            Locale.ROOT,
+            "%d bytes written to inode %s at %s were not uploaded, because the file was removed"
+                + " or the file system was restored or recovered since",
+            blocks.stream().mapToLong(stored -> stored.block().id().length()).sum(),
+            first.block().inode(),
+            Instant.ofEpochSecond(first.block().staged().getSeconds()));
+    try {
+      Map<Long, String> kept = new HashMap<>();
+      StringBuilder script = new StringBuilder();
+      for (JournalState.StoredBlock stored : blocks) {
+        if (!kept.containsKey(stored.segment())) {
+          kept.put(stored.segment(), store.setAside(stored.segment()));
+        }
+        appendCopyCommands(script, stored, Objects.requireNonNull(kept.get(stored.segment())));
+      }
+      String name = noteName(Objects.requireNonNull(kept.get(first.segment())), first.contentAt());
+      String text =
+          ("%s. 'tail -n +2 %s* | OUT=FILE sh' writes them into FILE. Empty that directory when"
+                  + " you have saved all that you need")
+              .formatted(problem, name);
+      store.writeNote(name, text + script);
+      report(name, text);
+    } catch (IOException e) {
+      blocks.forEach(stored -> held.add(stored.segment()));
+      log.error(
+          "{}. They cannot be set aside, so copy {} before the next mount: {}",
+          problem,
+          store.name(),
+          e.getMessage());
+    }
+  }
+
+  private static void appendCopyCommands(
+      StringBuilder script, JournalState.StoredBlock stored, String segment) {
+    StagedBlock block = stored.block();
+    for (Extent extent : block.extents()) {
+      script.append(
+          String.format(
+              Locale.ROOT,
+              "%ndd if='%s' of=\"$OUT\" skip=%d count=%d seek=%d bs=1M conv=notrunc status=none"
+                  + " iflag=skip_bytes,count_bytes oflag=seek_bytes",
+              segment.replace("'", "'\\''"),
+              stored.contentAt()
+                  + extent.getSliceOffset()
+                  - block.extents().get(0).getSliceOffset(),
+              extent.getLength(),
+              (long) block.chunk() * ChunkLayout.CHUNK_BYTES + extent.getChunkOffset()));
+    }
+  }
+
+  private static String noteName(String kept, long at) {
+    return kept + String.format(Locale.ROOT, ".%08d", at);
+  }
+
   private void writeNote(String kept, long at, String text) throws IOException {
-    String name = kept + String.format(Locale.ROOT, ".%08d", at);
+    String name = noteName(kept, at);
     store.writeNote(name, text);
+    report(name, text);
+  }
+
+  private void report(String name, String text) {
     log.error("{}", text);
     notes.put(name, text);
   }

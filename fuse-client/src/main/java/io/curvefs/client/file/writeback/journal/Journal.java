@@ -14,6 +14,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Locale;
+import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -431,6 +432,20 @@ public final class Journal implements AutoCloseable {
     JournalState.StoredBlock stored = find(id);
     if (stored != null) {
       damaged.setAside(stored);
+    }
+  }
+
+  /**
+   * Preserves the blocks of a file that no longer exists next to the journal, with a note for the
+   * operator. They can then be removed from the journal.
+   *
+   * @param ids the blocks of one file, oldest first; those that are not in the journal are ignored
+   */
+  public void setAsideWithoutFile(List<SliceBlockId> ids) {
+    List<JournalState.StoredBlock> stored =
+        ids.stream().map(this::find).filter(Objects::nonNull).toList();
+    if (!stored.isEmpty()) {
+      damaged.setAsideWithoutFile(stored);
     }
   }
 
