@@ -69,6 +69,15 @@ public interface FileIo extends FileAttributeView {
    */
   void write(long offset, ByteBuffer src, long failuresSeen) throws IOException;
 
+  /**
+   * Like {@link #write}, for pages of a mapping. If another mount changes the file before they are
+   * committed, an implementation should commit only the changed bytes.
+   */
+  default void writePages(ByteBuffer src, PageChanges changes, long failuresSeen)
+      throws IOException {
+    write(changes.offset(), src, failuresSeen);
+  }
+
   /** Writes data for a writer that depends on no earlier write. */
   default void write(long offset, ByteBuffer src) throws IOException {
     write(offset, src, failures());

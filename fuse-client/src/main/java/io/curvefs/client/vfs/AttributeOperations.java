@@ -88,6 +88,7 @@ public final class AttributeOperations {
           quotas.chargeGrowth(file, set.getLength());
           Attributes after = file.setAttributes(set, () -> namespace.setAttributesOnce(set));
           kernelCache.changedLocally(inode, after.dataVersion());
+          kernelCache.served().forget(inode, set.getLength(), Long.MAX_VALUE);
           file.changed();
           files.onTruncated(inode);
           return after;

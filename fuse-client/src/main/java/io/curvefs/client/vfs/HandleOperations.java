@@ -95,7 +95,8 @@ public final class HandleOperations {
 
   /** Records that a handle is open for reading and writing, as a shared, writable mapping needs. */
   public void allowMapping(long handle) throws ErrorCodeException {
-    files.get(handle).allowMapping();
+    OpenFiles.FileHandle open = files.get(handle);
+    open.allowMapping(open.version);
   }
 
   /** Keeps the length that a handle was opened with, while the kernel reads a backing file. */

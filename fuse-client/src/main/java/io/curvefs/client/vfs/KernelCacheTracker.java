@@ -28,6 +28,9 @@ public final class KernelCacheTracker implements FileDataListener {
   private final OpenFileLengths lengths = new OpenFileLengths();
   private final PassthroughVersions passthrough = new PassthroughVersions();
 
+  /** With the default heap of at least 768 MiB, this covers 3 GiB of pages. */
+  private final ServedPages served = new ServedPages(Runtime.getRuntime().maxMemory() / 24);
+
   private volatile @Nullable StalePageListener stalePageListener;
   private volatile boolean mayHaveUntrackedPages;
   private volatile Consumer<InodeId> attributeInvalidator = inode -> {};
@@ -84,6 +87,10 @@ public final class KernelCacheTracker implements FileDataListener {
 
   OpenFileLengths lengths() {
     return lengths;
+  }
+
+  ServedPages served() {
+    return served;
   }
 
   PassthroughVersions passthrough() {
@@ -192,6 +199,7 @@ public final class KernelCacheTracker implements FileDataListener {
   @Override
   public void changedLocally(InodeId inode, long dataVersion) {
     lengths.changedLocally(inode, dataVersion);
+    served.changedLocally(inode, dataVersion);
     versions.update(
         inode,
         before ->

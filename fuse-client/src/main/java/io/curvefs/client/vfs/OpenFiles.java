@@ -1,7 +1,9 @@
 package io.curvefs.client.vfs;
 
+import io.curvefs.client.file.DirtyRanges.DirtyRange;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.meta.Attributes;
@@ -235,8 +237,21 @@ final class OpenFiles {
       return file.races;
     }
 
-    void allowMapping() {
-      file.mappable.add(this);
+    /** See {@link ServedPages#add}. */
+    void allowMapping(long dataVersion) {
+      synchronized (stripes.of(data.inode())) {
+        file.mappable.add(this);
+        kernelCache.served().add(data.inode(), dataVersion);
+      }
+    }
+
+    /** Returns null unless the file may be mapped. */
+    ServedPages.@Nullable ServedFile served() throws ErrorCodeException {
+      ServedPages.ServedFile served = kernelCache.served().find(data.inode());
+      if (served != null && served.version() == ServedPages.UNKNOWN_VERSION) {
+        served.setVersionIfUnknown(namespace.lastKnown(data.inode()).dataVersion());
+      }
+      return served;
     }
 
     MappedWriteCommitter mappedWrites() {
@@ -255,6 +270,38 @@ final class OpenFiles {
     }
 
     void write(long offset, ByteBuffer src) throws IOException {
+      long end = offset + src.remaining();
+      try {
+        write(end, () -> data.write(offset, src, failuresAtOpen));
+      } finally {
+        kernelCache.served().forget(data.inode(), offset, end);
+      }
+    }
+
+    /** Writes pages of a mapping; only their changes if another mount writes to the file too. */
+    void writePages(long offset, ByteBuffer pages) throws IOException {
+      ServedPages.ServedFile served = served();
+      if (served == null) {
+        write(offset, pages);
+        return;
+      }
+      PageChanges changes = served.changes(offset, pages);
+      write(
+          offset + pages.remaining(),
+          () -> {
+            if (!served.isShared()) {
+              data.writePages(pages.slice(), changes, failuresAtOpen);
+              return;
+            }
+            for (DirtyRange range : changes.ranges().all()) {
+              ByteBuffer part = pages.slice(pages.position() + range.from(), range.length());
+              data.write(offset + range.from(), part, failuresAtOpen);
+            }
+          });
+      served.record(offset, pages);
+    }
+
+    private void write(long end, IoAction write) throws IOException {
       if (refusesWrites) {
         throw new ErrorCodeException(ErrorCode.EROFS, "the mount is shutting down");
       }
@@ -267,11 +314,11 @@ final class OpenFiles {
       }
       DirtyFileRecord dirty = file.dirty;
       if (dirty != null) {
-        dirty.beforeWrite(offset + src.remaining());
+        dirty.beforeWrite(end);
       }
       file.writing.readLock().lock();
       try {
-        data.write(offset, src, failuresAtOpen);
+        write.run();
       } finally {
         file.writing.readLock().unlock();
       }
@@ -341,7 +388,7 @@ final class OpenFiles {
       shared.writers.add(handle);
     }
     if (saved.isWritable()) { // the record has neither fact, so both are assumed
-      handle.allowMapping();
+      handle.allowMapping(ServedPages.UNKNOWN_VERSION);
       shared.mappedWrites.onDescriptorClosed();
     }
     if (saved.hasWritten() || saved.hasLostData()) {
@@ -682,7 +729,6 @@ final class OpenFiles {
       released.file.staleLength.onReleased(released.saved);
       released.saved.remove();
     }
-    released.file.mappable.remove(released);
     InodeId inode = released.data.inode();
     try {
       if (!released.closeFailed && released.data.isDirty()) {
@@ -695,6 +741,9 @@ final class OpenFiles {
       Map<InodeId, SharedFileState> files = stripes.of(inode);
       synchronized (files) {
         SharedFileState shared = files.get(inode);
+        if (released.file.mappable.remove(released) && released.file.mappable.isEmpty()) {
+          kernelCache.served().remove(inode);
+        }
         if (shared != null && --shared.handles == 0) {
           files.remove(inode);
           kernelCache.lengths().remove(inode);

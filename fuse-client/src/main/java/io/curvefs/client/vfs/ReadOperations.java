@@ -92,7 +92,13 @@ public final class ReadOperations {
    */
   public void readPages(long handle, long offset, ByteBuffer dst) throws IOException {
     OpenFiles.FileHandle open = files.get(handle);
-    long end = offset + read(handle, offset, dst);
+    ServedPages.ServedFile served = open.served();
+    int count = read(handle, offset, dst);
+    long end = offset + count;
+    if (served != null) {
+      served.forget(end, end + dst.remaining());
+      served.record(offset, dst.slice(dst.position() - count, count));
+    }
     if (dst.hasRemaining() && open.staleLength().wouldPad(end)) {
       throw FileIo.dataDropped(open.data.inode());
     }
@@ -117,6 +123,9 @@ public final class ReadOperations {
     OpenFiles.FileHandle open = files.use(handle);
     if (offset == 0 || length < BORROWED_BYTES_MIN) {
       return null;
+    }
+    if (open.served() != null) {
+      return null; // readPages has to record the data
     }
     InodeId inode = open.data.inode();
     PagedBytesRange range;

@@ -76,6 +76,7 @@ public final class SparseFileOperations {
   private void punchHole(FileIo file, long offset, long length) throws IOException {
     file.punchHole(offset, length)
         .ifPresent(after -> seen.changedLocally(after.id(), after.dataVersion()));
+    seen.served().forget(file.inode(), offset, offset + length);
   }
 
   private FileHandle toChange(long handle, long offset, long length) throws ErrorCodeException {

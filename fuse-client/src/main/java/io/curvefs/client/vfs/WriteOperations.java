@@ -55,9 +55,9 @@ public final class WriteOperations {
    */
   public void writePages(long handle, long offset, ByteBuffer src, boolean isOnePage)
       throws IOException {
-    OpenFiles.FileHandle open = files.use(handle);
+    OpenFiles.FileHandle open = toWrite(handle, offset + src.remaining());
     open.mappedWrites()
-        .serve(offset, isOnePage, () -> writeFully(handle, offset, src), () -> flushPages(open));
+        .serve(offset, isOnePage, () -> open.writePages(offset, src), () -> flushPages(open));
   }
 
   /** An error in the reply would fail the next msync(2), even if its own flush succeeded. */
@@ -71,14 +71,18 @@ public final class WriteOperations {
 
   /** Writes all data, or fails if only part of it fits. */
   public void writeFully(long handle, long offset, ByteBuffer src) throws IOException {
+    toWrite(handle, offset + src.remaining()).write(offset, src);
+  }
+
+  private OpenFiles.FileHandle toWrite(long handle, long end) throws IOException {
     OpenFiles.FileHandle open = files.use(handle);
     open.throwIfDataDropped();
-    if (offset + src.remaining() > ChunkLayout.FILE_BYTES_MAX) {
+    if (end > ChunkLayout.FILE_BYTES_MAX) {
       throw new ErrorCodeException(ErrorCode.EFBIG);
     }
     namespace.locks().requireLocksHeld(open.data.inode());
-    quotas.chargeGrowth(open.data, offset + src.remaining());
-    open.write(offset, src);
+    quotas.chargeGrowth(open.data, end);
+    return open;
   }
 
   /**

@@ -4,10 +4,12 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
+import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.runtime.io.ChecksummedBuffers;
@@ -31,6 +33,9 @@ import org.slf4j.LoggerFactory;
  * uploaded only if the metaserver declines it. What is committed is durable. A block whose upload
  * or commit fails stays dirty and is retried by the next flush. A {@link CommitPolicy} decides what
  * is committed when. Thread-safe; the file's lock is never held over a request.
+ *
+ * <p>Pages of a mapping are committed whole only on condition that no other mount has changed the
+ * file. Otherwise the same objects are committed with extents for the changed bytes alone.
  */
 public final class BlockUploader implements BlockSink {
   private static final Logger log = LoggerFactory.getLogger(BlockUploader.class);
@@ -53,7 +58,19 @@ public final class BlockUploader implements BlockSink {
   @GuardedBy("state")
   private @Nullable PendingCommit inDoubt;
 
-  private record PendingCommit(List<PendingBlock> blocks, CommitExtents.Builder request) {}
+  /**
+   * A commit and its blocks.
+   *
+   * @param condition not null for the first attempt of a commit that requires this origin's version
+   */
+  private record PendingCommit(
+      List<PendingBlock> blocks,
+      CommitExtents.Builder request,
+      PageChanges.@Nullable Origin condition) {
+    PendingCommit(List<PendingBlock> blocks, CommitExtents.Builder request) {
+      this(blocks, request, null);
+    }
+  }
 
   public BlockUploader(
       ObjectIoContext store,
@@ -346,8 +363,9 @@ public final class BlockUploader implements BlockSink {
    * @return whether there were any and they were committed
    */
   private boolean commitUploaded() throws ErrorCodeException {
-    awaitSession();
+    SessionId session = awaitSession();
     List<PendingBlock> blocks;
+    PageChanges.Origin condition;
     CommitExtents.Builder commit;
     SetAttributes attributes;
     synchronized (state) {
@@ -358,11 +376,13 @@ public final class BlockUploader implements BlockSink {
       state.committing = true;
       blocks = next.blocks;
       commit = next.request;
+      condition = next.condition;
       attributes = state.attributes.get();
     }
 
     Attributes after = null;
     ErrorCodeException refused = null;
+    boolean isOutdated = false;
     List<Integer> toMerge = List.of();
     List<PendingBlock> declined = null;
     Map<PendingBlock, DirtyBlock> carried = new LinkedHashMap<>();
@@ -371,8 +391,13 @@ public final class BlockUploader implements BlockSink {
       toMerge = TailMerger.dueChunks(commit, after);
     } catch (ErrorCodeException e) {
       refused = e;
+      // In another session, the refusal may be that of a retry whose first attempt was applied.
+      isOutdated = condition != null && e.errorCode() == ErrorCode.CHANGED && isCurrent(session);
     } finally {
       synchronized (state) {
+        if (condition != null) {
+          commit.setRepeated(false);
+        }
         state.committing = !toMerge.isEmpty();
         if (after != null) {
           state.attributes.committed(attributes);
@@ -388,6 +413,8 @@ public final class BlockUploader implements BlockSink {
           state.pending.removeAll(blocks);
           policy.committedUpTo(blocks.get(blocks.size() - 1));
           state.onBlocksRemoved();
+        } else if (isOutdated && condition != null) {
+          condition.markShared();
         } else if (refused != null && refused.errorCode() == ErrorCode.INLINE_DECLINED) {
           declined = commitDeclined(new PendingCommit(blocks, commit));
         } else if (blocks.get(0).isWriteThrough()) {
@@ -397,6 +424,9 @@ public final class BlockUploader implements BlockSink {
         }
         state.notifyAll();
       }
+    }
+    if (isOutdated) {
+      return commitUploaded();
     }
     if (declined != null) {
       store.smallWrites().onDeclined();
@@ -472,22 +502,30 @@ public final class BlockUploader implements BlockSink {
 
   /**
    * Waits for a session first, so that a commit that cannot be sent without one does not end up in
-   * doubt.
+   * doubt. Returns null if the commit needs none.
    */
-  private void awaitSession() throws ErrorCodeException {
+  private @Nullable SessionId awaitSession() throws ErrorCodeException {
     synchronized (state) {
       PendingBlock first = state.pending.queue.peekFirst();
       if (first == null || !first.isWriteThrough()) {
-        return; // the metaserver can always determine whether a journaled block is committed
+        return null; // the metaserver can always determine whether a journaled block is committed
       }
     }
     try {
-      store.namespace().meta().session();
+      return store.namespace().meta().session();
     } catch (ErrorCodeException e) {
       synchronized (state) {
         state.retry.failed();
       }
       throw e;
+    }
+  }
+
+  private boolean isCurrent(@Nullable SessionId session) {
+    try {
+      return store.namespace().meta().session().equals(session);
+    } catch (ErrorCodeException e) {
+      return false;
     }
   }
 
@@ -500,6 +538,13 @@ public final class BlockUploader implements BlockSink {
       again.request.setRepeated(true); // applied at most once, and never over newer data
       return again;
     }
+    for (PendingBlock block : state.pending.queue) {
+      PageChanges.Origin origin = originOf(block);
+      if (origin != null && origin.isShared()) {
+        block.omitUnchanged();
+        state.generation++;
+      }
+    }
     List<PendingBlock> blocks = state.pending.committable(policy.blocksMax());
     if (blocks.isEmpty()) {
       return null;
@@ -510,7 +555,21 @@ public final class BlockUploader implements BlockSink {
             .setChanged(state.changed); // applications have seen this ctime, and it must not change
     policy.prepare(blocks, request);
     chunks.passBornTo(request::setBorn);
+    for (PendingBlock block : blocks) {
+      PageChanges.Origin origin = originOf(block);
+      if (origin != null) {
+        // The metaserver applies a repeated commit only to the version that it names.
+        request.setRepeated(true).setKnownVersion(origin.version());
+        return new PendingCommit(blocks, request, origin);
+      }
+    }
     return new PendingCommit(blocks, request);
+  }
+
+  /** Null unless a block is ready and has unchanged bytes. A journal has fixed the extents. */
+  private static PageChanges.@Nullable Origin originOf(PendingBlock block) {
+    PageChanges changes = block.pageChanges;
+    return changes != null && block.uploaded && block.isWriteThrough() ? changes.origin() : null;
   }
 
   /**

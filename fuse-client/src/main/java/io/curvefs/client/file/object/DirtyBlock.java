@@ -3,6 +3,7 @@ package io.curvefs.client.file.object;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.file.DirtyRanges;
+import io.curvefs.client.file.PageChanges;
 import io.curvefs.slice.ChunkLayout;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -22,6 +23,41 @@ public final class DirtyBlock {
 
   private final @Nullable BufferPage[] pages = new BufferPage[BYTES / PagePool.PAGE_BYTES];
   private final DirtyRanges dirty = new DirtyRanges();
+
+  /** The changed part of the written ranges; null until pages of a mapping are written. */
+  private @Nullable PageChanges changes;
+
+  /**
+   * Call it before each {@link #put}.
+   *
+   * @param offset the file offset of the data
+   * @param ofPages null for an ordinary write, which changes all its bytes
+   */
+  void trackChanges(long offset, int length, @Nullable PageChanges ofPages) {
+    int from = (int) (offset % BYTES);
+    if (changes == null && ofPages != null) {
+      DirtyRanges earlier = new DirtyRanges();
+      dirty.all().forEach(range -> earlier.add(range.from(), range.to()));
+      changes = new PageChanges(offset - from, earlier, ofPages.origin());
+    }
+    if (changes == null) {
+      return;
+    }
+    if (ofPages == null) {
+      changes.ranges().add(from, from + length);
+      return;
+    }
+    int shift = (int) (ofPages.offset() - changes.offset());
+    for (DirtyRanges.DirtyRange range :
+        ofPages.ranges().within(from - shift, from - shift + length)) {
+      changes.ranges().add(range.from() + shift, range.to() + shift);
+    }
+  }
+
+  /** Returns the changed part of the written ranges, or null if that is all of them. */
+  @Nullable PageChanges pageChanges() {
+    return changes != null && changes.ranges().bytes() < dirty.bytes() ? changes : null;
+  }
 
   /**
    * Copies data into the block.

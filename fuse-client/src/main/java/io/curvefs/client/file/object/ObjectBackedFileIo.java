@@ -7,6 +7,7 @@ import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
@@ -150,7 +151,13 @@ public final class ObjectBackedFileIo implements FileIo {
 
   @Override
   public void write(long offset, ByteBuffer src, long failuresSeen) throws IOException {
-    writer.write(offset, src, failuresSeen);
+    writer.write(offset, src, null, failuresSeen);
+  }
+
+  @Override
+  public void writePages(ByteBuffer src, PageChanges changes, long failuresSeen)
+      throws IOException {
+    writer.write(changes.offset(), src, changes, failuresSeen);
   }
 
   @Override

@@ -7,6 +7,7 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.DirtyRanges;
+import io.curvefs.client.file.PageChanges;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SliceId;
@@ -48,9 +49,11 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
    *
    * <p>A write of up to one block's size is accepted entirely or not at all.
    *
+   * @param changes null unless the data is pages of a mapping
    * @param failuresSeen see {@link io.curvefs.client.file.FileIo#write}
    */
-  void write(long offset, ByteBuffer src, long failuresSeen) throws IOException {
+  void write(long offset, ByteBuffer src, @Nullable PageChanges changes, long failuresSeen)
+      throws IOException {
     sink.awaitRecovered();
     long at = offset;
     while (src.hasRemaining()) {
@@ -60,7 +63,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
       Deque<BufferPage> pages = store.buffer().acquireFor(within, length);
       List<Long> due;
       try {
-        due = put(at, src, length, pages, failuresSeen);
+        due = put(at, src, length, changes, pages, failuresSeen);
       } finally {
         store.buffer().release(pages);
       }
@@ -74,7 +77,12 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
    * order.
    */
   private List<Long> put(
-      long offset, ByteBuffer src, int length, Deque<BufferPage> pages, long failuresSeen)
+      long offset,
+      ByteBuffer src,
+      int length,
+      @Nullable PageChanges changes,
+      Deque<BufferPage> pages,
+      long failuresSeen)
       throws ErrorCodeException {
     synchronized (state) {
       state.requireNoFailureSince(failuresSeen);
@@ -90,6 +98,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
         int within = (int) (at % DirtyBlock.BYTES);
         int count = (int) Math.min(end - at, DirtyBlock.BYTES - within);
         DirtyBlock window = state.active.getOrCreate(number);
+        window.trackChanges(at, count, changes);
         window.put(within, src, count, pages);
         if (window.isReady()) {
           due.addAll(state.active.leadingUpTo(number));
@@ -192,6 +201,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
     PendingBlock block =
         new PendingBlock(
             id, ChunkLayout.chunkIndex(windowStart), extents, fileEnd, state.changed, window);
+    block.pageChanges = window.pageChanges();
     if (state.active.isEmpty()) { // an explicitly set mtime applies to all data written so far
       block.mtime = state.mtime;
     }

@@ -1,10 +1,13 @@
 package io.curvefs.client.file.object;
 
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.client.file.DirtyRanges.DirtyRange;
+import io.curvefs.client.file.PageChanges;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.Timestamp;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -19,8 +22,11 @@ public final class PendingBlock {
   public final SliceBlockId id;
   public final int chunk;
 
-  /** The extents, in file order. */
-  public final List<Extent> extents;
+  /** The extents, in file order. Only {@link #omitUnchanged} changes them, and may leave none. */
+  public List<Extent> extents;
+
+  /** Null unless the extents include bytes of mapped pages that this host has not changed. */
+  @Nullable PageChanges pageChanges;
 
   /** The file offset where the block's data ends. */
   public final long fileEnd;
@@ -90,6 +96,28 @@ public final class PendingBlock {
    */
   public boolean isWriteThrough() {
     return !staging.holdsBlock();
+  }
+
+  /** Cuts the unchanged bytes of mapped pages out of the extents. They stay in the object. */
+  void omitUnchanged() {
+    if (pageChanges == null) {
+      return;
+    }
+    List<Extent> changed = new ArrayList<>();
+    for (Extent extent : extents) {
+      int from = extent.getChunkOffset() % DirtyBlock.BYTES;
+      for (DirtyRange range : pageChanges.ranges().within(from, from + extent.getLength())) {
+        int skipped = range.from() - from;
+        changed.add(
+            extent.toBuilder()
+                .setChunkOffset(extent.getChunkOffset() + skipped)
+                .setSliceOffset(extent.getSliceOffset() + skipped)
+                .setLength(range.length())
+                .build());
+      }
+    }
+    extents = changed;
+    pageChanges = null;
   }
 
   /** Returns the serialized size of its extents in a commit, including framing. */

@@ -173,6 +173,9 @@ public final class SealedBlockQueue {
     List<InlineBlock> inline = new ArrayList<>();
     long end = 0;
     for (PendingBlock block : blocks) {
+      if (block.extents.isEmpty()) {
+        continue;
+      }
       ChunkExtents.Builder chunk =
           byChunk.computeIfAbsent(block.chunk, index -> ChunkExtents.newBuilder().setIndex(index));
       block.extents.forEach(chunk::addExtents);

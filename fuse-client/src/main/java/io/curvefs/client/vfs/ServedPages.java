@@ -1,0 +1,267 @@
+package io.curvefs.client.vfs;
+
+import static io.curvefs.client.vfs.PageSummary.PAGE_BYTES;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.file.DirtyRanges;
+import io.curvefs.client.file.DirtyRanges.DirtyRange;
+import io.curvefs.client.file.PageChanges;
+import io.curvefs.id.InodeId;
+import java.nio.ByteBuffer;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Remembers the pages that the kernel has of files that may be mapped, to find what a program has
+ * changed in a page that is written back. Thread-safe.
+ *
+ * <p>Invariant: <b>a page's summary describes the kernel's copy, apart from writes through
+ * mappings.</b> Every other change of that copy removes the summary. A page without one counts as
+ * changed entirely, so the least recently used summaries can be evicted.
+ */
+final class ServedPages {
+  private static final Logger log = LoggerFactory.getLogger(ServedPages.class);
+
+  /** The data version of a file that an earlier worker has opened. */
+  static final long UNKNOWN_VERSION = -1;
+
+  private static final int GROUP_PAGES = 64;
+
+  /** The heap that a group takes without its summaries. */
+  private static final int GROUP_BYTES = 160 + 4 * GROUP_PAGES;
+
+  private final Map<InodeId, ServedFile> files = new ConcurrentHashMap<>();
+  private final long bytesMax;
+
+  /** Guards the summaries of all files. It is not held while pages are examined. */
+  private final Object lock = new Object();
+
+  @GuardedBy("lock")
+  private final Set<Group> leastRecentFirst = new LinkedHashSet<>();
+
+  @GuardedBy("lock")
+  private long bytes;
+
+  /** The summaries of consecutive pages. */
+  private static final class Group {
+    final Map<Long, Group> owner;
+    final long number;
+    final long[] @Nullable [] summaries = new long[GROUP_PAGES][];
+    int bytes = GROUP_BYTES;
+
+    Group(Map<Long, Group> owner, long number) {
+      this.owner = owner;
+      this.number = number;
+    }
+  }
+
+  ServedPages(long bytesMax) {
+    this.bytesMax = bytesMax;
+  }
+
+  /** Starts tracking a file, unless it is tracked. The kernel has no older pages than this. */
+  void add(InodeId inode, long dataVersion) {
+    files.computeIfAbsent(inode, id -> new ServedFile(id, dataVersion));
+  }
+
+  void remove(InodeId inode) {
+    ServedFile file = files.remove(inode);
+    if (file != null) {
+      file.forget(0, Long.MAX_VALUE);
+    }
+  }
+
+  @Nullable ServedFile find(InodeId inode) {
+    return files.get(inode);
+  }
+
+  /** Call it when a range changes other than through a mapping. */
+  void forget(InodeId inode, long begin, long end) {
+    ServedFile file = files.get(inode);
+    if (file != null) {
+      file.forget(begin, end);
+    }
+  }
+
+  void changedLocally(InodeId inode, long dataVersion) {
+    ServedFile file = files.get(inode);
+    if (file != null) {
+      file.changedLocally(dataVersion);
+    }
+  }
+
+  @GuardedBy("lock")
+  private void set(Group group, long page, long @Nullable [] summary) {
+    int index = (int) (page % GROUP_PAGES);
+    int growth = bytesOf(summary) - bytesOf(group.summaries[index]);
+    group.summaries[index] = summary;
+    group.bytes += growth;
+    bytes += growth;
+  }
+
+  private static int bytesOf(long @Nullable [] summary) {
+    return summary == null || summary.length == 0 ? 0 : 16 + Long.BYTES * summary.length;
+  }
+
+  @GuardedBy("lock")
+  private void evict(Group group) {
+    group.owner.remove(group.number);
+    leastRecentFirst.remove(group);
+    bytes -= group.bytes;
+  }
+
+  private static int pageCount(ByteBuffer pages) {
+    return (pages.remaining() + PAGE_BYTES - 1) / PAGE_BYTES;
+  }
+
+  private static ByteBuffer page(ByteBuffer pages, int index) {
+    int from = pages.position() + index * PAGE_BYTES;
+    return pages.slice(from, Math.min(PAGE_BYTES, pages.limit() - from));
+  }
+
+  /** The pages of one file. Offsets of pages must be aligned; buffers keep their positions. */
+  final class ServedFile implements PageChanges.Origin {
+    private final InodeId inode;
+    private final AtomicBoolean hasWarned = new AtomicBoolean();
+
+    @GuardedBy("lock")
+    private final NavigableMap<Long, Group> groups = new TreeMap<>();
+
+    /** Until then, writes need not take the mount-wide lock. */
+    private volatile boolean hasRecorded;
+
+    private volatile boolean isWritten;
+    private volatile boolean isShared;
+
+    @GuardedBy("this")
+    private long version;
+
+    private ServedFile(InodeId inode, long version) {
+      this.inode = inode;
+      this.version = version;
+    }
+
+    /** Records pages that the kernel is about to get, or has written back. */
+    void record(long offset, ByteBuffer pages) {
+      long[][] summaries = new long[pageCount(pages)][];
+      for (int i = 0; i < summaries.length; i++) {
+        summaries[i] = PageSummary.of(page(pages, i));
+      }
+      hasRecorded = true;
+      synchronized (lock) {
+        Group group = null;
+        for (int i = 0; i < summaries.length; i++) {
+          long page = offset / PAGE_BYTES + i;
+          if (group == null || page % GROUP_PAGES == 0) {
+            group = groups.computeIfAbsent(page / GROUP_PAGES, n -> new Group(groups, n));
+            bytes += leastRecentFirst.remove(group) ? 0 : GROUP_BYTES;
+            leastRecentFirst.add(group);
+          }
+          set(group, page, summaries[i]);
+        }
+        while (bytes > bytesMax) {
+          evict(leastRecentFirst.iterator().next());
+        }
+      }
+    }
+
+    void forget(long begin, long end) {
+      if (!hasRecorded || begin >= end) {
+        return;
+      }
+      long first = begin / PAGE_BYTES;
+      long last = (end - 1) / PAGE_BYTES;
+      synchronized (lock) {
+        for (Group group :
+            List.copyOf(groups.subMap(first / GROUP_PAGES, last / GROUP_PAGES + 1).values())) {
+          long from = Math.max(first, group.number * GROUP_PAGES);
+          long to = Math.min(last + 1, (group.number + 1) * GROUP_PAGES);
+          for (long page = from; page < to; page++) {
+            set(group, page, null);
+          }
+          if (to - from == GROUP_PAGES) {
+            evict(group);
+          }
+        }
+      }
+    }
+
+    /** Compares pages that the kernel is writing back with their summaries. */
+    PageChanges changes(long offset, ByteBuffer pages) {
+      isWritten = true;
+      warnIfConflicting();
+      long[] @Nullable [] summaries = new long[pageCount(pages)][];
+      synchronized (lock) {
+        for (int i = 0; i < summaries.length; i++) {
+          long page = offset / PAGE_BYTES + i;
+          Group group = groups.get(page / GROUP_PAGES);
+          summaries[i] = group == null ? null : group.summaries[(int) (page % GROUP_PAGES)];
+        }
+      }
+      DirtyRanges ranges = new DirtyRanges();
+      int end = -PageSummary.GAP_BYTES_MIN;
+      for (int i = 0; i < summaries.length; i++) {
+        ByteBuffer page = page(pages, i);
+        long[] summary = summaries[i];
+        for (DirtyRange change :
+            summary == null
+                ? List.of(new DirtyRange(0, page.limit()))
+                : PageSummary.changes(summary, page)) {
+          int from = i * PAGE_BYTES + change.from();
+          ranges.add(from - end < PageSummary.GAP_BYTES_MIN ? end : from, from + change.length());
+          end = from + change.length();
+        }
+      }
+      return new PageChanges(offset, ranges, this);
+    }
+
+    @Override
+    public synchronized long version() {
+      return version;
+    }
+
+    synchronized void setVersionIfUnknown(long dataVersion) {
+      if (version == UNKNOWN_VERSION) {
+        version = dataVersion;
+      }
+    }
+
+    private synchronized void changedLocally(long dataVersion) {
+      if (version == UNKNOWN_VERSION || version == dataVersion - 1) {
+        version = dataVersion;
+      } else if (version < dataVersion) {
+        markShared();
+      }
+    }
+
+    @Override
+    public boolean isShared() {
+      return isShared;
+    }
+
+    @Override
+    public void markShared() {
+      isShared = true;
+      warnIfConflicting();
+    }
+
+    private void warnIfConflicting() {
+      if (isShared && isWritten && !hasWarned.getAndSet(true)) {
+        log.warn(
+            "inode {} is written through a mapping here, and another host has changed it; writes of"
+                + " two hosts to one page can be lost, except as 'Mapped files' in"
+                + " docs/semantics.md describes: give each host whole pages, or use pwrite",
+            inode);
+      }
+    }
+  }
+}
