@@ -10,6 +10,7 @@ import contextlib
 import ctypes
 import errno
 import fcntl
+import functools
 import itertools
 import mmap
 import os
@@ -138,6 +139,14 @@ def read_mapped(descriptor):
     raise OSError(errno.EIO, 'a page fault failed')
 
 
+def read_by_sendfile(descriptor):
+    """Makes no other call on the file, which could refresh the kernel's length."""
+    with open(os.memfd_create('copy'), 'wb', buffering=0) as copy:
+        while os.sendfile(copy.fileno(), descriptor, None, 1 << 20):
+            pass
+        return read_all(copy.fileno())
+
+
 def write_all(descriptor, data):
     while data:
         data = data[os.write(descriptor, data):]
@@ -165,10 +174,36 @@ def write_version(path, version, flags=os.O_TRUNC):
             os.fsync(descriptor)
 
 
-def write_directory(name, version):
+@contextlib.contextmanager
+def mapped_version(path, version):
+    """Fills a shared mapping, which stays until the block ends. The kernel copies, as in read_mapped."""
+    data = content(version)
+    with opened(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC) as descriptor:
+        os.ftruncate(descriptor, len(data))
+        with mmap.mmap(descriptor, len(data)) as mapping, open(os.memfd_create('source'), 'wb', buffering=0) as source:
+            write_all(source.fileno(), data)
+            try:
+                count = os.preadv(source.fileno(), [mapping], 0)
+            except OSError as error:
+                if error.errno != errno.EFAULT:
+                    raise
+                count = 0
+            if count < len(data):
+                raise OSError(errno.EIO, 'a page fault failed')
+            maybe_run_child()
+            yield mapping
+
+
+def write_mapped(path, version):
+    with mapped_version(path, version) as mapping:
+        if RANDOM.random() < 0.5:
+            mapping.flush()
+
+
+def write_directory(name, version, write):
     directory = f'{name}.{version}'
     os.mkdir(directory)
-    write_version(f'{directory}/data', version)
+    write(f'{directory}/data', version)
     return directory
 
 
@@ -179,22 +214,27 @@ def by_rename(name, version):
     os.rename(f'{name}.tmp', name)
 
 
-def by_symlink(name, version):
-    directory = write_directory(name, version)
+def by_rename_while_mapped(name, version):
+    with mapped_version(f'{name}.tmp', version):
+        os.rename(f'{name}.tmp', name)
+
+
+def by_symlink(name, version, write=write_version):
+    directory = write_directory(name, version, write)
     os.symlink(os.path.basename(directory), f'{directory}.link')
     os.rename(f'{directory}.link', name)
 
 
-def by_exchange(name, version):
-    directory = write_directory(name, version)
+def by_exchange(name, version, write=write_version):
+    directory = write_directory(name, version, write)
     if not exists(name):
         os.rename(directory, name)
     elif LIBC.renameat2(AT_FDCWD, directory.encode(), AT_FDCWD, name.encode(), RENAME_EXCHANGE):
         raise OSError(ctypes.get_errno(), 'renameat2')
 
 
-def by_directory(name, version):
-    directory = write_directory(name, version)
+def by_directory(name, version, write=write_version):
+    directory = write_directory(name, version, write)
     if replaces := exists(name):
         os.rename(name, f'{directory}.old')
     os.rename(directory, name)
@@ -217,6 +257,14 @@ STYLES = {
     'directory': (by_directory, '/data'),
     'recreate': (by_recreate, ''),
     'overwrite': (write_version, ''),
+}
+# The same through a mapping. With 'recreate', readers would see the zeros of a file that is not filled yet.
+MAPPED_STYLES = {
+    'rename': by_rename_while_mapped,
+    'symlink': functools.partial(by_symlink, write=write_mapped),
+    'exchange': functools.partial(by_exchange, write=write_mapped),
+    'directory': functools.partial(by_directory, write=write_mapped),
+    'overwrite': write_mapped,
 }
 LOGS = [f'logs/{host}{suffix}' for host in HOSTS for suffix in ('', '.positioned')]
 LOGS += ['locks/flock', 'locks/fcntl', 'locks/held']
@@ -375,13 +423,14 @@ class Trial:
 
 # Operations
 
-def publish(style, name):
+def publish(style, name, mapped=False):
     function, suffix = STYLES[style]
     with Operation('publish', f'{style}/{name}{suffix}') as operation:
-        function(f'{style}/{name}', operation.id)
+        operation.note(mapped=mapped)
+        (MAPPED_STYLES[style] if mapped else function)(f'{style}/{name}', operation.id)
 
 
-def read(kind, path, describe, mapped=False):
+def read(kind, path, describe, using=read_all):
     """Returns a true value if a call failed."""
     with Operation(kind, path) as operation:
         try:
@@ -389,15 +438,15 @@ def read(kind, path, describe, mapped=False):
         except FileNotFoundError:
             return operation.note(saw='absent')
         try:
-            operation.note(acquired=now(), mapped=mapped)
-            operation.note(**describe(read_mapped(descriptor) if mapped else read_all(descriptor)))
+            operation.note(acquired=now(), mapped=using is read_mapped, sendfile=using is read_by_sendfile)
+            operation.note(**describe(using(descriptor)))
         finally:
             os.close(descriptor)
     return operation.failed
 
 
-def read_version(style, name, mapped=False):
-    read('read', f'{style}/{name}{STYLES[style][1]}', describe_version, mapped)
+def read_version(style, name, using=read_all):
+    read('read', f'{style}/{name}{STYLES[style][1]}', describe_version, using)
 
 
 def list_directory(path):
@@ -509,33 +558,33 @@ def setup():
     yield 0
 
 
-def publisher():
+def publisher(mapped_share=0):
     """Publishes several versions in a row in each style, so that the follower still has the previous one cached."""
     channel = announcements(HOST)
     while True:
         for style in RANDOM.sample(list(STYLES), len(STYLES)):
             for _ in range(4):
-                publish(style, HOST)
+                publish(style, HOST, style in MAPPED_STYLES and RANDOM.random() < mapped_share)
                 os.write(channel, bytes([list(STYLES).index(style)]))
                 yield 0.25
 
 
-def follower(mapped_share=0):
+def follower(ways=(read_all,)):
     """Reopens the file of the previous host as soon as that host has published it."""
     leader = HOSTS[HOSTS.index(HOST) - 1]
     channel = announcements(leader)
     while True:
         if styles := os.read(channel, 1 << 16):
-            read_version(list(STYLES)[styles[-1]], leader, RANDOM.random() < mapped_share)
+            read_version(list(STYLES)[styles[-1]], leader, RANDOM.choice(ways))
         yield 0.04
 
 
-def reader():
+def reader(ways=(read_all,)):
     while True:
         if RANDOM.random() < 0.3:
-            read('read-log', RANDOM.choice(LOGS), describe_log)
+            read('read-log', RANDOM.choice(LOGS), describe_log, RANDOM.choice(ways))
         else:
-            read_version(RANDOM.choice(list(STYLES)), RANDOM.choice(HOSTS))
+            read_version(RANDOM.choice(list(STYLES)), RANDOM.choice(HOSTS), RANDOM.choice(ways))
         yield 0.2
 
 
@@ -803,7 +852,9 @@ ROLES = {
     'setup': setup,
     'publisher': publisher,
     'follower': follower,
-    'mapping-follower': lambda: follower(mapped_share=0.5),
+    'mapping-follower': lambda: follower([read_all, read_by_sendfile, read_mapped, read_mapped]),
+    'mapping-publisher': lambda: publisher(mapped_share=0.4),
+    'sendfile-reader': lambda: reader([read_all, read_by_sendfile]),
     'quiet-replacer': lambda: replacer('quiet'),
     'active-replacer': lambda: replacer('active'),
     'resolver': resolver,

@@ -39,7 +39,8 @@ final class ErrorCheck {
 
   /** A page fault fails beyond the end of a file, as on a local disk. */
   private static boolean mappedTruncatedFile(History history, Operation failed) {
-    return failed.isMapped()
+    return failed.type().equals("read")
+        && failed.isMapped()
         && isEio(failed)
         && failed.directory().equals("overwrite")
         && history.on(failed.key(), "publish").anyMatch(failed::overlaps);

@@ -70,7 +70,10 @@ final class History {
       return Stream.of(one.type() + "-absent");
     }
     String type = one.type().equals("publish") ? "publish-" + one.directory() : one.type();
-    return one.isMapped() ? Stream.of(type, "mapped-" + type) : Stream.of(type);
+    if (one.text("sendfile").equals("True")) {
+      return Stream.of(type, "sendfile-" + type);
+    }
+    return one.isMapped() ? Stream.of(type, "mapped-" + one.type()) : Stream.of(type);
   }
 
   /** The number of failed operations by host, type and errno. */

@@ -47,7 +47,7 @@ record Operation(long begin, Map<String, String> fields) {
     return has("end") && !has("error");
   }
 
-  /** Whether a read went through a mapping. */
+  /** Whether a read or write went through a mapping. */
   boolean isMapped() {
     return text("mapped").equals("True");
   }

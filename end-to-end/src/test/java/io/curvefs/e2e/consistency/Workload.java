@@ -21,9 +21,9 @@ final class Workload {
 
   private static final List<String> ROLES =
       List.of(
-          "publisher",
+          "mapping-publisher",
           "mapping-follower",
-          "reader",
+          "sendfile-reader",
           "logger",
           "positioned-logger",
           "flock",
@@ -48,6 +48,8 @@ final class Workload {
           entry("publish-overwrite", 10),
           entry("read", 200),
           entry("mapped-read", 30),
+          entry("sendfile-read", 30),
+          entry("mapped-publish", 10),
           entry("append", 60),
           entry("sync", 15),
           entry("read-log", 40),
