@@ -31,6 +31,7 @@ final class Workloads {
     ALL.put("views", ViewWorkload::new);
     ALL.put("data", DataWorkload::new);
     ALL.put("markers", MarkerWorkload::new);
+    ALL.put("settings", SettingsWorkload::new);
   }
 
   private Workloads() {}

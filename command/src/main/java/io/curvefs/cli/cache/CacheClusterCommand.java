@@ -6,6 +6,7 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.BindCacheClusterRequest;
 import io.curvefs.proto.CacheCluster;
@@ -48,8 +49,6 @@ public final class CacheClusterCommand {
 
   private static final String SERVERS_HELP =
       "Addresses of the memcached servers. Each holds blocks in proportion to its weight, 1 to 10000. Default: its current weight, else derived from its capacity";
-
-  private static final String SWITCH_NOTICE = "; its mounts switch within seconds";
 
   abstract static class NamedCacheClusterCommand extends MetaServerRequestCommand {
     @Parameters(index = "0", paramLabel = "NAME", description = "Cache cluster name.")
@@ -217,8 +216,8 @@ public final class CacheClusterCommand {
       return;
     }
     System.out.printf(
-        "%s; about %.0f%% of the blocks move%s%n",
-        size(name, change.after()), 100 * change.before().movedTo(change.after()), SWITCH_NOTICE);
+        "%s; about %.0f%% of the blocks move%n",
+        size(name, change.after()), 100 * change.before().movedTo(change.after()));
     printWeights(change.after());
   }
 
@@ -366,7 +365,7 @@ public final class CacheClusterCommand {
       name = "bind",
       description = {
         "Make a file system use a cache cluster, replacing any previous one.",
-        "Running mounts switch within seconds."
+        "Running mounts switch at once."
       })
   static final class CacheClusterBindCommand extends NamedCacheClusterCommand {
     @Option(
@@ -383,8 +382,7 @@ public final class CacheClusterCommand {
             "cache cluster name missing: 'curvefs cachecluster list' shows the names");
       }
       bind(this, fileSystem, name);
-      System.out.printf(
-          "file system '%s' uses memcached cluster '%s'%s%n", fileSystem, name, SWITCH_NOTICE);
+      System.out.printf("file system '%s' uses memcached cluster '%s'%n", fileSystem, name);
       return 0;
     }
   }
@@ -401,8 +399,7 @@ public final class CacheClusterCommand {
     @Override
     public Integer call() throws IOException {
       bind(this, fileSystem, "");
-      System.out.printf(
-          "file system '%s' uses no memcached cluster%s%n", fileSystem, SWITCH_NOTICE);
+      System.out.printf("file system '%s' uses no memcached cluster%n", fileSystem);
       return 0;
     }
   }
@@ -411,8 +408,11 @@ public final class CacheClusterCommand {
       throws IOException {
     BindCacheClusterRequest.Builder request =
         BindCacheClusterRequest.newBuilder().setFileSystem(fileSystem).setCluster(cluster);
-    command.callCoordinatorOnce(
-        CoordinateRequest.newBuilder().setBindCacheCluster(request), AdminClient.DEFAULT_TIMEOUT);
+    try (AdminClient client = command.connect()) {
+      client.callCoordinator(
+          CoordinateRequest.newBuilder().setBindCacheCluster(request), AdminClient.DEFAULT_TIMEOUT);
+      new SettingsWait(client).forServersAndMounts(fileSystem);
+    }
   }
 
   private static List<HostPort> addresses(CacheCluster cluster) {

@@ -1,6 +1,7 @@
 package io.curvefs.cli.cache;
 
 import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CacheCluster;
@@ -86,5 +87,8 @@ record CacheClusterEditor(AdminClient client, String name) {
     request.setName(name).addAllServers(members.toServers());
     client.callCoordinator(
         CoordinateRequest.newBuilder().setPutCacheCluster(request), AdminClient.DEFAULT_TIMEOUT);
+    if (request.getReplace()) {
+      new SettingsWait(client).forServersAndMounts("");
+    }
   }
 }

@@ -5,6 +5,7 @@ import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.BalanceLimits;
@@ -73,6 +74,7 @@ final class BalanceConfigCommand extends MetaServerRequestCommand {
             client
                 .callCoordinator(request.setBalanceLimits(wanted), AdminClient.DEFAULT_TIMEOUT)
                 .getBalanceLimits();
+        new SettingsWait(client).forServers("");
       }
     }
     if (json) {

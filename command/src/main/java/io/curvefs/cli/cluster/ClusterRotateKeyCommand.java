@@ -3,6 +3,7 @@ package io.curvefs.cli.cluster;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.CoordinateReply;
@@ -70,6 +71,7 @@ final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
       if (end) {
         client.callCoordinatorIfSupported(
             CoordinateRequest.newBuilder().setEndGrace(true), UPGRADE);
+        new SettingsWait(client).forServersAndMounts("");
         System.out.println(
             "the grace period has ended. Holders of old tokens may still have the bucket keys:"
                 + " rotate them now, with 'curvefs fs set'");

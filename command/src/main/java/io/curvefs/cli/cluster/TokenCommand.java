@@ -5,6 +5,7 @@ import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
@@ -195,7 +196,7 @@ final class TokenCommand {
   @Command(
       name = "revoke",
       description = {
-        "Revoke a token. Takes effect within two seconds, including for running mounts.",
+        "Revoke a token. Takes effect at once, including for running mounts.",
         "Its holder may still have a bucket's keys: rotate them too, with 'curvefs fs set'."
       })
   static final class RevokeToken extends MetaServerRequestCommand {
@@ -213,6 +214,7 @@ final class TokenCommand {
         List<String> warnings = SourceTokenWarnings.find(client, "", token -> token == id);
         client.callCoordinatorIfSupported(
             CoordinateRequest.newBuilder().setRevokeToken(id), UPGRADE);
+        new SettingsWait(client).forServersAndMounts("");
         SourceTokenWarnings.print(warnings);
       }
       System.out.println("token " + AccessToken.idText(id) + " is revoked");

@@ -5,6 +5,7 @@ import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.FileSystemStatusReport;
+import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.cli.support.SmallWritesReport;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CoordinateRequest;
@@ -119,10 +120,9 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     SetBucketRequest.Builder request = update.request();
     BucketRequestOptions headers = update.headers();
     try (AdminClient client = connect()) {
-      boolean hadSmallWrites = false;
+      FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
+      boolean hadSmallWrites = fileSystem.getSmallWrites().getEnabled();
       if (headers != null) {
-        FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
-        hadSmallWrites = fileSystem.getSmallWrites().getEnabled();
         ObjectStoreConfig now = fileSystem.getObjectStore();
         request.setOptions(headers.appliedTo(now.getOptions()));
         BucketRequestOptions.requireSupport(client, request.getOptions());
@@ -137,12 +137,9 @@ final class FsSetCommand extends FileSystemArgumentCommand {
       client.callCoordinator(
           CoordinateRequest.newBuilder().setSetBucket(request.setFileSystem(name)),
           CommandTimeouts.LONG);
+      boolean isConfirmed = new SettingsWait(client).forServersAndMounts(name);
       if (headers != null) {
-        System.out.println(
-            "'"
-                + name
-                + "' has new bucket options; mounts use them within seconds, and existing objects"
-                + " are unchanged");
+        System.out.println("'" + name + "' has new bucket options; existing objects are unchanged");
         if (hadSmallWrites && !request.getOptions().getSse().isEmpty()) {
           System.out.println(
               "small writes are now off, because the metaservers do not encrypt them");
@@ -151,15 +148,17 @@ final class FsSetCommand extends FileSystemArgumentCommand {
           return;
         }
       }
+      FileSystem moved = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
       System.out.println(
-          "the objects of '"
-              + name
-              + "' are now at "
-              + FileSystemStatusReport.bucket(
-                  client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem())
-              + "; mounts and metaservers switch within seconds");
+          "the objects of '" + name + "' are now at " + FileSystemStatusReport.bucket(moved));
       if (sources != null) {
         sources.print(false);
+      }
+      BucketCatchUp.run(name, moved.getUuid(), fileSystem.getObjectStore(), moved.getObjectStore());
+      if (!isConfirmed) {
+        System.err.printf(
+            "curvefs: warning: hosts that have not switched still write to the old location: keep it, and run 'curvefs fsck %s' once they have%n",
+            name);
       }
     }
   }
@@ -188,10 +187,12 @@ final class FsSetCommand extends FileSystemArgumentCommand {
             .setFileSystem(name)
             .setAccessKey(keys.access())
             .setSecretKey(keys.secret());
-    callCoordinatorOnce(
-        CoordinateRequest.newBuilder().setSetBucketKeys(request), CommandTimeouts.LONG);
-    System.out.println(
-        "'" + name + "' has new keys for its bucket; mounts use them within seconds");
+    try (AdminClient client = connect()) {
+      client.callCoordinator(
+          CoordinateRequest.newBuilder().setSetBucketKeys(request), CommandTimeouts.LONG);
+      new SettingsWait(client).forServersAndMounts(name);
+    }
+    System.out.println("'" + name + "' has new keys for its bucket");
   }
 
   private void setReadOnlyKeys(@Nullable BucketKeys keys) throws IOException {
@@ -203,6 +204,7 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     try (AdminClient client = connect()) {
       client.callCoordinatorIfSupported(
           CoordinateRequest.newBuilder().setSetReadOnlyKeys(request), "upgrade all of them first");
+      new SettingsWait(client).forServersAndMounts(name);
     }
     System.out.println(
         keys == null
@@ -215,6 +217,7 @@ final class FsSetCommand extends FileSystemArgumentCommand {
   private void setBackupInterval(int seconds) throws IOException {
     try (AdminClient client = connect()) {
       BucketBackupClient.setInterval(client, name, seconds);
+      new SettingsWait(client).forServers(name);
       System.out.println(
           seconds == 0
               ? "automatic backups of '" + name + "' are off; existing backups are kept"
@@ -229,11 +232,9 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     try (AdminClient client = connect()) {
       client.callCoordinatorIfSupported(
           CoordinateRequest.newBuilder().setSetSmallWrites(request), "upgrade all of them first");
+      new SettingsWait(client).forServersAndMounts(name);
       FileSystemStatus status = client.fileSystems(name, CommandTimeouts.SHORT_TIMEOUT).get(0);
-      String result =
-          enabled
-              ? "on; mounts use them within seconds"
-              : "off, and none is waiting for its upload";
+      String result = enabled ? "on" : "off, and none is waiting for its upload";
       System.out.println(
           SmallWritesReport.suspension(status)
               .orElse("small writes of '" + name + "' are " + result));
@@ -246,8 +247,11 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     }
     PutVolumesRequest.Builder request =
         PutVolumesRequest.newBuilder().setFileSystem(name).setQuarantineSeconds(seconds);
-    callCoordinatorOnce(
-        CoordinateRequest.newBuilder().setPutVolumes(request), CommandTimeouts.LONG);
+    try (AdminClient client = connect()) {
+      client.callCoordinator(
+          CoordinateRequest.newBuilder().setPutVolumes(request), CommandTimeouts.LONG);
+      new SettingsWait(client).forServersAndMounts(name);
+    }
     System.out.printf(
         "the quarantine of '%s' is now %d s; existing mounts keep their old I/O timeout%n",
         name, seconds);
@@ -264,6 +268,7 @@ final class FsSetCommand extends FileSystemArgumentCommand {
           HoldChange.newBuilder().setFileSystem(fileSystem.getId()).setLimitSeconds(seconds);
       client.callCoordinatorIfSupported(
           CoordinateRequest.newBuilder().setChangeHolds(change), "upgrade all of them first");
+      new SettingsWait(client).forServers(name);
     }
     System.out.println(
         seconds == 0
@@ -280,8 +285,11 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     int seconds = DurationFormat.secondsOrOff("--trash", trash);
     SetTrashRequest.Builder request =
         SetTrashRequest.newBuilder().setFileSystem(name).setSeconds(seconds);
-    callCoordinatorOnce(
-        CoordinateRequest.newBuilder().setSetTrash(request), CommandTimeouts.SHORT_TIMEOUT);
+    try (AdminClient client = connect()) {
+      client.callCoordinator(
+          CoordinateRequest.newBuilder().setSetTrash(request), CommandTimeouts.SHORT_TIMEOUT);
+      new SettingsWait(client).forServers(name);
+    }
     System.out.println(
         seconds == 0
             ? "the trash of '"

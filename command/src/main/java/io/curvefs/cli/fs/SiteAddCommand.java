@@ -3,6 +3,7 @@ package io.curvefs.cli.fs;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.support.ServerVersions;
+import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
 import io.curvefs.objectstore.BucketProbe;
@@ -138,9 +139,10 @@ final class SiteAddCommand extends MetaServerRequestCommand {
               .setReplace(replace);
       client.callCoordinator(
           CoordinateRequest.newBuilder().setPutSite(put), AdminClient.DEFAULT_TIMEOUT);
+      new SettingsWait(client).forServersAndMounts(fileSystemName);
       System.out.printf(
           Sites.find(fileSystem, name).isPresent()
-              ? "site '%s' of file system '%s' has these settings; its mounts switch within seconds%n"
+              ? "site '%s' of file system '%s' has these settings%n"
               : "added site '%1$s' to file system '%2$s'; mount with -o site=%1$s%n",
           name,
           fileSystemName);

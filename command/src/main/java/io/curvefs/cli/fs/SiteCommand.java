@@ -4,6 +4,7 @@ import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
@@ -167,6 +168,7 @@ public final class SiteCommand {
                 .setRemoveSite(
                     RemoveSiteRequest.newBuilder().setFileSystem(fileSystem).setName(name)),
             AdminClient.DEFAULT_TIMEOUT);
+        new SettingsWait(client).forServersAndMounts(fileSystem);
       }
       System.out.printf("removed site '%s' from file system '%s'%n", name, fileSystem);
       return 0;

@@ -6,6 +6,7 @@ import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TextTable;
@@ -124,7 +125,7 @@ public final class SourceCommand {
       name = "set",
       description = {
         "Register a source, open it to users, replace its credentials, or move it.",
-        "The source is listed with the new credentials first. Mounts use them within seconds.",
+        "The source is listed with the new credentials first.",
         "A move first reads a sample of the source's objects at the new location."
       })
   static final class SourceSetCommand extends FileSystemArgumentCommand {
@@ -176,6 +177,7 @@ public final class SourceCommand {
             users.isGiven()
                 ? SourceRegistryClient.put(client, name, source, users.applyTo(before))
                 : SourceRegistryClient.put(client, name, source);
+        new SettingsWait(client).forServersAndMounts(name);
         SourceRegistryClient.warnIfLimitedToToken(latest.getFileSystem(), stored);
         if (registered == null) {
           System.out.println("registered " + describe(stored) + " as a new source");
@@ -184,7 +186,7 @@ public final class SourceCommand {
           System.out.println(
               describe(stored) + " is unchanged" + (users.isGiven() ? "" : ", and can be listed"));
         } else {
-          System.out.println("updated " + describe(stored) + "; mounts switch within seconds");
+          System.out.println("updated " + describe(stored));
         }
       }
       return 0;

@@ -2,6 +2,7 @@ package io.curvefs.cli.source;
 
 import io.curvefs.cli.inspect.SourceMoveCheck;
 import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
@@ -74,8 +75,9 @@ final class SourceMoveOptions {
       targets.add(target);
     }
     SourceRegistryClient.move(client, name, targets);
+    new SettingsWait(client).forServersAndMounts(name);
     System.out.printf(
-        "%s %s, where %d of %d sampled objects are readable; mounts switch within seconds%n",
+        "%s %s, where %d of %d sampled objects are readable%n",
         ImportSources.haveSameLocation(first, moved)
             ? "the source is already"
             : "moved " + SourceCommand.describe(first) + " to",

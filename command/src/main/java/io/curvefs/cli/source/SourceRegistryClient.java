@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cli.inspect.SourceCommandLines;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
@@ -204,6 +205,7 @@ public final class SourceRegistryClient {
             .setSource(source.getId());
     client.callCoordinator(
         CoordinateRequest.newBuilder().setRemoveSource(remove), CommandTimeouts.SHORT_TIMEOUT);
+    new SettingsWait(client).forServersAndMounts(fileSystem.getName());
   }
 
   private static void requireUnused(FileSystem fileSystem, ImportSource source, ScannedChunk chunk)

@@ -120,7 +120,7 @@ public final class VolumeCommand {
         "Grow volumes to the size of their enlarged devices. Enlarge the device first"
             + " and make sure that every host sees the new size (for 'block:' over iSCSI:"
             + " 'iscsiadm -m session --rescan').",
-        "Mounts use the new space within seconds; data written past the end that a host"
+        "Mounts use the new space at once; data written past the end that a host"
             + " sees is lost, with EIO."
       })
   static final class ExpandVolumes extends FileSystemArgumentCommand {

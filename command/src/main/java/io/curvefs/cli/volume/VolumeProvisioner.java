@@ -3,6 +3,7 @@ package io.curvefs.cli.volume;
 import static io.curvefs.cli.volume.PoolSetUsage.text;
 
 import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.client.file.volume.RegisteredVolumeOpener;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.error.ErrorCode;
@@ -304,6 +305,7 @@ public final class VolumeProvisioner {
             .setPutVolumes(
                 PutVolumesRequest.newBuilder().setFileSystem(name).addAllVolumes(volumes)),
         TIMEOUT);
+    new SettingsWait(client).forServersAndMounts(name);
   }
 
   /**

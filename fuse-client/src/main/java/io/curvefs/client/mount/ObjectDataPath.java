@@ -31,6 +31,7 @@ import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.TrackedObjectStore;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.objectstore.s3.SourceBuckets;
@@ -47,6 +48,7 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -113,7 +115,11 @@ final class ObjectDataPath implements DataPath {
           opened(
               new SiteReplicaReader(
                   this.fileSystem, options.site(), limits(options), InstantSource.system()));
-      ObjectStore primary = S3ObjectStore.open(location, limits(options));
+      ObjectStore primary =
+          TrackedObjectStore.following(
+              S3ObjectStore.open(location, limits(options)),
+              location,
+              namespace.meta().runningWork());
       ThrottledObjectStore store =
           opened(
               new ThrottledObjectStore(
@@ -292,7 +298,12 @@ final class ObjectDataPath implements DataPath {
     if (found instanceof SiteBucketLocation atSite) {
       ScheduledExecutorService thread = namespace.meta().scheduler().newScheduledPool("site", 1);
       resources.push(thread::shutdownNow);
-      atSite.follow(at -> checkBucket(fileSystem.get(), at, options.startMax()), thread);
+      SiteBucketLocation.MarkerCheck check =
+          at -> checkBucket(fileSystem.get(), at, options.startMax());
+      atSite.follow(check, thread);
+      namespace
+          .meta()
+          .onSettings(() -> CompletableFuture.runAsync(() -> atSite.tryRefresh(check), thread));
     }
     return found;
   }

@@ -169,6 +169,8 @@ final class AdminRequestLog {
           CLOSE_SESSION,
           VIEW,
           SERVER_BEAT,
+          WATCH_SETTINGS,
+          CONFIRM_SETTINGS,
           ASSIGN_BLOCK_GROUPS,
           RELEASE_BLOCK_GROUPS,
           RENEW_HOLD,

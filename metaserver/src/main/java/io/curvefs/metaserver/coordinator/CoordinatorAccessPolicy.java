@@ -45,6 +45,11 @@ final class CoordinatorAccessPolicy {
           request.getOpenSession().getIdMin() == 0
               && covers(grant, request.getOpenSession().getFileSystem(), tables);
       case HEARTBEAT -> mayUse(grant, tables.session(request.getHeartbeat().getSession()));
+      case WATCH_SETTINGS ->
+          request.getWatchSettings().getSession() != 0
+              && mayUse(grant, tables.session(request.getWatchSettings().getSession()));
+      case CONFIRM_SETTINGS ->
+          mayChange(grant, request.getConfirmSettings().getFileSystem(), tables);
       case CLOSE_SESSION -> mayClose(grant, tables.session(request.getCloseSession().getSession()));
       case PUT_SOURCE ->
           !request.getPutSource().hasUsers()

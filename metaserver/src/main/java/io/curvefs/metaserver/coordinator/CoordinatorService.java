@@ -24,6 +24,7 @@ import io.curvefs.metaserver.coordinator.membership.ServerDrainer;
 import io.curvefs.metaserver.coordinator.membership.ServerJoinLeaveHandler;
 import io.curvefs.metaserver.coordinator.session.SessionExpiryJob;
 import io.curvefs.metaserver.coordinator.session.SessionRequestHandler;
+import io.curvefs.metaserver.coordinator.session.SettingsRequestHandler;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
 import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
 import io.curvefs.metaserver.coordinator.table.ServerFeatureGate;
@@ -66,6 +67,7 @@ public final class CoordinatorService {
   private final ReplicaMover moves;
   private final CacheClusterRequestHandler cacheClusters;
   private final SiteRequestHandler sites;
+  private final SettingsRequestHandler settings;
   private final VolumeRequestHandler volumes;
   private final HoldService holds;
   private final ViewService views;
@@ -105,6 +107,7 @@ public final class CoordinatorService {
     this.moves = moves;
     this.cacheClusters = new CacheClusterRequestHandler(coordinator);
     this.sites = new SiteRequestHandler(coordinator);
+    this.settings = new SettingsRequestHandler(coordinator);
     this.volumes = new VolumeRequestHandler(coordinator);
     this.holds = new HoldService(coordinator);
     this.sources = new ImportSourceRequestHandler(coordinator);
@@ -169,6 +172,10 @@ public final class CoordinatorService {
       case SERVER_BEAT ->
           coordinator.read(
               tables -> handleServerHeartbeat(leaderTerm, tables, request.getServerBeat()));
+      case WATCH_SETTINGS -> settings.watch(leaderTerm, request.getWatchSettings());
+      case CONFIRM_SETTINGS ->
+          coordinator.query(
+              tables -> settings.confirm(leaderTerm, tables, request.getConfirmSettings()));
       case PUT_CACHE_CLUSTER -> cacheClusters.put(leaderTerm, request.getPutCacheCluster());
       case LIST_CACHE_CLUSTERS -> coordinator.query(CacheClusterRequestHandler::list);
       case REMOVE_CACHE_CLUSTER ->
@@ -284,6 +291,9 @@ public final class CoordinatorService {
     ServerFeatureGate.requireImportsSupportedBy(heartbeat.getServer(), tables);
     FormatVersionGate.requireSupportedBy(heartbeat.getServer(), tables);
     leaderTerm.reports().add(heartbeat);
+    if (!heartbeat.getWatchesSettings()) {
+      leaderTerm.settings().recordHeartbeatOfOlderServer(heartbeat.getServer().getId());
+    }
     holds.expire(leaderTerm, tables);
     CompletableFuture<?> listed =
         CompletableFuture.allOf(

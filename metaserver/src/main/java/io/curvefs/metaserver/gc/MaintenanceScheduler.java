@@ -12,6 +12,7 @@ import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.metaserver.transaction.TransactionFinisher;
 import io.curvefs.objectstore.SliceCopier;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.runtime.concurrent.RunningWork;
 import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
@@ -60,6 +61,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
   private final Supplier<Map<Integer, FileSystem>> fileSystems;
   private final IntPredicate isInUse;
   private final TransactionFinisher transactions;
+  private final RunningWork running;
   private final TrashExpiry trash;
   private final OrphanReclaimer orphans;
   private final DeletionScheduler deletions;
@@ -95,6 +97,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
       Supplier<Map<Integer, FileSystem>> fileSystems,
       IntPredicate isInUse,
       TransactionFinisher transactions,
+      RunningWork running,
       ObjectStoreProvider stores,
       ObjectStoreProvider deletionStores,
       SliceCopier copier,
@@ -113,6 +116,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
     this.fileSystems = fileSystems;
     this.isInUse = isInUse;
     this.transactions = transactions;
+    this.running = running;
     this.deletions =
         new DeletionScheduler(
             () ->
@@ -169,13 +173,25 @@ public final class MaintenanceScheduler implements AutoCloseable {
   private void maintainNamespace(MetadataRaftGroup group, LeaderState leadership)
       throws IOException {
     for (FileSystem fileSystem : fileSystems.get().values()) {
-      attempt(group, () -> repeat(() -> trash.expire(group, leadership, fileSystem)));
+      attempt(group, () -> repeat(() -> expireTrash(group, leadership, fileSystem)));
       attempt(group, () -> trash.purgeForSpace(group, leadership, fileSystem));
       attempt(
           group,
           () -> repeat(() -> TruncationReclaimer.free(group, leadership, fileSystem.getId())));
     }
     repeat(() -> orphans.reclaim(group, leadership));
+  }
+
+  /** A step under a shorter retention would purge what is deleted after the setting has changed. */
+  private boolean expireTrash(MetadataRaftGroup group, LeaderState leadership, FileSystem row)
+      throws ErrorCodeException {
+    try (RunningWork.Work step =
+        running.begin(
+            () ->
+                fileSystems.get().getOrDefault(row.getId(), row).getTrashSeconds()
+                    == row.getTrashSeconds())) {
+      return step.isCurrent() && trash.expire(group, leadership, row);
+    }
   }
 
   private void recount(MetadataRaftGroup group, LeaderState leadership) {

@@ -117,6 +117,11 @@ public final class ClusterMap implements PartitionPlacement {
             .filter(fileSystem -> fileSystem.getState() == FileSystem.State.ACTIVE));
   }
 
+  /** Returns whether the file system's bucket still has the settings in the given row. */
+  public boolean hasBucketOf(FileSystem row) {
+    return fileSystems.getOrDefault(row.getId(), row).getObjectStore().equals(row.getObjectStore());
+  }
+
   /** Keeps the order, in which background work visits the file systems. */
   private static Map<Integer, FileSystem> byId(Stream<FileSystem> fileSystems) {
     Map<Integer, FileSystem> byId = new LinkedHashMap<>();

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.membership;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
@@ -27,6 +28,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
@@ -72,6 +74,12 @@ public final class HeartbeatSender implements SessionLivenessQuery {
   private final LongSupplier nanoTime;
   private final long started;
   private final ThrottledQuery<CoordinateReply> sessionList;
+
+  private final AtomicLong heartbeatsSent = new AtomicLong();
+
+  /** The number of the heartbeat whose response is in the map. A slower, older one is dropped. */
+  @GuardedBy("this")
+  private long heartbeatInMap;
 
   /** The leader states for which lease holders were last requested from the coordinator. */
   private volatile Set<LeaderState> settling = Set.of();
@@ -161,7 +169,13 @@ public final class HeartbeatSender implements SessionLivenessQuery {
     }
   }
 
+  /** Completes when the map has every change that was committed before this call. */
+  public CompletableFuture<?> refresh() {
+    return sessionList.get();
+  }
+
   private CompletableFuture<CoordinateReply> sendHeartbeat() {
+    long number = heartbeatsSent.incrementAndGet();
     Set<LeaderState> unsettled = groups.awaitingLeaseRecovery();
     settling = unsettled;
     DiskSpace disk = diskSpace.get();
@@ -173,13 +187,14 @@ public final class HeartbeatSender implements SessionLivenessQuery {
             .setUpMillis(Duration.ofNanos(nanoTime.getAsLong() - started).toMillis())
             .setDiskBytes(disk.totalBytes())
             .setDiskFreeBytes(disk.freeBytes())
-            .setRoutingEpoch(map.epoch());
+            .setRoutingEpoch(map.epoch())
+            .setWatchesSettings(true);
     keys.ownToken().ifPresent(heartbeat::setOwnToken);
     return leaders
         .coordinate(CoordinateRequest.newBuilder().setServerBeat(heartbeat), RESPONSE_TIMEOUT)
         .thenApply(
             reply -> {
-              applyReply(reply);
+              applyReply(number, reply);
               if (!unsettled.isEmpty()) {
                 Set<SessionId> holders = map.mayHaveLeases(reply);
                 unsettled.forEach(leadership -> leadership.leases().settle(holders));
@@ -188,7 +203,7 @@ public final class HeartbeatSender implements SessionLivenessQuery {
             });
   }
 
-  private synchronized void applyReply(CoordinateReply reply) {
+  private synchronized void applyReply(long number, CoordinateReply reply) {
     try {
       if (directory.clusterUuid().isEmpty()) {
         directory.joined(reply.getRouting().getClusterUuid());
@@ -219,7 +234,10 @@ public final class HeartbeatSender implements SessionLivenessQuery {
     if (reply.hasMoveBytesPerSecond()) {
       raft.limitSnapshotRate(reply.getMoveBytesPerSecond());
     }
-    map.update(reply);
+    if (number > heartbeatInMap) {
+      heartbeatInMap = number;
+      map.update(reply);
+    }
   }
 
   private void hostNewGroups() throws IOException {
@@ -259,8 +277,7 @@ public final class HeartbeatSender implements SessionLivenessQuery {
 
   /**
    * Returns whether the session is live. The cluster map may be a second old, so an unknown session
-   * may just be new. In that case the response to a fresh heartbeat decides, not the map, which a
-   * slower, older response may have overwritten.
+   * may just be new. In that case the response to a fresh heartbeat decides.
    */
   @Override
   public CompletableFuture<Boolean> isLive(SessionId session) {

@@ -93,6 +93,9 @@ public final class ServerMetrics implements AutoCloseable {
       leasePolls.increment();
       return;
     }
+    if (request instanceof CoordinateRequest coordinate && coordinate.hasWatchSettings()) {
+      return;
+    }
     if (request instanceof ReadRequest read
         && (read.getGetLocks().hasWanted() || read.hasDrainInlineBlocks())) {
       return;

@@ -22,6 +22,7 @@ import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.SteerReply;
+import io.curvefs.runtime.concurrent.RunningWork;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.time.Scheduler;
@@ -37,6 +38,7 @@ final class CoordinatorJobs {
   CoordinatorJobs(
       ServerEnvironment environment,
       ServerResources resources,
+      RunningWork work,
       Coordinator coordinator,
       GroupLeaderRouter groupPort,
       BucketClientCache buckets,
@@ -99,7 +101,7 @@ final class CoordinatorJobs {
         resources.add(
             new BucketBackupJob(
                 coordinator,
-                new BucketBackupRunner(coordinator, buckets, leaders, viewSource),
+                new BucketBackupRunner(coordinator, buckets, leaders, viewSource, work),
                 metrics.newBackupMetrics()::update,
                 scheduler::nanoTime,
                 resources.add(scheduler.newCachedPool("bucket-backup")),

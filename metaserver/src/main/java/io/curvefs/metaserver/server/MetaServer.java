@@ -37,11 +37,14 @@ import io.curvefs.metaserver.supply.SpaceBorrower;
 import io.curvefs.metaserver.transaction.TransactionDriver;
 import io.curvefs.metaserver.transaction.TransactionFinisher;
 import io.curvefs.objectstore.SliceCopier;
+import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.KeyMaterial;
 import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.WatchSettingsRequest;
+import io.curvefs.runtime.concurrent.RunningWork;
 import io.curvefs.runtime.fault.CrashPoint;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
@@ -50,6 +53,7 @@ import io.curvefs.runtime.rpc.RpcHandler;
 import io.curvefs.runtime.rpc.RpcListener;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.rpc.RpcTransport;
+import io.curvefs.runtime.rpc.SettingsWatcher;
 import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -272,10 +276,12 @@ public final class MetaServer implements AutoCloseable {
 
     BucketClientCache buckets =
         resources.add(new BucketClientCache(environment, directory::clusterUuid));
+    RunningWork work = new RunningWork();
     CoordinatorJobs coordinatorJobs =
         new CoordinatorJobs(
             environment,
             resources,
+            work,
             coordinator,
             groupPort,
             buckets,
@@ -290,7 +296,8 @@ public final class MetaServer implements AutoCloseable {
                 map::activeFileSystems,
                 map::isInUse,
                 finisher,
-                buckets::ofOwned,
+                work,
+                new CurrentBuckets(buckets::ofOwned, map, work),
                 buckets::forDeletion,
                 new SliceCopier(scheduler, resources.add(scheduler.newCachedPool("slice-copy"))),
                 groupPort,
@@ -319,7 +326,7 @@ public final class MetaServer implements AutoCloseable {
         new InlineBlockUploader(
             hosted::all,
             map::activeFileSystems,
-            buckets::forInlineBlocks,
+            new CurrentBuckets(buckets::forInlineBlocks, map, work),
             () -> reserve.free() < DiskReserve.BYTES,
             maintenanceClock,
             uploadThread);
@@ -395,6 +402,13 @@ public final class MetaServer implements AutoCloseable {
     listener.reportProgressTo(coordinator::recordProgress);
     coordinatorJobs.start();
     maintenance.start();
+    WatchSettingsRequest watch = WatchSettingsRequest.newBuilder().setServer(self.getId()).build();
+    new SettingsWatcher(
+            leaders,
+            () -> Optional.of(CoordinateRequest.newBuilder().setWatchSettings(watch)),
+            () -> heartbeats.refresh().thenCompose(refreshed -> work.outdatedWorkEnded()),
+            timer)
+        .start();
     ScheduledExecutorService beat = resources.add(scheduler.newScheduledPool("beat", 1));
     if (mustWait) { // heartbeats also start the data groups
       coordinatorStarter.retry(beat, () -> heartbeats.start(beat), fatal);

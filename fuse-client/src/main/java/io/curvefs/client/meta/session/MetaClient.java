@@ -10,23 +10,31 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
 import io.curvefs.proto.CacheServer;
+import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.JobLoadReport;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SiteReads;
+import io.curvefs.proto.WatchSettingsRequest;
 import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.concurrent.RunningWork;
 import io.curvefs.runtime.rpc.ClientCredentials;
+import io.curvefs.runtime.rpc.ClusterIdTag;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.Network;
+import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcTransport;
+import io.curvefs.runtime.rpc.SettingsWatcher;
 import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.ScheduledExecutorService;
@@ -74,6 +82,10 @@ public final class MetaClient implements AutoCloseable {
   private final Duration operationTimeout;
   private final MountState state;
   private final Scheduler scheduler;
+  private final RunningWork runningWork = new RunningWork();
+  private final SettingsWatcher settings;
+  private volatile Supplier<CompletableFuture<?>> settingsListener =
+      () -> CompletableFuture.completedFuture(null);
 
   private MetaClient(
       List<HostPort> servers,
@@ -141,6 +153,7 @@ public final class MetaClient implements AutoCloseable {
         new OpenFileClient(routes, sessions, openFiles, reporter, reads, mutations, this::use);
     this.space = new BlockReservationClient(this, openFiles, sessions);
     this.views = new ViewConnection(rpc, leaders, routes, timer);
+    this.settings = new SettingsWatcher(leaders, this::watchRequest, this::applySettings, timer);
   }
 
   /**
@@ -193,6 +206,7 @@ public final class MetaClient implements AutoCloseable {
       if (state.origin() != MountState.Origin.MOUNT) {
         client.resume();
       }
+      client.settings.start();
       connected = true;
       return client;
     } finally {
@@ -226,6 +240,39 @@ public final class MetaClient implements AutoCloseable {
   private void onHeartbeat(SessionKeeper.ClientSession session) {
     reclaimer.start(session.id, mutations, routes);
     reporter.report(session);
+  }
+
+  private Optional<CoordinateRequest.Builder> watchRequest() {
+    return Optional.ofNullable(sessions.currentNow())
+        .map(
+            session ->
+                CoordinateRequest.newBuilder()
+                    .setCluster(ClusterIdTag.of(routes.cluster()))
+                    .setWatchSettings(
+                        WatchSettingsRequest.newBuilder().setSession(session.id.value())));
+  }
+
+  private CompletableFuture<?> applySettings() {
+    return sessions
+        .refreshRoutingAsync()
+        .whenComplete(
+            (refreshed, failure) -> {
+              if (failure != null && RpcErrors.isAuthFailure(RpcErrors.unwrap(failure))) {
+                leases.invalidateAll(); // the token is revoked, so no file may open from the cache
+              }
+            })
+        .thenCompose(refreshed -> settingsListener.get())
+        .thenCompose(applied -> runningWork.outdatedWorkEnded());
+  }
+
+  /** Returns the work that this client awaits before it confirms a change of settings. */
+  public RunningWork runningWork() {
+    return runningWork;
+  }
+
+  /** Sets a step that applies changed settings before they are confirmed. It must not block. */
+  public void onSettings(Supplier<CompletableFuture<?>> listener) {
+    settingsListener = listener;
   }
 
   /** Returns the state that survives this process. */
@@ -352,8 +399,8 @@ public final class MetaClient implements AutoCloseable {
   /**
    * Sets the listener for the memcached servers that the file system's mounts share, replacing any
    * previous listener. It is called immediately with the current list, which is empty if there are
-   * no servers, and again a few seconds after each change by {@code curvefs cachecluster}. Calls
-   * are made in order on the heartbeat thread, so the listener must return within a few seconds.
+   * no servers, and again after each change by {@code curvefs cachecluster}. Calls are made in
+   * order on the heartbeat thread, so the listener must return within a few seconds.
    */
   public void onCacheServers(Consumer<List<CacheServer>> listener) {
     cacheServers.listen(listener);

@@ -31,6 +31,7 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
@@ -285,6 +286,9 @@ public final class SessionKeeper implements AutoCloseable {
     long sentAt = scheduler.bootNanos();
     CoordinateReply reply = openSession(deadline);
     saved.set(SESSION_ID, reply.getSession());
+    if (reply.getRoutingEpoch() != routes.epoch()) {
+      refreshRouting(deadline); // a change of settings does not wait for a session that opens later
+    }
     return new ClientSession(
         new SessionId(reply.getSession()), Duration.ofMillis(reply.getLeaseMillis()), sentAt);
   }
@@ -438,6 +442,19 @@ public final class SessionKeeper implements AutoCloseable {
     siteReads.follow(counters);
   }
 
+  /** Refreshes the routing on the keeper's thread. */
+  CompletableFuture<Void> refreshRoutingAsync() {
+    return CompletableFuture.runAsync(
+        () -> {
+          try {
+            refreshRouting(Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
+          } catch (ErrorCodeException e) {
+            throw new CompletionException(e);
+          }
+        },
+        thread);
+  }
+
   /** Sends a heartbeat as soon as possible, ahead of schedule. */
   void heartbeatNow() {
     try {
@@ -531,6 +548,7 @@ public final class SessionKeeper implements AutoCloseable {
                             .setCsiVolume(description.getCsiVolume())
                             .setSite(description.getSite())
                             .setInlineBlocks(true)
+                            .setWatchesSettings(isMain)
                             .setCrashes(state.crashes())
                             .setUpgrades(state.upgrades()))),
         deadline);

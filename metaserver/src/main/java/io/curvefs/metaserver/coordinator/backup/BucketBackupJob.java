@@ -83,6 +83,13 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
     }
   }
 
+  /** The backup was abandoned, because it would release the hold of the previous one. */
+  static final class SwitchedOffException extends IOException {
+    SwitchedOffException() {
+      super("backups were switched off while it ran");
+    }
+  }
+
   private final class Attempt {
     final long id = coordinator.scheduler().random().nextLong(1, Long.MAX_VALUE);
     final AtomicLong rows = new AtomicLong();
@@ -205,6 +212,10 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
       error = String.valueOf(e.getMessage());
       hasFailed = false;
       reportLaterBackup(fileSystem, e.backup);
+    } catch (SwitchedOffException e) {
+      error = String.valueOf(e.getMessage());
+      hasFailed = false;
+      log.info("the backup of '{}' was abandoned: {}", fileSystem.getName(), error);
     } catch (IOException e) {
       error = String.valueOf(e.getMessage());
       log.warn("the backup of '{}' failed: {}", fileSystem.getName(), error);

@@ -28,6 +28,7 @@ import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FoundBackup;
 import io.curvefs.proto.ObjectHold;
+import io.curvefs.runtime.concurrent.RunningWork;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcMethod;
@@ -65,12 +66,15 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
   private final ObjectStoreProvider stores;
   private final LeaderClient leaders;
   private final MetadataSnapshot.Source views;
+  private final RunningWork running;
 
   public BucketBackupRunner(
       Coordinator coordinator,
       ObjectStoreProvider stores,
       LeaderClient leaders,
-      MetadataSnapshot.Source views) {
+      MetadataSnapshot.Source views,
+      RunningWork running) {
+    this.running = running;
     this.coordinator = coordinator;
     this.streams = coordinator.scheduler().newSemaphore(STREAMS_MAX, true);
     this.stores = stores;
@@ -86,7 +90,15 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
     if (term == null) {
       throw leaderChanged();
     }
-    return new Backup(term, fileSystem, request, rowsWritten).run();
+    RunningWork.Work backup = running.begin(() -> hasSameBucket(fileSystem));
+    try (backup) {
+      return new Backup(term, fileSystem, request, rowsWritten).run();
+    }
+  }
+
+  private boolean hasSameBucket(FileSystem row) {
+    FileSystem current = coordinator.tables().fileSystem(row.getId());
+    return current == null || current.getObjectStore().equals(row.getObjectStore());
   }
 
   @Override
@@ -240,10 +252,15 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
             });
         long bytes = writer.finish();
         ownership.requireNotRevoked();
-        holds.complete();
-        requireCurrent();
-        writer.publish();
-        holds.markPublished();
+        // No check can stop the backup after the next one, so every change waits for these steps.
+        RunningWork.Work publication = running.begin(() -> false);
+        try (publication) {
+          requireCurrent();
+          holds.complete();
+          requireCurrent();
+          writer.publish();
+          holds.markPublished();
+        }
         return recorded
             .setName(name)
             .setTime(view.header().getTime())
@@ -253,7 +270,10 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
       }
     }
 
-    /** Fails unless this server still leads, and the file system still owns the same bucket. */
+    /**
+     * Fails unless this server still leads, the file system still owns the same bucket, and backups
+     * have not been switched off.
+     */
     @CanIgnoreReturnValue
     private FileSystem requireCurrent() throws IOException {
       CoordinatorTables tables = await(coordinator.read());
@@ -267,6 +287,9 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
       BucketBackupChanges.requireEligible(current);
       if (!current.getObjectStore().equals(fileSystem.getObjectStore())) {
         throw new IOException("the bucket's settings changed during the backup");
+      }
+      if (current.getBackupIntervalSeconds() == 0 && fileSystem.getBackupIntervalSeconds() != 0) {
+        throw new BucketBackupJob.SwitchedOffException();
       }
       return current;
     }

@@ -52,7 +52,8 @@ public final class Coordinator {
       LostMountTracker lost,
       ServerReports reports,
       BalanceStepTracker balance,
-      SiteReadTotals siteReads) {}
+      SiteReadTotals siteReads,
+      SettingsRounds settings) {}
 
   public Coordinator(Duration sessionLease, Scheduler scheduler) {
     this(sessionLease, scheduler, scheduler, scheduler::nanoTime);
@@ -105,12 +106,17 @@ public final class Coordinator {
                     new LostMountTracker(scheduler::nanoTime, fileSystems),
                     new ServerReports(nanoTime),
                     new BalanceStepTracker(nanoTime),
-                    new SiteReadTotals(now()));
+                    new SiteReadTotals(now()),
+                    new SettingsRounds(scheduler.random().nextLong(1L << 62)));
           }
 
           @Override
           public void stopped() {
+            LeaderTerm ended = leaderTerm;
             leaderTerm = null;
+            if (ended != null) {
+              ended.settings().end();
+            }
           }
         });
   }

@@ -33,6 +33,10 @@ public final class SessionLeases {
   @GuardedBy("this")
   private final Map<SessionId, Client> reportedStatus = new HashMap<>();
 
+  /** The last of the {@link SettingsRounds} that each session has finished. */
+  @GuardedBy("this")
+  private final Map<SessionId, Long> settingsRounds = new HashMap<>();
+
   /** Sessions that are being closed. A heartbeat no longer renews them. */
   @GuardedBy("this")
   private final Set<SessionId> closing = new HashSet<>();
@@ -124,7 +128,18 @@ public final class SessionLeases {
     return true;
   }
 
+  public synchronized void recordSettingsRound(SessionId session, long round) {
+    if (lastHeartbeat.containsKey(session)) {
+      settingsRounds.merge(session, round, Math::max);
+    }
+  }
+
+  public synchronized long settingsRound(SessionId session) {
+    return settingsRounds.getOrDefault(session, 0L);
+  }
+
   public synchronized void end(SessionId session) {
+    settingsRounds.remove(session);
     lastHeartbeat.remove(session);
     reportedStatus.remove(session);
     closing.remove(session);
