@@ -84,7 +84,7 @@ public final class VolumeCommand {
   @Command(
       name = "add",
       description = {
-        "Format volumes and add them to a file system. Mounts use them within seconds,"
+        "Format volumes and add them to a file system. Mounts use them at once,"
             + " so every host must already be able to reach them: data that a mount writes to"
             + " an unreachable volume is lost, with EIO.",
         "A volume cannot be removed again, except by deleting the file system."

@@ -129,11 +129,8 @@ class SourceCommandTest extends InspectionFixture {
     Said right = set(URL, "--access-key", "second-key", "--secret-key", "second-secret");
     assertThat(right.out()).contains("updated " + URL);
 
-    mount.meta.heartbeatNow();
-    awaitThat(
-        () ->
-            mount.meta.fileSystem().getSourcesList().stream()
-                .anyMatch(source -> source.getStore().getSecretKey().equals("second-secret")));
+    assertThat(mount.meta.fileSystem().getSourcesList())
+        .anyMatch(source -> source.getStore().getSecretKey().equals("second-secret"));
     Said json = curvefs("source", "list", fileSystem, "--json");
     assertThat(json.json().get(0).get("credentials").asString()).isEqualTo("keys");
     Said table = curvefs("source", "list", fileSystem);

@@ -94,10 +94,7 @@ class CacheClusterTest {
 
   private void register(Memcached... members) {
     cluster.cacheCluster("add", "shared", addresses(members)).ok();
-    String address = members[0].address();
-    after(
-        () -> cluster.cacheCluster("bind", "shared", "--fs", fileSystem).ok(),
-        Map.of(reader, address, writer, address));
+    cluster.cacheCluster("bind", "shared", "--fs", fileSystem).ok();
     awaitInService(reader, members.length);
     awaitInService(writer, members.length);
   }
@@ -191,9 +188,7 @@ class CacheClusterTest {
         .contains("used by " + fileSystem, first.address(), "of 64.0 MiB");
     assertThat(latest.counted("cmd_set")).isZero();
 
-    after(
-        () -> cluster.cacheCluster("add", "shared", latest.address(), "--replace").ok(),
-        Map.of(reader, latest.address()));
+    cluster.cacheCluster("add", "shared", latest.address(), "--replace").ok();
     awaitFilled(reader);
     long askedFirst = first.counted("cmd_get");
     long hits = latest.counted("get_hits");
@@ -202,7 +197,7 @@ class CacheClusterTest {
     assertThat(latest.counted("get_hits")).isGreaterThanOrEqualTo(hits + FILES);
 
     cluster.cacheCluster("unbind", "--fs", fileSystem).ok();
-    Await.until("epochs from S3 alone", FOLLOW_MAX, () -> coldEpoch(reader) > FILES);
+
     long asked = latest.counted("cmd_get");
     double allHits = reader.counted(HITS);
     assertThat(coldEpoch(reader)).isGreaterThan(FILES);
@@ -363,9 +358,7 @@ class CacheClusterTest {
         .containsPattern("\"weight\" ?: ?200");
 
     // The others still have the blocks that return to them.
-    after(
-        () -> cluster.cacheCluster("remove-server", "shared", large.address()).ok(),
-        Map.of(reader, first.address()));
+    cluster.cacheCluster("remove-server", "shared", large.address()).ok();
     awaitInService(reader, 2);
     assertThat(coldEpoch(reader))
         .as("only a read in flight at the switch misses")

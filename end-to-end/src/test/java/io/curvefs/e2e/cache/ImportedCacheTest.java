@@ -4,7 +4,6 @@ import static io.curvefs.e2e.fixture.InProcessCommand.curvefs;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Memcached;
 import io.curvefs.e2e.fixture.Mount;
@@ -25,7 +24,6 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -50,7 +48,7 @@ import org.junit.jupiter.api.Timeout;
 class ImportedCacheTest {
   private static final String LOCAL_OPENS = "curvefs.fuse.opens.local";
   private static final String STALE = "Stale file handle";
-  private static final Duration SOON = Duration.ofSeconds(60);
+
   private static final int LARGE = (5 << 20) + 12_345;
 
   private static Cluster cluster;
@@ -132,9 +130,7 @@ class ImportedCacheTest {
     try (Memcached server = Memcached.start("-m", "64")) {
       cluster.cacheCluster("add", "imports", server.address()).ok();
       cluster.cacheCluster("bind", "imports", "--fs", importer.fileSystem()).ok();
-      for (Mount mount : List.of(importer, trainer)) {
-        Await.until("the new server", SOON, () -> mount.log().contains(server.address()));
-      }
+
       Warmup.run("add", "--storage", "memcached", importer.path("shared")).ok();
       long reads = sourceReads();
       assertContent(trainer.path("shared/shard"), shard.bytes());

@@ -86,9 +86,9 @@ class AuthenticationTest {
     assertThat(client.get("address").asString()).isEqualTo("127.0.0.1");
     assertThat(client.get("version").asString()).matches("\\d+\\.\\d+.*");
     String id = client.get("token_id").asString();
-    cluster.members("token", "revoke", id).ok();
-    Await.until(
-        "a refusal", SOON, () -> Shell.tryBash(mount.root(), "mkdir $RANDOM$RANDOM").exit() != 0);
+    assertThat(cluster.members("token", "revoke", id).ok().err())
+        .contains(mount.root() + " (its token is revoked");
+    assertThat(Shell.tryBash(mount.root(), "mkdir refused").exit()).isNotZero();
     assertThat(mount.log()).contains("token " + id + " was revoked");
     assertThat(cluster.members("token", "list").ok().out())
         .containsPattern(id + " +" + name + " +write +revoked .* of the test");

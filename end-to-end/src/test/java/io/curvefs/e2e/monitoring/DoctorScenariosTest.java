@@ -319,10 +319,6 @@ class DoctorScenariosTest {
       } finally {
         cluster.cacheCluster("unbind", "--fs", FILE_SYSTEM).ok();
         cluster.cacheCluster("remove", "doctor").ok();
-        Await.until(
-            "the shared mount has left the cache cluster",
-            TIMEOUT,
-            () -> shared.counted("curvefs.memcached.servers") == 0);
       }
     }
   }
