@@ -7,6 +7,7 @@ import io.curvefs.simulation.recovery.RecoveryScenario.Procedure;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
@@ -15,10 +16,25 @@ import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 class SimulationTest {
   private static final int FIXED_SEEDS = Fault.values().length;
 
+  private static final List<String> WORKLOAD_COUNTERS =
+      List.of(
+          "markers.created",
+          "names.move",
+          "lifecycle.restore",
+          "lookups.leased",
+          "locks.delegated",
+          "settings.confirmed");
+
   @Test
   void fixed_seeds_exercise_every_fault_without_a_violation() throws IOException {
     SeedSeries series = new SeedSeries();
     for (long seed = 1; seed <= FIXED_SEEDS; seed++) {
+      series.run(seed);
+    }
+    // Any change to a protocol changes which workloads the seeds choose.
+    for (long seed = FIXED_SEEDS + 1L;
+        seed <= 3L * FIXED_SEEDS && !series.counters().keySet().containsAll(WORKLOAD_COUNTERS);
+        seed++) {
       series.run(seed);
     }
     series.run(3L * SeedRun.RECOVERY_SEED_STEP);
@@ -35,8 +51,8 @@ class SimulationTest {
     assertThat(series.counters())
         .containsKeys("network.lost", "network.late", "network.repeated", "network.partitioned")
         .containsKeys("store.PUT", "store.DELETE", "store.error", "raft.elections")
-        .containsKeys("markers.created", "names.move", "lifecycle.restore", "lookups.leased")
-        .containsKeys("locks.delegated", "rollback.restore", "rollback.recover");
+        .containsKeys(WORKLOAD_COUNTERS.toArray(String[]::new))
+        .containsKeys("rollback.restore", "rollback.recover");
   }
 
   @Test

@@ -1,8 +1,8 @@
 package io.curvefs.cli.fs;
 
+import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.objectstore.ObjectKeys;
-import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectListPage.ListedObject;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
@@ -10,13 +10,16 @@ import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
-import java.util.Iterator;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import java.util.UUID;
-import org.jspecify.annotations.Nullable;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Collectors;
 
 /**
  * Completes a copy of a bucket after a file system has switched to it. Mounts and metaservers write
@@ -26,7 +29,10 @@ final class BucketCatchUp {
   private static final S3ConnectionLimits PROBE =
       S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(4));
 
-  private static final int PAGE = 1000;
+  private static final int DIRECTORIES = 256;
+
+  /** Each thread has the keys of one directory in memory. */
+  private static final int THREADS = 8;
 
   private BucketCatchUp() {}
 
@@ -56,7 +62,7 @@ final class BucketCatchUp {
       }
       System.out.println("completing the copy; if this is interrupted, " + advice);
       System.out.println("blocks copied: " + copyMissing(ObjectKeys.data(uuid), old, current));
-    } catch (ObjectStoreException e) {
+    } catch (IOException e) {
       throw new IOException("cannot complete the copy (" + e.getMessage() + "); " + advice, e);
     }
   }
@@ -74,25 +80,35 @@ final class BucketCatchUp {
     }
   }
 
-  /** Merges the two listings, which are in key order, and returns the number of copied objects. */
+  /** Compares the directories over which blocks are spread, and returns the number of copies. */
   private static long copyMissing(String prefix, ObjectStore old, ObjectStore current)
+      throws IOException {
+    try (WorkerPool threads = WorkerPool.forBucket(Scheduler.SYSTEM, THREADS);
+        ProgressLine progress = new ProgressLine()) {
+      List<CompletableFuture<Long>> directories = new ArrayList<>();
+      for (int i = 0; i < DIRECTORIES; i++) {
+        String directory = prefix + "%02x/".formatted(i);
+        directories.add(threads.submit(() -> copyDirectory(directory, old, current)));
+      }
+      long copied = 0;
+      for (int i = 0; i < DIRECTORIES; i++) {
+        progress.showTask("comparing the buckets", i, DIRECTORIES);
+        copied += threads.await(directories.get(i));
+      }
+      return copied;
+    }
+  }
+
+  private static long copyDirectory(String directory, ObjectStore old, ObjectStore current)
       throws ObjectStoreException {
-    Listing wanted = new Listing(old, prefix);
-    Listing present = new Listing(current, prefix);
-    long compared = 0;
+    Set<String> present =
+        current.listAll(directory).stream().map(ListedObject::key).collect(Collectors.toSet());
     long copied = 0;
-    try (ProgressLine progress = new ProgressLine()) {
-      ListedObject found = present.next();
-      for (ListedObject object = wanted.next(); object != null; object = wanted.next()) {
-        while (found != null && found.key().compareTo(object.key()) < 0) {
-          found = present.next();
-        }
-        if ((found == null || !found.key().equals(object.key()))
-            && ObjectKeys.parseBlock(object.key()).isPresent()
-            && copy(object, old, current)) {
-          copied++;
-        }
-        progress.show("compared " + ++compared + " objects, copied " + copied);
+    for (ListedObject object : old.listAll(directory)) {
+      if (!present.contains(object.key())
+          && ObjectKeys.parseBlock(object.key()).isPresent()
+          && copy(object, old, current)) {
+        copied++;
       }
     }
     return copied;
@@ -113,27 +129,5 @@ final class BucketCatchUp {
     }
     current.putAndWait(object.key(), content);
     return true;
-  }
-
-  private static final class Listing {
-    private final ObjectStore store;
-    private final String prefix;
-    private ObjectListPage page;
-    private Iterator<ListedObject> objects;
-
-    Listing(ObjectStore store, String prefix) throws ObjectStoreException {
-      this.store = store;
-      this.prefix = prefix;
-      page = store.list(prefix, null, PAGE);
-      objects = page.objects().iterator();
-    }
-
-    @Nullable ListedObject next() throws ObjectStoreException {
-      if (!objects.hasNext() && page.more()) {
-        page = store.list(prefix, page.next(), PAGE);
-        objects = page.objects().iterator();
-      }
-      return objects.hasNext() ? objects.next() : null;
-    }
   }
 }
