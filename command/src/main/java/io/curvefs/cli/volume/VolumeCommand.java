@@ -84,9 +84,9 @@ public final class VolumeCommand {
   @Command(
       name = "add",
       description = {
-        "Format volumes and add them to a file system. Mounts use them at once,"
-            + " so every host must already be able to reach them: data that a mount writes to"
-            + " an unreachable volume is lost, with EIO.",
+        "Format volumes and add them to a file system. Mounts use them at once."
+            + " Every host should reach them: a mount that cannot puts new data on the other"
+            + " volumes of the pool set, and gets EIO for the data that is stored there.",
         "A volume cannot be removed again, except by deleting the file system."
       })
   static final class AddVolumes extends FileSystemArgumentCommand {

@@ -17,9 +17,11 @@ import io.curvefs.proto.SetXattr;
 import io.curvefs.proto.SpaceCheck;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.Volume;
+import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
+import io.curvefs.space.device.fault.FaultyDevice;
 import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.format.VolumeHeaderOperations;
 import io.curvefs.space.format.VolumeRejectedException;
@@ -30,7 +32,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.Collections;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Random;
 import java.util.SplittableRandom;
 import org.junit.jupiter.api.AfterAll;
@@ -41,6 +46,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 
 /** Files on volumes. */
 @Timeout(120)
@@ -141,6 +148,61 @@ class VolumeVfsTest {
       assertThat(each.mtimeSeconds()).isEqualTo(1_000_000);
       assertThat(each.ctimeNanos()).isEqualTo(shown.ctimeNanos());
     }
+  }
+
+  /** Mounts the file system again, and returns its volumes in the order of their numbers. */
+  private List<FaultyDevice> remountWithFaults() throws IOException {
+    mount.close();
+    Map<String, FaultyDevice> first = Collections.synchronizedMap(new LinkedHashMap<>());
+    mount =
+        new LocalVolumeMount(
+            cluster,
+            fileSystem,
+            device -> {
+              FaultyDevice faulty = new FaultyDevice(device);
+              first.putIfAbsent(device.name(), faulty); // later ones are probes
+              return faulty;
+            });
+    vfs = mount.vfs;
+    return List.copyOf(first.values());
+  }
+
+  @ParameterizedTest
+  @EnumSource(names = {"WRITE", "FLUSH"})
+  void new_data_goes_to_the_other_volume_when_the_one_in_use_fails(FaultyDevice.Operation failing)
+      throws IOException {
+    List<FaultyDevice> volumes = remountWithFaults();
+    InodeId early = write("early", random(0, 1 << 16)); // leaves reserved blocks on its volume
+    FaultyDevice failed = volumes.get(volumeOf(early) - 1);
+    failed.failAll(failing);
+
+    overwrite(early, 1 << 16, random(1, 1 << 16));
+    InodeId late = write("late", random(2, 4 << 20));
+
+    assertThat(failed.fired(failing)).isPositive();
+    assertThat(volumeOf(late)).isNotEqualTo(volumeOf(early));
+    assertSame(read(vfs, late, 4 << 20), random(2, 4 << 20), "late");
+    assertThat(read(vfs, early, 2 << 16))
+        .startsWith(random(0, 1 << 16))
+        .endsWith(random(1, 1 << 16));
+  }
+
+  @Test
+  void a_volume_that_had_an_error_is_used_when_the_other_is_full() throws IOException {
+    mountAnother(17, 17);
+    List<FaultyDevice> volumes = remountWithFaults();
+    InodeId early = write("early", random(0, 1 << 16));
+    volumes.get(volumeOf(early) - 1).failNth(FaultyDevice.Operation.WRITE, 1);
+    write("moved", random(1, 1 << 16));
+
+    byte[] large = random(2, 20 << 20);
+    assertSame(read(vfs, write("large", large), large.length), large, "large");
+  }
+
+  private int volumeOf(InodeId file) throws IOException {
+    long address =
+        mount.namespace.chunks(file, 0, 1).getChunks(0).getChunk().getBlocks(0).getAddress();
+    return new BlockRange(address, 1).volume().value();
   }
 
   private void overwrite(InodeId inode, long offset, byte[] content) throws IOException {

@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
@@ -164,7 +165,7 @@ final class ReservedBlockPool {
       int wanted;
       int needed;
       synchronized (this) {
-        dropIfSessionEnded();
+        dropUnusable();
         usedAt = nanoTime.getAsLong();
         long spare = blocks - earmarked;
         if (sharedFailure != null && sharedFailureCutoff - spaceWait.begun > 0) {
@@ -227,7 +228,7 @@ final class ReservedBlockPool {
 
   private synchronized @Nullable ReservedRanges tryTakeOne(long afterAddress)
       throws ErrorCodeException {
-    dropIfSessionEnded();
+    dropUnusable();
     if (isSessionInDoubt() || blocks - earmarked <= 0) {
       return null;
     }
@@ -454,6 +455,26 @@ final class ReservedBlockPool {
     }
   }
 
+  /** Gives up the blocks of an ended session, and those on volumes that the mount avoids. */
+  @GuardedBy("this")
+  private void dropUnusable() {
+    dropIfSessionEnded();
+    Set<Integer> avoided = meta.avoidedVolumes();
+    SessionId owner = session;
+    if (owner == null || avoided.isEmpty()) {
+      return;
+    }
+    List<BlockRange> unusable = new ArrayList<>();
+    for (long address : List.copyOf(free.keySet())) {
+      if (avoided.contains(new BlockRange(address, 1).volume().value())) {
+        takeFrom(address, Integer.MAX_VALUE, unusable);
+      }
+    }
+    if (!unusable.isEmpty()) {
+      abandoned.add(new ReservedRanges(owner, number, unusable), Duration.ZERO);
+    }
+  }
+
   /** Whether the blocks belong to a session whose lease may have expired. */
   @GuardedBy("this")
   private boolean isSessionInDoubt() {
@@ -467,7 +488,7 @@ final class ReservedBlockPool {
 
   /**
    * Ensures that earmarked blocks are still reserved, replacing any that were lost with their
-   * session.
+   * session or their volume.
    *
    * @param inode an inode of the group, on whose behalf blocks are requested
    * @param afterAddress the address after which the blocks should preferably be placed; 0 for
@@ -476,7 +497,7 @@ final class ReservedBlockPool {
    */
   void renewEarmarked(InodeId inode, long afterAddress) throws ErrorCodeException {
     synchronized (this) {
-      dropIfSessionEnded();
+      dropUnusable();
       if (blocks >= earmarked && !isSessionInDoubt()) {
         return;
       }

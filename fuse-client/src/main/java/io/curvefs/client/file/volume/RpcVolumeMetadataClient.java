@@ -23,8 +23,10 @@ import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeNumber;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -85,6 +87,32 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   }
 
   @Override
+  public Set<Integer> avoidedVolumes() {
+    Set<Integer> failed = devices.failedVolumes();
+    if (failed.isEmpty()) {
+      return failed;
+    }
+    Set<Integer> open = devices.reachableVolumes();
+    List<Volume> all = meta.fileSystem().getVolumeStorage().getVolumesList();
+    Set<String> workingPoolSets =
+        all.stream()
+            .filter(one -> open.contains(one.getNumber()) && !failed.contains(one.getNumber()))
+            .map(Volume::getPoolSet)
+            .collect(Collectors.toSet());
+    return all.stream()
+        .filter(
+            one -> failed.contains(one.getNumber()) && workingPoolSets.contains(one.getPoolSet()))
+        .map(Volume::getNumber)
+        .collect(Collectors.toSet());
+  }
+
+  private Set<Integer> usableVolumes() {
+    Set<Integer> usable = new HashSet<>(devices.reachableVolumes());
+    usable.removeAll(avoidedVolumes());
+    return usable;
+  }
+
+  @Override
   public String poolSetOf(InodeId inode) throws ErrorCodeException {
     return namespace.poolSetOf(inode);
   }
@@ -99,13 +127,13 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
       InodeId inode, String poolSet, int blocks, int blocksMin, long afterAddress)
       throws ErrorCodeException {
     Reserve.Builder reserve = request(inode, poolSet, blocks, blocksMin, afterAddress);
-    Set<Integer> reached = devices.reachableVolumes();
+    Set<Integer> reached = usableVolumes();
     try {
       return reserve(reserve);
     } catch (ErrorCodeException e) {
       boolean full =
           e.errorCode() == ErrorCode.ENOSPC || e.errorCode() == ErrorCode.SPACE_HELD_OPEN;
-      if (!full || blocksMin > 1 || !discoverNewVolumes(reached)) {
+      if (!full || blocksMin > 1 || !findMoreVolumes(reached)) {
         throw e;
       }
     }
@@ -129,15 +157,19 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
         .setPoolSet(poolSet);
   }
 
-  /** Opens any newly added volumes, and returns whether the set of reachable volumes changed. */
-  private boolean discoverNewVolumes(Set<Integer> before) {
+  /**
+   * Opens any newly added volumes and gives the failed ones another try. Returns whether the set of
+   * usable volumes changed.
+   */
+  private boolean findMoreVolumes(Set<Integer> before) {
+    devices.forgetFailures();
     try {
       devices.openUntried(
           RegisteredVolumeOpener.numbersOf(meta.latestFileSystem()), ADDED_WAIT_MAX);
     } catch (ErrorCodeException e) {
       // Continue with the known volumes.
     }
-    return !devices.reachableVolumes().equals(before);
+    return !usableVolumes().equals(before);
   }
 
   @Override
@@ -153,7 +185,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   }
 
   private BlockGrant reserve(Reserve.Builder reserve) throws ErrorCodeException {
-    Set<Integer> reached = devices.reachableVolumes();
+    Set<Integer> reached = usableVolumes();
     if (reached.isEmpty()) { // an empty list would mean any volume
       throw new ErrorCodeException(ErrorCode.BAD_VOLUME, "no volume is reachable from this host");
     }

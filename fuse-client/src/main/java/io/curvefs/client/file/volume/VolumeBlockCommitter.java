@@ -25,6 +25,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
@@ -57,6 +58,9 @@ final class VolumeBlockCommitter {
 
   /** The base version of a commit whose outcome is unknown, or null if there is none. */
   private BlockMapCache.@Nullable FileVersion inDoubtBase;
+
+  /** Whether blocks on a volume that the mount avoids were abandoned. */
+  private boolean leftFailedVolume;
 
   /** The pool that the reserved blocks came from, or null if none were reserved. */
   private @Nullable ReservedBlockPool reservedFrom;
@@ -546,8 +550,23 @@ final class VolumeBlockCommitter {
     }
   }
 
+  /**
+   * Returns whether new blocks on a failed volume were abandoned since the last call. Their data
+   * goes to another volume when it is written again.
+   */
+  boolean takeLeftFailedVolume() {
+    boolean left = leftFailedVolume;
+    leftFailedVolume = false;
+    return left;
+  }
+
   /** Abandons the reserved blocks without committing them. */
   void abandon() {
+    Set<Integer> avoided = store.meta().avoidedVolumes();
+    leftFailedVolume |=
+        reserved.stream()
+            .flatMap(blocks -> blocks.ranges().stream())
+            .anyMatch(range -> avoided.contains(range.volume().value()));
     ReservedBlockPool from = reservedFrom;
     if (from != null) {
       reserved.forEach(blocks -> from.abandon(blocks, store.freshness().writeInFlightMax()));

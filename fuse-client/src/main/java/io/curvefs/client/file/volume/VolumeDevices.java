@@ -10,6 +10,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -33,7 +34,9 @@ import org.slf4j.LoggerFactory;
  * its address may have changed, or its disk may have been detached and reattached. Thread-safe.
  *
  * <p>The mount gets blocks only on volumes that it has opened, and starts to use an added volume a
- * few seconds late unless it needs the space. Accessing data on any other volume fails with EIO.
+ * few seconds late unless it needs the space. Accessing data on any other volume fails with EIO. An
+ * open volume counts as failed from an I/O error until it has answered a probe and then had no
+ * error for a few seconds.
  */
 final class VolumeDevices implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(VolumeDevices.class);
@@ -129,8 +132,10 @@ final class VolumeDevices implements AutoCloseable {
     /** Whether a background flush is queued or in flight. */
     final AtomicBoolean flushedEarly = new AtomicBoolean();
 
-    /** Whether a reopen check is running or ran recently. */
-    final AtomicBoolean reopening = new AtomicBoolean();
+    /** The errors since the volume last passed a probe. It is probed as long as there are any. */
+    final AtomicLong errors = new AtomicLong();
+
+    volatile boolean isFailed;
 
     OpenVolume(int number, BlockDevice device, long firstEpoch) {
       this.number = number;
@@ -160,7 +165,12 @@ final class VolumeDevices implements AutoCloseable {
       if (e instanceof DeviceTimeoutException) {
         BounceBuffer.abandon();
       }
-      if (!volume.reopening.getAndSet(true)) {
+      volume.isFailed = true;
+      if (volume.errors.getAndIncrement() == 0) {
+        log.warn(
+            "volume {} has failed; new data goes to the other volumes of its poolset, if any: {}",
+            volume.number,
+            e.getMessage());
         begin(() -> reopen(volume));
       }
       throw e;
@@ -177,9 +187,10 @@ final class VolumeDevices implements AutoCloseable {
 
   /**
    * Switches to a newly opened device if the volume's address has changed or the current device is
-   * unresponsive.
+   * unresponsive. Repeats until the volume works again.
    */
   private void reopen(OpenVolume volume) {
+    long errors = volume.errors.get();
     try {
       BlockDevice reopened = opener.open(volume.number);
       if (!reopened.name().equals(volume.device.name()) || !isResponsive(volume.device)) {
@@ -190,11 +201,25 @@ final class VolumeDevices implements AutoCloseable {
         return;
       }
       reopened.close();
+      afterInterval(() -> readmit(volume, errors));
     } catch (IOException e) {
       log.debug("cannot reopen volume {}: {}", volume.number, e.getMessage());
+      afterInterval(() -> reopen(volume));
     }
-    reopenExecutor.schedule(
-        () -> volume.reopening.set(false), REOPEN_INTERVAL_NANOS, TimeUnit.NANOSECONDS);
+  }
+
+  private void afterInterval(Runnable task) {
+    reopenExecutor.schedule(task, REOPEN_INTERVAL_NANOS, TimeUnit.NANOSECONDS);
+  }
+
+  /** Ends the failure of a volume that has answered, unless it has had another error since. */
+  private void readmit(OpenVolume volume, long errorsBeforeProbe) {
+    if (volume.errors.compareAndSet(errorsBeforeProbe, 0)) {
+      volume.isFailed = false;
+      log.info("volume {} answers again", volume.number);
+    } else {
+      reopen(volume);
+    }
   }
 
   private static boolean isResponsive(BlockDevice device) {
@@ -263,6 +288,23 @@ final class VolumeDevices implements AutoCloseable {
   /** Returns the numbers of the open volumes, to which new allocations are restricted. */
   Set<Integer> reachableVolumes() {
     return Set.copyOf(open.keySet());
+  }
+
+  /** Returns the numbers of the open volumes that count as failed. */
+  Set<Integer> failedVolumes() {
+    Set<Integer> failed = Set.of(); // the usual result, which every write asks for
+    for (OpenVolume volume : open.values()) {
+      if (volume.isFailed) {
+        failed = new HashSet<>(failed);
+        failed.add(volume.number);
+      }
+    }
+    return failed;
+  }
+
+  /** Makes the failed volumes count as working until their next error. */
+  void forgetFailures() {
+    open.values().forEach(volume -> volume.isFailed = false);
   }
 
   /**

@@ -13,6 +13,7 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.space.BlockRange;
 import java.util.List;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -31,6 +32,12 @@ interface VolumeMetadataClient {
   /** Returns the last known numbers of the file system's volumes. */
   List<Integer> volumes();
 
+  /**
+   * Returns the failed volumes whose poolset has another volume that works. They get no new data.
+   * Does not block.
+   */
+  Set<Integer> avoidedVolumes();
+
   /** Returns the poolset that supplies the file's blocks. */
   String poolSetOf(InodeId inode) throws ErrorCodeException;
 
@@ -47,8 +54,8 @@ interface VolumeMetadataClient {
   record BlockGrant(SessionId session, long number, List<BlockRange> ranges, boolean scarce) {}
 
   /**
-   * Reserves blocks on volumes that this host can reach. Before reporting that they are full, waits
-   * briefly for a newly added volume.
+   * Reserves blocks on volumes that this host can reach and does not avoid. Before reporting that
+   * they are full, waits briefly for a newly added volume, and stops avoiding any.
    *
    * @param poolSet the poolset to allocate from
    * @param blocksMin the minimum acceptable number of blocks

@@ -24,8 +24,8 @@ final class VolumeWriter {
    */
   private static final Duration APPEND_LENGTH_MAX_AGE = Duration.ofSeconds(1);
 
-  /** Maximum number of sessions that one flush may lose before it fails. */
-  private static final int SESSIONS_MAX = 4;
+  /** Maximum number of sessions or volumes that one flush may lose before it fails. */
+  private static final int ATTEMPTS_MAX = 4;
 
   private final VolumeIoContext store;
   private final InodeId inode;
@@ -111,11 +111,11 @@ final class VolumeWriter {
    *     transfer
    */
   void writeOut(boolean all) throws IOException {
-    runWithSessionRetry(() -> writeBuffered(all));
+    runWithRetry(() -> writeBuffered(all));
   }
 
   void flush() throws IOException {
-    runWithSessionRetry(
+    runWithRetry(
         () -> {
           writeBuffered(true);
           commitWritten();
@@ -128,9 +128,12 @@ final class VolumeWriter {
     void run() throws IOException;
   }
 
-  /** Starts over when the session expires. After any other failure the caller may retry. */
-  private void runWithSessionRetry(OrderedStep step) throws IOException {
-    for (int sessions = 1; ; sessions++) {
+  /**
+   * Starts over when the session expires, or when the volume of new blocks fails and another can
+   * take them. After any other failure the caller may retry.
+   */
+  private void runWithRetry(OrderedStep step) throws IOException {
+    for (int attempts = 1; ; attempts++) {
       lockInSession();
       try {
         recover();
@@ -140,7 +143,8 @@ final class VolumeWriter {
         boolean expired =
             e instanceof ErrorCodeException refused
                 && refused.errorCode() == ErrorCode.SESSION_EXPIRED;
-        if (!expired || sessions == SESSIONS_MAX) {
+        boolean canMove = commit.takeLeftFailedVolume() && !(e instanceof ErrorCodeException);
+        if (!(expired || canMove) || attempts == ATTEMPTS_MAX) {
           writes.backOff();
           throw e;
         }

@@ -208,6 +208,11 @@ final class FakeVolumeMeta implements VolumeMetadataClient {
   }
 
   @Override
+  public Set<Integer> avoidedVolumes() {
+    return Set.of();
+  }
+
+  @Override
   public List<Integer> volumes() {
     return List.of(1);
   }

@@ -18,6 +18,7 @@ import java.util.List;
 import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
@@ -176,6 +177,32 @@ class VolumeDevicesTest {
     looked.await();
     devices.flush(written);
     devices.close();
+  }
+
+  @Test
+  void a_volume_counts_as_failed_from_an_error_until_it_has_answered_a_probe() throws Exception {
+    FaultyDevice device = new FaultyDevice(new MemoryDevice(4 << 20, "one"));
+    Deque<BlockDevice> present = new ConcurrentLinkedDeque<>(List.of(device));
+    Semaphore answers = new Semaphore(0);
+    VolumeDevices.DeviceOpener opener =
+        number -> {
+          if (present.isEmpty()) {
+            answers.acquireUninterruptibly();
+            return new MemoryDevice(4 << 20, "one");
+          }
+          return present.remove();
+        };
+    try (VolumeDevices devices = new VolumeDevices(opener, new VolumeMeters())) {
+      device.failNth(FaultyDevice.Operation.WRITE, 1);
+      assertThatThrownBy(() -> write(devices, new VolumeDevices.UnflushedVolumes(), MIB))
+          .isInstanceOf(IOException.class);
+      assertThat(devices.failedVolumes()).containsExactly(1);
+
+      answers.release();
+      while (!devices.failedVolumes().isEmpty()) {
+        LockSupport.parkNanos(10_000_000);
+      }
+    }
   }
 
   private static void write(
