@@ -60,10 +60,16 @@ public final class BucketProbe {
   }
 
   /**
-   * Returns whether two stores are one bucket, by writing an object under the prefix to the first
-   * and listing it at once in the second. Replication to a copy takes longer.
+   * Returns whether two stores are one bucket. Replication can be synchronous, so it tests both
+   * directions.
    */
   public static boolean isSameBucket(ObjectStore first, ObjectStore second, String prefix)
+      throws ObjectStoreException {
+    return showsWrites(second, first, prefix) && showsWrites(first, second, prefix);
+  }
+
+  /** Returns whether the second store at once lists an object that is written to the first. */
+  public static boolean showsWrites(ObjectStore first, ObjectStore second, String prefix)
       throws ObjectStoreException {
     String key = prefix + "probe-" + UUID.randomUUID();
     first.putAndWait(key, List.of(ByteBuffer.allocate(1)));

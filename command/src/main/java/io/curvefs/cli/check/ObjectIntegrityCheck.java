@@ -11,8 +11,8 @@ import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
+import io.curvefs.objectstore.ObjectReadability;
 import io.curvefs.objectstore.ObjectStore;
-import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.ScanChunks;
@@ -404,24 +404,11 @@ public final class ObjectIntegrityCheck {
 
   /** Fills the buffer from the start of the object. */
   private ObjectCheckState readInto(DataObjectKey object, ByteBuffer into) throws IOException {
-    try {
-      store.get(ObjectKeys.block(object), object.blockLength(), 0, into.remaining(), List.of(into));
-      return ObjectCheckState.NEEDED;
-    } catch (ObjectStoreException e) {
-      return switch (e.kind()) {
-        case NOT_FOUND -> ObjectCheckState.GONE;
-        case CORRUPT -> ObjectCheckState.CORRUPT;
-        case ARCHIVED -> ObjectCheckState.ARCHIVED;
-        case NO_SUCH_BUCKET,
-            ACCESS_DENIED,
-            UNREACHABLE,
-            OVERLOADED,
-            REJECTED,
-            CHANGED,
-            FULL,
-            OVER_QUOTA ->
-            throw e;
-      };
-    }
+    return switch (ObjectReadability.of(store, object, into)) {
+      case READABLE -> ObjectCheckState.NEEDED;
+      case MISSING -> ObjectCheckState.GONE;
+      case CORRUPT -> ObjectCheckState.CORRUPT;
+      case ARCHIVED -> ObjectCheckState.ARCHIVED;
+    };
   }
 }

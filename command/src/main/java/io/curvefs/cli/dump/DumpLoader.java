@@ -146,12 +146,13 @@ record DumpLoader(SessionOpener sessions, AdminClient client, String name) {
         inodes -> {});
     if (!allowMissing) {
       throw new IOException(
-          ("bucket %s is missing %d of %d objects, the first in %s: restore them, use"
+          ("bucket %s is missing %d of %d objects%s, the first in %s: restore them, use"
                   + " newer metadata, or pass --allow-missing; adding --dry-run lists the affected files")
               .formatted(
                   store.getBucket(),
                   needed.missing(),
                   needed.count(),
+                  needed.archivedRemark(),
                   incompleteFiles.iterator().next()));
     }
     return List.copyOf(incompleteFiles);

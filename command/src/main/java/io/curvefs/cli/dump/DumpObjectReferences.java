@@ -1,9 +1,12 @@
 package io.curvefs.cli.dump;
 
 import io.curvefs.cli.inspect.BucketBatchLister;
+import io.curvefs.cli.parallel.OrderedTasks;
+import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
+import io.curvefs.objectstore.ObjectReadability;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.Extent;
 import io.curvefs.runtime.time.Scheduler;
@@ -28,6 +31,8 @@ public final class DumpObjectReferences {
   private static final int LOG_INDEX_BITS = 18;
   private static final int SECONDS_MASK = (1 << 30) - 1;
 
+  private static final int READ_THREADS = 64;
+
   /** The fingerprints of the referenced objects. */
   private final SortedLongSet needed;
 
@@ -39,6 +44,11 @@ public final class DumpObjectReferences {
 
   private final BitSet found = new BitSet();
   private long foundCount;
+  private long archived;
+
+  /** Whether {@link #findIn} has started to read an object that is not in an archive class. */
+  private boolean hasReadSample;
+
   private final HighestIds highest;
 
   private DumpObjectReferences(SortedLongSet needed, SortedLongSet shared, HighestIds highest) {
@@ -118,7 +128,8 @@ public final class DumpObjectReferences {
 
   /**
    * Lists all objects of the file system and marks the referenced ones as found. Unreferenced
-   * objects also count toward the highest IDs.
+   * objects also count toward the highest IDs. Like {@code fsck}, it reads a byte of each object in
+   * an archive class, which may have been restored. It also reads one other, to test the keys.
    *
    * @param progress receives the number of referenced objects found
    */
@@ -127,25 +138,51 @@ public final class DumpObjectReferences {
     found.clear();
     found.or(supplied);
     foundCount = found.cardinality();
-    BucketBatchLister.forEachPage(
-        scheduler,
-        store,
-        uuid,
-        page -> {
-          page.forEach(this::markFound);
-          progress.accept(foundCount);
-        });
+    archived = 0;
+    hasReadSample = false;
+    try (WorkerPool threads = WorkerPool.forBucket(scheduler, READ_THREADS)) {
+      OrderedTasks<CheckedObject> reads = new OrderedTasks<>(threads, this::mark);
+      BucketBatchLister.forEachPage(
+          scheduler,
+          store,
+          uuid,
+          page -> {
+            for (ObjectListPage.ListedObject item : page) {
+              check(item, store, reads);
+            }
+            progress.accept(foundCount);
+          });
+      reads.finish();
+    }
   }
 
-  private void markFound(ObjectListPage.ListedObject item) {
+  private record CheckedObject(int at, ObjectReadability readability) {}
+
+  private void check(
+      ObjectListPage.ListedObject item, ObjectStore store, OrderedTasks<CheckedObject> reads)
+      throws IOException {
     DataObjectKey block = ObjectKeys.parseBlock(item.key()).orElse(null);
     if (block == null) {
       return;
     }
     highest.add(block.sliceId());
     int at = indexOf(block);
-    if (at >= 0 && item.bytes() == block.blockLength() && !found.get(at)) {
-      found.set(at);
+    if (at < 0 || item.bytes() != block.blockLength() || found.get(at)) {
+      return;
+    }
+    if (item.archived() || !hasReadSample) {
+      hasReadSample |= !item.archived();
+      reads.add(() -> new CheckedObject(at, ObjectReadability.of(store, block)));
+    } else {
+      mark(new CheckedObject(at, ObjectReadability.READABLE));
+    }
+  }
+
+  private void mark(CheckedObject object) {
+    if (object.readability == ObjectReadability.ARCHIVED) {
+      archived++;
+    } else if (object.readability == ObjectReadability.READABLE && !found.get(object.at)) {
+      found.set(object.at);
       foundCount++;
     }
   }
@@ -177,11 +214,19 @@ public final class DumpObjectReferences {
     return needed.size();
   }
 
-  /**
-   * Returns the number of objects that {@link #findIn} did not find or found with the wrong length.
-   */
+  /** Returns the number of objects that {@link #findIn} did not find or found unusable. */
   public long missing() {
     return count() - foundCount;
+  }
+
+  /** Returns how many of the {@link #missing} objects are archived. */
+  long archived() {
+    return archived;
+  }
+
+  /** Returns a remark on the archived objects for a count of the missing ones, or "". */
+  String archivedRemark() {
+    return archived == 0 ? "" : " (%d archived, but not lost)".formatted(archived);
   }
 
   /** Returns whether these extents reference a missing object. */

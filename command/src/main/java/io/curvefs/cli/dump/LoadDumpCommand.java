@@ -10,6 +10,7 @@ import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.ServerVersions;
 import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.metaserver.backup.BucketBackups;
 import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
@@ -133,6 +134,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
         warnAboutLaterBackup(objects, store, header);
         List<String> incompleteFiles =
             DumpLoader.findIncompleteFiles(client.scheduler(), dump, objects, store, allowMissing);
+        checkOtherAddress(new FormerBucket(header.uuid(), dumped), objects, store);
         List<DumpedSource> withoutKeys =
             same != null ? List.of() : header.sourcesWithoutKeys(store);
         boolean isBackedUp = false;
@@ -170,6 +172,25 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
             isBackedUp);
       }
       return 0;
+    }
+  }
+
+  /** Tests whether a bucket with another name or endpoint is the dump's. A dry run cannot. */
+  private void checkOtherAddress(FormerBucket former, ObjectStore objects, ObjectStoreConfig store)
+      throws IOException {
+    if (dryRun || !(copy || takeOver)) {
+      return;
+    }
+    if (!former.isReachedThrough(objects, store)) {
+      System.err.println(
+          "curvefs: warning: "
+              + TerminalEscaper.escape(former.replicationRisk())
+              + ": make sure that none runs");
+    } else if (copy) {
+      throw new IOException(
+          ("bucket %s is the dump's original bucket under another address, not a copy: specify"
+                  + " the copy with --bucket or --endpoint")
+              .formatted(store.getBucket()));
     }
   }
 

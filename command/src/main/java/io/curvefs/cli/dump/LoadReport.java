@@ -21,6 +21,7 @@ record LoadReport(
     return (imports == null ? report : imports.addTo(report))
         .with("objects", dump.objects().count())
         .with("missing_objects", dump.objects().missing())
+        .with("archived_objects", dump.objects().archived())
         .with("incomplete_files", incompleteFiles)
         .with(
             "sources_without_keys",
@@ -40,8 +41,9 @@ record LoadReport(
         verb, name, DumpCommand.text(dump.totals()), objects.count());
     if (!incompleteFiles.isEmpty()) {
       System.out.printf(
-          "%d objects are missing; these files cannot be read completely%s:%n",
+          "%d objects are missing%s; these files cannot be read completely%s:%n",
           objects.missing(),
+          objects.archivedRemark(),
           incompleteFiles.size() < DumpLoader.INCOMPLETE_FILES_LISTED_MAX
               ? ""
               : ", and perhaps more");

@@ -7,6 +7,7 @@ import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.support.TimeFormat;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.objectstore.ObjectKeys;
@@ -79,6 +80,13 @@ public final class RecoverCommand extends MetaServerRequestCommand {
   private boolean force;
 
   @Option(
+      names = "--no-replication",
+      description =
+          "Confirm that nothing replicates or syncs into this bucket. Needed if it may be a copy of"
+              + " the bucket that the old cluster used.")
+  private boolean noReplication;
+
+  @Option(
       names = "--allow-missing",
       description = "Recover even if objects are missing; reading their data fails with EIO.")
   private boolean allowMissing;
@@ -108,7 +116,12 @@ public final class RecoverCommand extends MetaServerRequestCommand {
               .formatted(place.prefix(), place.bucket()));
     }
     if (fileSystem == null
-        && (backupName != null || newName != null || force || allowMissing || dryRun)) {
+        && (backupName != null
+            || newName != null
+            || force
+            || noReplication
+            || allowMissing
+            || dryRun)) {
       throw new IllegalArgumentException("no file system given: add its name after " + url);
     }
     if (fileSystem != null && !dryRun) {
@@ -161,6 +174,9 @@ public final class RecoverCommand extends MetaServerRequestCommand {
                 new DumpSnapshotRowStore(
                     manifest.getFileSystem().getId(),
                     Files.createDirectory(scratch.resolve("rows")))) {
+          if (!noReplication) {
+            requireOriginalBucket(store);
+          }
           BucketRecovery.Options options =
               new BucketRecovery.Options(cacheCluster, force, allowMissing, json);
           BucketRecovery recovery =
@@ -175,6 +191,22 @@ public final class RecoverCommand extends MetaServerRequestCommand {
         }
       } catch (RowStoreFailedException e) {
         throw DumpCommand.scratchFailure(scratch, e);
+      }
+    }
+
+    /** A revocation in a copy does not stop the old cluster, whose deletions may be replicated. */
+    private void requireOriginalBucket(ObjectStore store) throws IOException {
+      FormerBucket former = FormerBucket.of(entry, chosen);
+      String problem =
+          former.replicationRisk()
+              + ": stop those for good, then pass --no-replication. Also pass it if the bucket has"
+              + " only moved";
+      if (dryRun) {
+        if (!former.isNamedBy(config)) { // a test would have to write
+          System.err.println("curvefs: warning: " + TerminalEscaper.escape(problem));
+        }
+      } else if (!former.isReachedThrough(store, config)) {
+        throw new IOException(problem);
       }
     }
 

@@ -2,6 +2,7 @@ package io.curvefs.cli.fs;
 
 import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage.ListedObject;
 import io.curvefs.objectstore.ObjectStore;
@@ -17,7 +18,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
-import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 
@@ -69,14 +69,8 @@ final class BucketCatchUp {
 
   private static boolean isSameBucket(String uuid, S3Location from, ObjectStore current)
       throws ObjectStoreException {
-    String key = ObjectKeys.prefix(uuid) + "probe-" + UUID.randomUUID();
     try (ObjectStore old = S3ObjectStore.open(from, PROBE)) {
-      current.putAndWait(key, List.of(ByteBuffer.allocate(1)));
-      try {
-        return old.find(key).isPresent();
-      } finally {
-        current.delete(List.of(key));
-      }
+      return BucketProbe.showsWrites(current, old, ObjectKeys.prefix(uuid));
     }
   }
 

@@ -209,6 +209,11 @@ final class SiteAddCommand extends MetaServerRequestCommand {
         location =
             new BucketResolver(replicaEndpoint, replicaRegion, null)
                 .probe(location, ObjectKeys.marker(fileSystem.getUuid()), true, detectsStyle);
+        if (!ReplicaCheck.readBlock(location, fileSystem.getUuid())) {
+          System.err.printf(
+              "curvefs: warning: the replica has no blocks of '%s' yet, so reading it was not tested%n",
+              fileSystemName);
+        }
       } catch (ObjectStoreException e) {
         throw new IOException(
             "the replica cannot be read (see the --replica-... options): "

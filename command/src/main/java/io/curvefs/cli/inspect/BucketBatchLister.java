@@ -1,5 +1,6 @@
 package io.curvefs.cli.inspect;
 
+import io.curvefs.cli.parallel.OrderedTasks;
 import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.objectstore.DataObjectKey;
@@ -13,7 +14,6 @@ import java.util.Deque;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -122,7 +122,7 @@ public final class BucketBatchLister {
       Scheduler scheduler,
       ObjectStore store,
       String fsUuid,
-      Consumer<List<ObjectListPage.ListedObject>> pages)
+      OrderedTasks.ResultConsumer<List<ObjectListPage.ListedObject>> pages)
       throws IOException {
     try (WorkerPool threads = WorkerPool.forBucket(scheduler, DIRECTORIES_AHEAD)) {
       BucketBatchLister lister =

@@ -643,7 +643,7 @@ class ArchitectureTest {
       onlyCalledBy(
           ObjectStore.class,
           "list",
-          "ObjectStore|BucketBatchLister|LeakedObjectSweep|BackupSearch|BackupHistory|BucketClientCache|BucketContentCheck");
+          "ObjectStore|BucketBatchLister|LeakedObjectSweep|BackupSearch|BackupHistory|BucketClientCache|BucketContentCheck|ReplicaCheck");
 
   @ArchTest
   static final ArchRule packagesFormNoCycle =

@@ -65,7 +65,9 @@ class ReplicaReadingObjectStoreTest {
     replica.close();
     server.close();
     assertThat(server.requests())
-        .allMatch(one -> one.isObjectRead() && ObjectKeys.parseBlock(one.key()).isPresent());
+        .allMatch(one -> one.isObjectRead() || one.isListing())
+        .map(one -> one.isListing() ? one.query().get("prefix") : one.key())
+        .allMatch(key -> ObjectKeys.parseBlock(key).isPresent());
   }
 
   private void useReplica(String endpoint, String bucket) {
@@ -278,6 +280,19 @@ class ReplicaReadingObjectStoreTest {
       assertReads(replicated());
     }
     assertThat(List.of(replica.misses(), replica.errors())).containsExactly(2L, 1L);
+  }
+
+  @Test
+  void a_denied_object_that_the_keys_can_list_is_an_error() throws IOException {
+    String key = replicated();
+    server.beforeRequest(
+        request -> {
+          if (request.isObjectRead()) {
+            throw new S3ErrorResponse(403, "AccessDenied");
+          }
+        });
+    assertReads(key);
+    assertThat(List.of(replica.misses(), replica.errors())).containsExactly(0L, 1L);
   }
 
   @Test

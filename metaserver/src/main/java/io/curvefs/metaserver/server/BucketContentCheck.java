@@ -1,8 +1,10 @@
 package io.curvefs.metaserver.server;
 
+import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectListPage.ListedObject;
+import io.curvefs.objectstore.ObjectReadability;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
@@ -11,6 +13,7 @@ import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 
@@ -75,6 +78,22 @@ record BucketContentCheck(FileSystem fileSystem, String location, ObjectStore st
                     + " complete the copy while nothing is mounted, then try again")
                 .formatted(location, fileSystem.getName(), key));
       }
+    }
+    Optional<DataObjectKey> block =
+        expected.stream().filter(found::contains).findFirst().flatMap(ObjectKeys::parseBlock);
+    if (block.isPresent() && !isReadable(store, block.get()) && isReadable(old, block.get())) {
+      throw new IOException(
+          ("%s has a copy of file system '%s' that cannot be read (%s, for example): check its"
+                  + " storage class, its length and the rights of the keys")
+              .formatted(location, fileSystem.getName(), ObjectKeys.block(block.get())));
+    }
+  }
+
+  private static boolean isReadable(ObjectStore bucket, DataObjectKey block) {
+    try {
+      return ObjectReadability.of(bucket, block) == ObjectReadability.READABLE;
+    } catch (ObjectStoreException e) {
+      return false;
     }
   }
 

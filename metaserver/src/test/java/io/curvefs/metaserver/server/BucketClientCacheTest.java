@@ -81,6 +81,10 @@ class BucketClientCacheTest {
       copy.putAndWait(ObjectKeys.marker(UUID), body);
       assertThatThrownBy(() -> buckets.verifyNewLocation(train, next))
           .hasMessageContainingAll("incomplete copy", block);
+      copy.putAndWait(block, List.of(ByteBuffer.allocate(3)));
+      assertThatThrownBy(() -> buckets.verifyNewLocation(train, next))
+          .hasMessageContainingAll("cannot be read", block);
+      copy.delete(List.of(block));
       copy.putAndWait(block, body);
       assertThat(buckets.verifyNewLocation(train, next)).isEqualTo(next);
     }

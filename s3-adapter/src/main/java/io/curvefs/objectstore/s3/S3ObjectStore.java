@@ -252,7 +252,7 @@ public final class S3ObjectStore implements ObjectStore {
         page.objects(), page.more(), Objects.requireNonNullElse(page.next(), ""));
   }
 
-  private static SortedMap<String, String> listQuery(String prefix, int limit) {
+  static SortedMap<String, String> listQuery(String prefix, int limit) {
     SortedMap<String, String> query = new TreeMap<>();
     query.put("list-type", "2");
     query.put("max-keys", Integer.toString(limit));

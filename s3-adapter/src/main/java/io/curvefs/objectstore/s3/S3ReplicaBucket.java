@@ -73,7 +73,7 @@ public final class S3ReplicaBucket implements AutoCloseable {
       clients.current().objects().get(key, "", reader, limits.totalTimeout());
     } catch (IOException | RuntimeException e) { // for example, no credentials
       ObjectStoreException failure = failures.classify("reading '" + key + "'", e);
-      if (S3FailureClassifier.isPlainDenial(failure)) {
+      if (S3FailureClassifier.isPlainDenial(failure) && !isListed(key)) {
         throw new ObjectStoreException(Kind.NOT_FOUND, String.valueOf(failure.getMessage()), e);
       }
       throw failure;
@@ -81,6 +81,21 @@ public final class S3ReplicaBucket implements AutoCloseable {
     int[] found = reader.unitChecksums();
     if (known == null && found != null) {
       remember(key, found);
+    }
+  }
+
+  /** Tells a denied object from a missing one, which S3 also denies to keys that cannot list. */
+  private boolean isListed(String key) {
+    try {
+      return clients
+          .current()
+          .objects()
+          .list(S3ObjectStore.listQuery(key, 1), limits.totalTimeout())
+          .objects()
+          .stream()
+          .anyMatch(listed -> listed.key().equals(key));
+    } catch (IOException | RuntimeException e) {
+      return false;
     }
   }
 
