@@ -32,8 +32,8 @@ class SimulationTest {
       series.run(seed);
     }
     // Any change to a protocol changes which workloads the seeds choose.
-    for (long seed = FIXED_SEEDS + 1L;
-        seed <= 3L * FIXED_SEEDS && !series.counters().keySet().containsAll(WORKLOAD_COUNTERS);
+    for (long seed = 2L * FIXED_SEEDS;
+        seed <= 4L * FIXED_SEEDS && !series.counters().keySet().containsAll(WORKLOAD_COUNTERS);
         seed++) {
       series.run(seed);
     }
