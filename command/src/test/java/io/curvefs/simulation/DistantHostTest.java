@@ -11,6 +11,8 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.posix.LockList;
+import io.curvefs.proto.BalanceRequest;
+import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileLock;
 import io.curvefs.proto.FileType;
 import io.curvefs.runtime.simulation.SimulatedProcess;
@@ -76,6 +78,10 @@ class DistantHostTest {
     ScriptedCluster.run(
         3,
         test -> {
+          // The balancer may move a leader after two minutes, which ends its leases.
+          test.admin.coordinate(
+              CoordinateRequest.newBuilder()
+                  .setBalance(BalanceRequest.newBuilder().setKind(BalanceRequest.Kind.PAUSE)));
           Site site = new Site(test, 200);
           for (int sample = 0; sample < 240; sample++) {
             test.pause(Duration.ofMillis(500));

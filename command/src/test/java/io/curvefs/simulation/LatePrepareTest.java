@@ -49,6 +49,16 @@ class LatePrepareTest {
           var mutator = test.observer.namespace().mutator();
           mutator.rename(from, name("file"), to, name("moved"));
           mutator.rename(to, name("moved"), to, name("moved again"));
+          test.until(
+              "the second rename has finished in all groups",
+              () ->
+                  test.cluster.dataGroups().stream()
+                      .allMatch(
+                          group ->
+                              test.cluster
+                                  .rows(group)
+                                  .scan(RowKeys.prepared(), null, 1)
+                                  .isEmpty()));
           if (leaderChanges) {
             var old = test.raft.leader(participant);
             while (test.raft.leader(participant).equals(old)) {
