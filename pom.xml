@@ -75,7 +75,7 @@
     <!-- It runs in Maven's JVM, which .mvn/jvm.config opens to it. -->
     <errorprone>-Xplugin:ErrorProne -XepDisableWarningsInGeneratedCode -Xep:StringSplitter:OFF -Xep:MissingSummary:OFF -Xep:InvalidBlockTag:OFF -Xep:FutureReturnValueIgnored:OFF -Xep:StatementSwitchToExpressionSwitch:OFF</errorprone>
     <!-- Test classes that are exempt from Error Prone. Do not add to this list. -->
-    <unlinted.tests>BlockFormatTest|CacheClusterTest|CopyRateTest|CostTest|CrashTest|DelayedLine|EvictionTracesTest|FakeTiers|FakeVolumeMeta|GroupsComparison|GrowingClusterTest|HttpFaultProxy|JournalTest|LeaderKillTest|LeaseTest|LeasedRepliesTest|LifeTest|Memcached|MemcachedProcess|MemoryObjectStore|NbdMappingTest|NbdServer|OwnCommand|PutQueueTest|RandomAccessTest|ReadOrderTest|ReadPaceTest|ReadPathTest|RunsTest|S3WireTest|ServerLossTest|ServerProcess|SignerTest|SpaceAllocatorModelTest|SpaceAllocatorTest|SpaceModelTest|StagedUploadsTest|StateStoreTest|StoreWatchTest|StoredInodesTest|Threads|TierFixture|VfsTest|VolumeDefragTest|VolumeTest|VolumeTrialTest|VolumeVfsTest|WarmupJobsTest|WorkUnderWay|WritebackTest</unlinted.tests>
+    <unlinted.tests>BlockFormatTest|CacheClusterTest|CopyRateTest|CostTest|CrashTest|DelayedLine|EvictionTracesTest|FakeTiers|FakeVolumeMeta|GroupsComparison|GrowingClusterTest|HttpFaultProxy|JournalTest|LeaderKillTest|LeaseTest|LeasedRepliesTest|LifeTest|Memcached|MemcachedProcess|MemoryObjectStore|NbdMappingTest|NbdServer|OwnCommand|PutQueueTest|RandomAccessTest|ReadOrderTest|ReadPaceTest|ReadPathTest|RunsTest|S3WireTest|ServerLossTest|ServerProcess|SignerTest|SpaceAllocatorModelTest|SpaceAllocatorTest|SpaceModelTest|StagedUploadsTest|StateStoreTest|StoreWatchTest|StoredInodesTest|Threads|TierFixture|VfsTest|VolumeDefragTest|VolumeTest|VolumeVfsTest|WarmupJobsTest|WorkUnderWay|WritebackTest</unlinted.tests>
     <skip.test.compile>false</skip.test.compile>
 
     <!-- Most tests end before the second compiler would have paid. Low thresholds shorten the time in the interpreter. -->
@@ -179,6 +179,7 @@
     <dependency><groupId>com.google.errorprone</groupId><artifactId>error_prone_annotations</artifactId></dependency>
     <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-api</artifactId></dependency>
     <dependency><groupId>org.junit.jupiter</groupId><artifactId>junit-jupiter</artifactId><scope>test</scope></dependency>
+    <dependency><groupId>org.junit.platform</groupId><artifactId>junit-platform-launcher</artifactId><scope>test</scope></dependency>
     <dependency><groupId>org.assertj</groupId><artifactId>assertj-core</artifactId></dependency>
     <dependency><groupId>net.jqwik</groupId><artifactId>jqwik</artifactId></dependency>
     <dependency><groupId>org.openjdk.jmh</groupId><artifactId>jmh-core</artifactId></dependency>
@@ -255,8 +256,12 @@
             <!-- The AWS SDK would look for credentials at an address of a cloud's own. -->
             <AWS_EC2_METADATA_DISABLED>true</AWS_EC2_METADATA_DISABLED>
             <!-- Where the metaservers of tests leave their tokens. -->
-            <XDG_CONFIG_HOME>${project.build.directory}/config</XDG_CONFIG_HOME>
+            <XDG_CONFIG_HOME>${project.basedir}/target/config</XDG_CONFIG_HOME>
           </environmentVariables>
+          <systemPropertyVariables>
+            <curvefs.test.output>${project.build.directory}</curvefs.test.output>
+          </systemPropertyVariables>
+          <reportsDirectory>${project.basedir}/target/surefire-reports</reportsDirectory>
           <forkCount>${test.forks}</forkCount>
           <!-- The default order is that of the directory, which differs between machines. -->
           <runOrder>alphabetical</runOrder>
@@ -283,14 +288,10 @@
   </build>
 
   <profiles>
-    <!-- bin/build: main code only, without the linters and the format check. The output directory is separate, so that other
-         builds never take these unchecked classes for up to date. -->
+    <!-- For bin/build and the quick and long runs of bin/test: no linters and no format check. The output directory is separate,
+         so that other builds never take these unchecked classes for up to date. -->
     <profile>
       <id>quick</id>
-      <properties>
-        <skip.test.compile>true</skip.test.compile>
-        <skipTests>true</skipTests>
-      </properties>
       <build>
         <directory>${project.basedir}/target/quick</directory>
         <plugins>
@@ -301,6 +302,15 @@
               <compilerArgs combine.self="override"/>
               <annotationProcessorPaths combine.self="override"/>
             </configuration>
+            <executions>
+              <execution>
+                <id>default-testCompile</id>
+                <configuration>
+                  <compilerArgs combine.self="override"/>
+                  <annotationProcessorPaths combine.self="override"/>
+                </configuration>
+              </execution>
+            </executions>
           </plugin>
           <plugin>
             <groupId>com.diffplug.spotless</groupId><artifactId>spotless-maven-plugin</artifactId>

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.simulation.FaultInjector.Fault;
 import io.curvefs.simulation.recovery.RecoveryScenario.Procedure;
+import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
@@ -26,6 +27,14 @@ class SimulationTest {
           "settings.confirmed");
 
   @Test
+  void one_seed_causes_no_violation() throws IOException {
+    SeedSeries series = new SeedSeries();
+    series.run(TestSeed.get());
+    series.finish();
+  }
+
+  @Test
+  @Tag("extended")
   void fixed_seeds_exercise_every_fault_without_a_violation() throws IOException {
     SeedSeries series = new SeedSeries();
     for (long seed = 1; seed <= FIXED_SEEDS; seed++) {

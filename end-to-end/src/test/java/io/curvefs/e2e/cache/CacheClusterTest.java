@@ -284,7 +284,6 @@ class CacheClusterTest {
   }
 
   @Test
-  @Tag("smoke")
   void a_second_host_reads_everything_without_a_single_get() throws IOException {
     register(memcached(), memcached());
     write(without);

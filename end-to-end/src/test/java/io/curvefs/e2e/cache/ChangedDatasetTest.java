@@ -21,11 +21,13 @@ import java.util.List;
 import org.assertj.core.api.SoftAssertions;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** Another host changes files that mounts with {@code immutable} have partly cached. */
 @Timeout(300)
+@Tag("extended")
 class ChangedDatasetTest {
   private static final Duration SOON = Duration.ofSeconds(60);
   private static final int LENGTH = 300_000;

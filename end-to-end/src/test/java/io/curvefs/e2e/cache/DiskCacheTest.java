@@ -12,11 +12,13 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Random;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** Mounts of one host that name the same cache directories. */
 @Timeout(300)
+@Tag("extended")
 class DiskCacheTest {
   /** Of one block each: enough that both directories get some. */
   private static final int FILES = 24;

@@ -17,6 +17,7 @@ import java.util.Random;
 import java.util.TreeMap;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -24,6 +25,7 @@ import org.junit.jupiter.api.Timeout;
  * Files that the kernel reads by itself, from the disk cache or its own caches. Needs Linux 6.9.
  */
 @Timeout(300)
+@Tag("extended")
 class PassthroughTest {
   private static final String BYTES = "curvefs.fuse.bytes.read";
   private static final String LOCAL_OPENS = "curvefs.fuse.opens.local";

@@ -99,7 +99,6 @@ class WarmupTest {
   }
 
   @Test
-  @Tag("smoke")
   void after_a_warmup_reading_needs_no_object_and_listing_no_request() throws IOException {
     Path tree =
         filled(

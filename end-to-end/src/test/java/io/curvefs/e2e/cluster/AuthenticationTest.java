@@ -55,7 +55,6 @@ class AuthenticationTest {
   }
 
   @Test
-  @Tag("smoke")
   void a_mount_works_with_a_token_until_that_is_revoked_and_again_with_another()
       throws IOException {
     Cluster cluster = SharedCluster.get();

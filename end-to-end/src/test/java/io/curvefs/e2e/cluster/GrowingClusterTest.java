@@ -25,6 +25,7 @@ import org.junit.jupiter.api.Timeout;
 
 /** Metaservers come, go, move and die while a mount works: it sees no error, and loses nothing. */
 @Timeout(1200)
+@Tag("extended")
 class GrowingClusterTest {
   private static final Duration SOON = Duration.ofSeconds(180);
 

@@ -28,6 +28,7 @@ import org.rocksdb.RocksDBException;
 
 /** Has its own cluster, because read-only keys raise the format version permanently. */
 @Timeout(300)
+@Tag("extended")
 class ReadOnlyKeysTest {
   private static final Duration TIMEOUT = Duration.ofSeconds(60);
 

@@ -41,6 +41,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** Takes snapshots while two mounts change the tree and metaservers are killed. */
 @Timeout(900)
+@Tag("extended")
 class SnapshotConsistencyTest {
   private static final Duration SOON = Duration.ofMinutes(2);
   private static final int DIRECTORIES = 6;

@@ -97,7 +97,6 @@ class CloneTest {
   }
 
   @Test
-  @Tag("smoke")
   void a_clone_is_like_its_original_in_everything_and_moves_no_byte() {
     Shell.bash(
         one.root(),

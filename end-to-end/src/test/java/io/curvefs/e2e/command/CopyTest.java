@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -31,6 +32,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** {@code curvefs copy}. Each test has a destination of its own. */
 @Timeout(300)
+@Tag("extended")
 class CopyTest {
   private static final Duration WAIT_MAX = Duration.ofSeconds(60);
   private static final String PUTS = "curvefs.s3.requests{verb=PUT}";

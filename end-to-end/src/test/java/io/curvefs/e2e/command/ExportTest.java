@@ -79,7 +79,6 @@ class ExportTest {
   }
 
   @Test
-  @Tag("smoke")
   void a_tree_is_exported_exactly_and_only_once() throws IOException {
     Shell.bash(
         mount.root(),

@@ -101,7 +101,6 @@ class ImportTest {
   }
 
   @Test
-  @Tag("smoke")
   void objects_are_read_in_place_and_a_refresh_keeps_local_writes() throws IOException {
     for (String name : List.of("a +%20ä/same", "changed", "old/gone", "open", "written")) {
       bucket.put("set/" + name, "1");
@@ -166,7 +165,6 @@ class ImportTest {
   }
 
   @Test
-  @Tag("smoke")
   void keys_that_can_only_list_create_nothing_and_replace_no_stored_keys() {
     bucket.put("set/a-empty", "");
     bucket.putArchived("set/b-cold", new byte[1], "GLACIER");

@@ -26,6 +26,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** Questions about paths on real mounts, and what killed ones leave in the bucket. */
 @OnBuckets("volumes have no objects")
+@Tag("extended")
 class InspectionCommandsTest {
   private static final Duration LONG = Duration.ofMinutes(2);
 

@@ -79,7 +79,6 @@ class QuotaTest {
   }
 
   @Test
-  @Tag("smoke")
   void what_would_exceed_the_bytes_is_refused_and_fits_again_after_a_removal() throws IOException {
     run(one, "mkdir bytes");
     set(one, "/bytes", "--bytes", "3M");

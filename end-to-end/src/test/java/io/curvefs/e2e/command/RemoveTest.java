@@ -25,6 +25,7 @@ import tools.jackson.databind.json.JsonMapper;
 /** {@code curvefs remove} through the kernel. Each test has a directory of its own. */
 @Tag("volumes")
 @Timeout(300)
+@Tag("extended")
 class RemoveTest {
   private static final String LIST = "find . -mindepth 1 -printf '%P\\n' | LC_ALL=C sort | xargs";
 

@@ -58,7 +58,6 @@ class SnapshotCreateTest {
   }
 
   @Test
-  @Tag("smoke")
   void a_snapshot_equals_its_source_and_outlives_it() {
     Shell.bash(
         mount.root(),

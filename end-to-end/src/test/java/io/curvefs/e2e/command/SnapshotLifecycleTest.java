@@ -90,7 +90,6 @@ class SnapshotLifecycleTest {
   }
 
   @Test
-  @Tag("smoke")
   void a_snapshot_is_read_only_and_outlives_its_source_until_it_is_deleted() {
     Mount mount = mountWithSnapshot();
     Path tree = mount.path("set");

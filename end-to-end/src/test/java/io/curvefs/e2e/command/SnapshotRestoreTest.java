@@ -77,7 +77,6 @@ find . -print0 | LC_ALL=C sort -z | xargs -0 getfattr -hd -m '^user|posix_acl' -
   }
 
   @Test
-  @Tag("smoke")
   void every_kind_of_change_is_listed_rolled_back_and_saved() {
     Path tree =
         tree(

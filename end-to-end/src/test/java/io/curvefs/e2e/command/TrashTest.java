@@ -27,6 +27,7 @@ import tools.jackson.databind.json.JsonMapper;
 @Tag("volumes")
 @Timeout(300)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
+@Tag("extended")
 class TrashTest {
   private static final Duration FREED_MAX = Duration.ofSeconds(60);
 

@@ -17,6 +17,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Several programs read a file while another host appends to it. */
 @Timeout(300)
 @Tag("volumes")
+@Tag("extended")
 class FollowedFileTest {
   private static final String PROGRAMS =
       """

@@ -20,6 +20,7 @@ import org.junit.jupiter.api.Timeout;
 /** What a mount may answer without asking, with the timeouts that mounts have by default. */
 @Timeout(300)
 @Tag("volumes")
+@Tag("extended")
 class LeaseTest {
   /** The kernel's and the mount's timeouts, one after the other. */
   private static final int OLD_MILLIS = 2_100;

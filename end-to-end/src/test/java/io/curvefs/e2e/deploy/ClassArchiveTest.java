@@ -12,10 +12,12 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Processes start from the archive of classes that the build has made. */
+@Tag("extended")
 class ClassArchiveTest {
   private static final String FIX = "run libexec/class-list to regenerate libexec/classes.txt";
 

@@ -122,7 +122,6 @@ class CsiSnapshotTest {
   }
 
   @Test
-  @Tag("smoke")
   void a_snapshot_outlives_its_volume_and_fills_a_claim_with_its_own_quota() {
     String source =
         volume(

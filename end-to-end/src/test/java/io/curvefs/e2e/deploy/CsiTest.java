@@ -32,6 +32,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The driver for Kubernetes, over its socket, with processes in namespaces as its pods. */
+@Tag("extended")
 class CsiTest {
   private static final Duration SOON = Duration.ofMinutes(2);
   private static final long MIB = 1 << 20;

@@ -9,10 +9,12 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The command line of the JVM that commands become. */
+@Tag("extended")
 class JavaFlagsTest {
   private static final String RULES =
       "-XX:CompilerDirectivesFile=" + Checkout.HOME.resolve("libexec/compiler.json");

@@ -13,10 +13,12 @@ import io.curvefs.e2e.fixture.Daemon;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The node service registers itself, with this test in the role of the kubelet. */
+@Tag("extended")
 class KubeletRegistrationTest {
   private static final Duration TIMEOUT = Duration.ofMinutes(2);
   private static final Nothing NOTHING = Nothing.getDefaultInstance();

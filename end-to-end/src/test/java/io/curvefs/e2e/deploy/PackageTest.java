@@ -7,12 +7,14 @@ import io.curvefs.e2e.fixture.MemcachedLauncher;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** What is cheap to know of the packages; {@code packaging/trial} installs them. */
+@Tag("extended")
 class PackageTest {
   /** Enters a directory with the scripts of a package, whose archive has next to no classes. */
   private static final String UNPACKED =

@@ -9,6 +9,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -16,6 +17,7 @@ import org.junit.jupiter.api.Timeout;
  * docs/alerts.yml, as Prometheus' own tool judges it. {@link MetricsTest} looks for its metrics.
  */
 @Timeout(300)
+@Tag("extended")
 class AlertRulesTest {
   static final Path RULES = Checkout.HOME.resolve("docs/alerts.yml");
 

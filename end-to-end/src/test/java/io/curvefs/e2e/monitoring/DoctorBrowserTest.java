@@ -18,6 +18,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -26,6 +27,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** Opens the page of a real {@code curvefs doctor --html} run in Chromium. */
 @Timeout(300)
+@Tag("extended")
 class DoctorBrowserTest {
   private static final String SECRET = "hf_secret0123";
 

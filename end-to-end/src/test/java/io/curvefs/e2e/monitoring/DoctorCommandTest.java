@@ -41,7 +41,6 @@ class DoctorCommandTest {
   }
 
   @Test
-  @Tag("smoke")
   void the_command_keeps_its_arguments_descriptors_environment_and_status(@TempDir Path dir) {
     Shell.Result result =
         bash(

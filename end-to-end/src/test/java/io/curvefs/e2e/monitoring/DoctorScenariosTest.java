@@ -36,6 +36,7 @@ import org.junit.jupiter.api.io.TempDir;
  * name that one and no other. Each test prints its reports.
  */
 @Timeout(300)
+@Tag("extended")
 class DoctorScenariosTest {
   private static final String FILE_SYSTEM = "doctor-scenarios";
   private static final String TRAIN = "end-to-end/src/test/resources/doctor/train.py";

@@ -23,6 +23,7 @@ import java.util.HexFormat;
 import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import tools.jackson.databind.JsonNode;
@@ -30,6 +31,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** The counters by job of a real mount, with real cgroups and users. */
 @Timeout(300)
+@Tag("extended")
 class JobCountersTest {
   private static final int BYTES = 12 << 20;
   private static final Duration TIMEOUT = Duration.ofSeconds(60);

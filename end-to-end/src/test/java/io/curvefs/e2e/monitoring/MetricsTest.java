@@ -47,6 +47,7 @@ import tools.jackson.databind.json.JsonMapper;
 @Tag("volumes")
 @Timeout(300)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
+@Tag("extended")
 class MetricsTest {
   private static final int BLOCK = 4 << 20;
 

@@ -32,6 +32,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Mounts a bucket over HTTPS, with a certificate from a private CA. */
+@Tag("extended")
 class HttpsStoreTest {
   private static final String FILE_SYSTEM = "https-store";
   private static final String CREATE_CERTIFICATES =
@@ -132,7 +133,6 @@ class HttpsStoreTest {
   }
 
   @Test
-  @Tag("extended")
   void a_mount_refuses_a_certificate_from_another_ca() throws IOException {
     Mount mount = cluster.unmounted(FILE_SYSTEM);
     assertThat(tryMount(mount, "other-ca.pem", 120).oneLineError())

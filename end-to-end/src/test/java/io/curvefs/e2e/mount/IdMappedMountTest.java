@@ -22,6 +22,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** The mount option idmap, with id-mapped mounts made as a container runtime makes them. */
 @Timeout(300)
+@Tag("extended")
 class IdMappedMountTest {
   /** A pod's ids 0 to 65535 are 100000 and up on the host. */
   private static final String DEFINITIONS =

@@ -32,6 +32,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** File systems and mounts from beginning to end, by the commands that users have. */
 @Timeout(300)
 @Tag("volumes")
+@Tag("extended")
 class LifeTest {
   private static final Duration SOON = Duration.ofSeconds(120);
 

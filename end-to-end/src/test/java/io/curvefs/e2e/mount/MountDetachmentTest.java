@@ -14,10 +14,12 @@ import java.io.IOException;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A mount does not belong to whoever made it. */
+@Tag("extended")
 class MountDetachmentTest {
   @TempDir Path directory;
 

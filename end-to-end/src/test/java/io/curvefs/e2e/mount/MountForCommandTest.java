@@ -18,6 +18,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** {@code curvefs mount SOURCE DIR -- COMMAND}, and the signals that schedulers send. */
 @Timeout(300)
+@Tag("extended")
 class MountForCommandTest {
   private static final String PRELUDE =
       """

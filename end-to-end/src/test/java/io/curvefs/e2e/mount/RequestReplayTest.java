@@ -19,6 +19,7 @@ import org.junit.jupiter.api.Timeout;
 
 /** Requests in flight survive a worker without FUSE_NOTIFY_RESEND, as before Linux 6.9. */
 @Timeout(300)
+@Tag("extended")
 class RequestReplayTest {
   private static final Duration SOON = Duration.ofMinutes(2);
 

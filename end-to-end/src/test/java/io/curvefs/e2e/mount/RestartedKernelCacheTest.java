@@ -30,6 +30,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** The kernel's caches and open files when a worker is replaced. */
 @Timeout(300)
+@Tag("extended")
 class RestartedKernelCacheTest {
   private static final Duration SOON = Duration.ofSeconds(60);
 

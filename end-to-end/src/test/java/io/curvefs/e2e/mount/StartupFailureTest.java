@@ -16,6 +16,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** What mount.curvefs reports when the mount process fails without an error message. */
 @Timeout(300)
+@Tag("extended")
 class StartupFailureTest {
   @TempDir Path directory;
 
@@ -50,7 +51,6 @@ class StartupFailureTest {
   }
 
   @Test
-  @Tag("extended")
   void a_startup_that_hangs_leaves_a_thread_dump() throws IOException {
     Path fifo = directory.resolve("fifo"); // opening it blocks, because it has no reader
     Shell.run("mkfifo", fifo).ok();

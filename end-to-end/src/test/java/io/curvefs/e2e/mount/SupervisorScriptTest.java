@@ -7,12 +7,14 @@ import io.curvefs.e2e.fixture.Shell;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the supervisor with scripted workers, and with a shorter timeout for each read. */
 @Timeout(300)
+@Tag("extended")
 class SupervisorScriptTest {
   private static final String SUPERVISOR = Checkout.HOME + "/libexec/supervise-mount";
 

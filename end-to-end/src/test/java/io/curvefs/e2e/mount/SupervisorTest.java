@@ -32,6 +32,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** How workers follow each other, and how a supervised mount ends. */
 @Timeout(300)
+@Tag("extended")
 class SupervisorTest {
   private static final Duration SOON = Duration.ofMinutes(2);
 

@@ -23,6 +23,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A training job gets the same results on a mount that is being upgraded as on a local disk. */
+@Tag("extended")
 class TrainingThroughUpgradesTest {
   private static final Duration SOON = Duration.ofMinutes(3);
   private static final Path JOB =

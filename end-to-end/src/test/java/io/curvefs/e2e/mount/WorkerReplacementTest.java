@@ -22,6 +22,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A worker is replaced when it hangs, and on a host that has changed since the mount. */
 @Timeout(300)
+@Tag("extended")
 class WorkerReplacementTest {
   private static final Duration SOON = Duration.ofMinutes(2);
 

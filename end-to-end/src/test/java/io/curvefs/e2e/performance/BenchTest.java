@@ -21,6 +21,7 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.ObjectMapper;
 
 @Tag("volumes")
+@Tag("extended")
 class BenchTest {
   @TempDir private Path local;
 

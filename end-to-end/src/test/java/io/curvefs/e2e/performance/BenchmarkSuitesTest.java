@@ -23,6 +23,7 @@ import tools.jackson.databind.ObjectMapper;
 
 /** Runs {@code bench/run} at tiny sizes, and checks what it counts, writes and cleans up. */
 @Timeout(600)
+@Tag("extended")
 class BenchmarkSuitesTest {
   @TempDir private Path data;
   @TempDir private Path output;

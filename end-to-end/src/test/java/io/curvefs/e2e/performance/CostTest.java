@@ -31,6 +31,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Tag("volumes")
 @Timeout(300)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
+@Tag("extended")
 class CostTest {
   /** What the kernel has been told it knows for longer than any machine takes for a test. */
   private static final String[] LONG_TIMEOUTS = {"attr_timeout=3600", "entry_timeout=3600"};

@@ -35,6 +35,7 @@ import org.junit.jupiter.api.Timeout;
 /** What reading through the kernel costs, by the counters that users can read too. */
 @Tag("volumes")
 @Timeout(300)
+@Tag("extended")
 class ReadRequestCountTest {
   private static final String READS = "curvefs.fuse.operations{operation=READ}";
   private static final String WRITES = "curvefs.fuse.operations{operation=WRITE}";

@@ -3,11 +3,13 @@ package io.curvefs.e2e.posix;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** The kernel's page cache stays coherent with the writes of its own host. */
 @Timeout(300)
+@Tag("extended")
 class KernelPageCacheDropperTest {
   @Test
   void readers_that_reopen_a_growing_log_never_see_zeros() {

@@ -260,7 +260,6 @@ class LinuxEdgeCasesTest {
   }
 
   @Test
-  @Tag("smoke")
   void what_was_answered_outlives_the_host_that_asked() {
     bash(
         here,

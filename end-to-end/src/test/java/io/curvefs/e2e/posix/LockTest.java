@@ -310,7 +310,6 @@ class LockTest {
   }
 
   @Test
-  @Tag("smoke")
   void a_counter_and_a_database_that_two_hosts_change_lose_no_update() {
     changeTogether(here, there, "through");
   }

@@ -30,6 +30,7 @@ import org.junit.jupiter.api.Timeout;
 @Tag("volumes")
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
+@Tag("extended")
 class PosixTest {
   private Mount mount;
   private Path dir;

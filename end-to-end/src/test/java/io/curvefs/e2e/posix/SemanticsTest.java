@@ -17,6 +17,7 @@ import org.junit.jupiter.api.Test;
 
 /** What docs/semantics.md promises, as its examples show it. */
 @Tag("volumes")
+@Tag("extended")
 class SemanticsTest {
   private static final String INDENT = "    ";
   private static final Pattern COMMAND = Pattern.compile("(here|there)\\$ (.*)");

@@ -18,6 +18,7 @@ import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ImportOption;
 import com.tngtech.archunit.core.importer.Location;
 import com.tngtech.archunit.junit.AnalyzeClasses;
+import com.tngtech.archunit.junit.ArchTag;
 import com.tngtech.archunit.junit.ArchTest;
 import com.tngtech.archunit.lang.ArchCondition;
 import com.tngtech.archunit.lang.ArchRule;
@@ -43,6 +44,7 @@ import org.jspecify.annotations.NullMarked;
       ArchitectureTest.DoNotIncludeTestJars.class,
       ArchitectureTest.DoNotIncludeMessages.class
     })
+@ArchTag("extended")
 class ArchitectureTest {
   /** Excludes the test fixtures that modules share. */
   static final class DoNotIncludeTestJars implements ImportOption {

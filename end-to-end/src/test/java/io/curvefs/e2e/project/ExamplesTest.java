@@ -19,6 +19,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** What examples/ has, as its README runs it. */
+@Tag("extended")
 class ExamplesTest {
   private static final Path IMAGE_FOLDER = Checkout.HOME.resolve("examples/imagefolder");
   private static final Path SHARDS = Checkout.HOME.resolve("examples/shards");

@@ -49,6 +49,7 @@ import tools.jackson.databind.json.JsonMapper;
 
 /** Backups that a real metaserver writes to S3. */
 @Timeout(300)
+@Tag("extended")
 class AutomaticBackupTest {
   private static final Duration TIMEOUT = Duration.ofSeconds(90);
 

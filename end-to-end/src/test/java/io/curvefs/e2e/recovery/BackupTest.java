@@ -19,6 +19,7 @@ import org.junit.jupiter.api.Timeout;
 /** The metadata, saved while a mount works, and put back. */
 @Timeout(300)
 @Tag("volumes")
+@Tag("extended")
 class BackupTest {
   private static final Duration SOON = Duration.ofSeconds(60);
 

@@ -135,7 +135,6 @@ class CrashTest {
   }
 
   @Test
-  @Tag("smoke")
   void after_kill_9_of_the_client_a_fresh_mount_has_everything_that_was_synced() throws Exception {
     Path link = Files.createSymbolicLink(cluster.directory().resolve("link"), mount.root());
     Writer writer = new Writer("killed");

@@ -89,7 +89,6 @@ class DumpTest {
   }
 
   @Test
-  @Tag("smoke")
   void a_tree_of_every_kind_of_thing_is_the_same_in_the_other_cluster() throws Exception {
     old.createFileSystem(Storage.BUCKET, "all", "--trash", "1d");
     Mount before = old.mount("all");

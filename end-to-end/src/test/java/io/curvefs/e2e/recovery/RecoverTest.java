@@ -67,7 +67,6 @@ class RecoverTest {
   }
 
   @Test
-  @Tag("smoke")
   void a_rotated_checkpoint_is_readable_after_all_metadata_is_destroyed() {
     Mount before = create("rotating", "--backup-interval=2h");
     s3.bucket("dataset").put("v1/sample", "imported");

@@ -111,7 +111,6 @@ class WritebackTest {
   }
 
   @Test
-  @Tag("smoke")
   void close_returns_without_the_object_store_and_umount_waits_until_others_see_it_all()
       throws Exception {
     Mount mount = mount();

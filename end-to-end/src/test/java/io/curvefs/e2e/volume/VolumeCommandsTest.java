@@ -13,12 +13,14 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** File systems on volumes come and go, and nothing is formatted that somebody may need. */
 @Timeout(300)
+@Tag("extended")
 class VolumeCommandsTest {
   private static final Duration GONE_MAX = Duration.ofMinutes(2);
   private static final long MIB = 1 << 20;

@@ -87,7 +87,6 @@ class VolumeDefragTest {
   }
 
   @Test
-  @Tag("smoke")
   void files_in_pieces_are_moved_beside_a_mount(@TempDir Path directory) throws IOException {
     Mount mount = fragmented("defrag", directory);
     try (RandomAccessFile open = new RandomAccessFile(mount.path("three").toFile(), "rw")) {

@@ -384,7 +384,6 @@ class VolumeTest {
   }
 
   @Test
-  @Tag("smoke")
   void a_server_of_a_volume_may_die_and_come_back_there_or_elsewhere() throws IOException {
     Path volume = cluster.newVolume("served", 200 * MIB);
     try (NbdServer server = NbdServer.nbdkitOnPort(cluster.directory(), "file", volume + "");
