@@ -15,6 +15,7 @@ import org.junit.jupiter.api.Test;
  * Checks that a seed determines its trace. Identity hash codes differ between any two runs, and the
  * iteration order of {@code Set.of} and {@code Map.of} differs between JVMs.
  */
+@Tag("extended")
 class DeterminismTest {
   private static final String SEEDS_PROPERTY = "curvefs.simulation.seeds";
   private static final String RESULT_PREFIX = "trace of seed ";

@@ -19,11 +19,13 @@ import io.curvefs.runtime.simulation.SimulatedProcess;
 import java.time.Duration;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** A host behind a long link with jitter holds a session, leases and a lock. */
+@Tag("extended")
 class DistantHostTest {
   private static final FileLock LOCK =
       FileLock.newBuilder()

@@ -18,11 +18,13 @@ import io.curvefs.runtime.simulation.Simulation;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** A mount's session expires while one of its mutations is in flight. */
+@Tag("extended")
 class ExpiredMutationTest {
   private static final InodeId ROOT = InodeId.ROOT;
 

@@ -11,9 +11,11 @@ import io.curvefs.proto.Quota;
 import io.curvefs.runtime.simulation.SimulatedNetwork;
 import java.time.Duration;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The request that removes a quota from a subdirectory arrives again after it has been set. */
+@Tag("extended")
 class LateQuotaUpdateTest {
   private static final Duration DELAY_MAX = Duration.ofSeconds(20);
   private static final int ROUNDS = 12;

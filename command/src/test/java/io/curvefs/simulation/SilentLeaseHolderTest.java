@@ -10,10 +10,12 @@ import io.curvefs.proto.FileType;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import java.time.Duration;
 import java.util.concurrent.Callable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** A mount holds a lease and is partitioned from the cluster, so it receives no recall. */
+@Tag("extended")
 class SilentLeaseHolderTest {
   /** The protocol tolerates a clock that is up to 10 % slow. */
   private static final int SLOW_CLOCK_PPM = -50_000;

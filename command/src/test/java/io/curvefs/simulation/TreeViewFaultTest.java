@@ -20,9 +20,11 @@ import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Views across timeouts, outages and replica moves. */
+@Tag("extended")
 class TreeViewFaultTest {
   private final Set<String> reasons = new HashSet<>();
 

@@ -18,10 +18,12 @@ import io.curvefs.runtime.simulation.SimulatedProcess;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Stops a rename across groups after each step of each log entry of its two-phase commit. */
+@Tag("extended")
 class TwoPhaseCommitTest {
   private static final Duration DOWNTIME = Duration.ofSeconds(1);
 

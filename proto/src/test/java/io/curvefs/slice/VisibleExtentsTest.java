@@ -82,6 +82,7 @@ class VisibleExtentsTest {
   }
 
   @Property
+  @net.jqwik.api.Tag("extended")
   void the_flattened_list_reads_the_same_and_counts_what_is_backed(
       @ForAll("writes") List<Extent> writes) {
     VisibleExtents overlay = VisibleExtents.of(writes);

@@ -17,6 +17,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.IntFunction;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -82,6 +83,7 @@ class ParallelListerTest {
 
   @ParameterizedTest
   @EnumSource
+  @Tag("extended")
   void each_key_is_listed_once_with_several_pages_in_flight(Layout layout) throws IOException {
     fill(layout.key);
     CountDownLatch inFlight = new CountDownLatch(4);
@@ -112,6 +114,7 @@ class ParallelListerTest {
   }
 
   @Test
+  @Tag("extended")
   void deleting_the_keys_at_which_cursors_began_loses_no_other_key() throws IOException {
     fill(Layout.NUMBERED.key);
     List<String> all = List.copyOf(keys);

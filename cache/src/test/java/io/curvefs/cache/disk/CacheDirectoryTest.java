@@ -34,6 +34,7 @@ class CacheDirectoryTest {
   }
 
   @Property(tries = 200)
+  @net.jqwik.api.Tag("extended")
   void the_name_of_a_block_names_it(
       @ForAll @LongRange long slice,
       @ForAll @IntRange(max = Integer.MAX_VALUE) int index,

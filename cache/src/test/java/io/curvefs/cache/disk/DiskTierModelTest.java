@@ -21,6 +21,7 @@ import java.util.UUID;
 import java.util.stream.Stream;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
+import net.jqwik.api.Tag;
 
 /**
  * Random puts, reads, evictions, damages and restarts, against a model: the set of blocks that may
@@ -35,6 +36,7 @@ class DiskTierModelTest {
   private final MovableClock clock = new MovableClock();
 
   @Property(tries = 25)
+  @Tag("extended")
   void the_tier_answers_as_the_model_does(@ForAll Random random) throws Exception {
     Path parent = Files.createTempDirectory("disk-tier-model");
     try {

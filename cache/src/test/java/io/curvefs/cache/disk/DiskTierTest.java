@@ -131,6 +131,7 @@ class DiskTierTest extends OneDirectoryFixture {
   }
 
   @Test
+  @Tag("extended")
   void a_flipped_bit_in_any_byte_of_the_file_is_a_miss() throws Exception {
     SliceBlockId id = new SliceBlockId(9, 9, 400);
     for (int at = 0; at < id.length(); at++) {
@@ -280,6 +281,7 @@ class DiskTierTest extends OneDirectoryFixture {
   }
 
   @Test
+  @Tag("extended")
   void a_short_block_bypasses_the_page_cache_unless_it_is_there() throws Exception {
     store(BLOCK);
     CacheDirectory directory = CacheDirectory.open(parent.resolve("cache"), NAMESPACE);

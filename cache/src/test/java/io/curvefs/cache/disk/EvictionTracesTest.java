@@ -10,9 +10,11 @@ import java.util.function.IntFunction;
 import java.util.stream.IntStream;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Hit rates of ways to evict, on traces that are the same in every run. Prints the table. */
+@Tag("extended")
 class EvictionTracesTest {
   private static final int ROOM = 5000;
 

@@ -19,6 +19,7 @@ import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -233,6 +234,7 @@ class HoldsTest {
 
   /** One pins what the other writes or evicts at this very moment. */
   @Test
+  @Tag("extended")
   void whoever_writes_or_evicts_at_the_same_time_no_pin_is_lost() throws Exception {
     int rounds = 600;
     DiskTier tier = open(ROOM, 1000);

@@ -21,6 +21,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -57,6 +58,7 @@ class SharedDirectoryTest {
   }
 
   @Test
+  @Tag("extended")
   void together_they_keep_the_limit_however_they_take_turns() throws Exception {
     long most = mostBytes(open(), open());
     assertThat(most).isLessThanOrEqualTo(LIMIT);
@@ -64,6 +66,7 @@ class SharedDirectoryTest {
   }
 
   @Test
+  @Tag("extended")
   void together_they_keep_the_limit_of_files_too() throws Exception {
     DiskTier one = fixture.open(List.of(cache()), 1L << 30, 100);
     DiskTier other = fixture.open(List.of(cache()), 1L << 30, 100);
@@ -206,6 +209,7 @@ class SharedDirectoryTest {
   }
 
   @Test
+  @Tag("extended")
   void who_looks_through_the_directory_for_long_is_there_for_the_others() throws Exception {
     CountDownLatch listed = new CountDownLatch(1);
     InstantSource slow =
@@ -268,6 +272,7 @@ class SharedDirectoryTest {
   @Timeout(
       value = 120,
       threadMode = Timeout.ThreadMode.SEPARATE_THREAD) // reading is not interrupted
+  @Tag("extended")
   void a_killed_process_leaves_no_wrong_byte_and_its_blocks_are_evicted_by_the_other()
       throws Exception {
     DiskTier tier = fixture.open(List.of(cache()), LIMIT_OF_PROCESSES, 10_000);

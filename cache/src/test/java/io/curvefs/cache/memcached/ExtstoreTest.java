@@ -19,6 +19,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -84,11 +85,13 @@ class ExtstoreTest {
   }
 
   @Test
+  @Tag("extended")
   void a_burst_as_large_as_the_stated_capacity_evicts_nothing() throws IOException {
     fillsItsCapacityWithoutLoss(RECOMMENDED);
   }
 
   @Test
+  @Tag("extended")
   void a_server_that_flushes_only_when_its_memory_is_full_evicts_nothing_either()
       throws IOException {
     fillsItsCapacityWithoutLoss("");

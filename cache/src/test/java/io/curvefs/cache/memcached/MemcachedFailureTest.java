@@ -28,6 +28,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** What servers that die, hang and return cost. */
@@ -150,6 +151,7 @@ class MemcachedFailureTest {
   }
 
   @Test
+  @Tag("extended")
   void a_server_that_closes_idle_connections_is_not_lost() throws IOException {
     servers.add(MemcachedProcess.start("-o", "idle_timeout=1"));
     tier.setServers(List.of(servers.get(0).server()));
@@ -202,6 +204,7 @@ class MemcachedFailureTest {
   }
 
   @Test
+  @Tag("extended")
   void a_server_that_is_always_slow_costs_a_few_waits_and_is_used_again_when_it_is_quick()
       throws IOException {
     start(1);
@@ -329,6 +332,7 @@ class MemcachedFailureTest {
   }
 
   @Test
+  @Tag("extended")
   void a_pause_of_the_server_fails_no_warmup() throws Exception {
     start(1);
     reopen(TestOptions.returning(namespace, Duration.ofSeconds(1), Duration.ofSeconds(1)));

@@ -10,6 +10,7 @@ import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.UUID;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 class MemcachedPartFormatTest {
@@ -105,6 +106,7 @@ class MemcachedPartFormatTest {
   }
 
   @Test
+  @Tag("extended")
   void a_flipped_bit_anywhere_is_found() {
     findsFlippedBits(UNSIGNED);
     findsFlippedBits(SIGNED);

@@ -53,6 +53,7 @@ class MemcachedPartLayoutTest {
   }
 
   @Property
+  @net.jqwik.api.Tag("extended")
   void keys_are_what_memcached_takes_and_differ(
       @ForAll @LongRange(min = 0) long slice,
       @ForAll @IntRange(min = 0) int index,

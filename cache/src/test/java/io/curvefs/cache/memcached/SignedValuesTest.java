@@ -24,6 +24,7 @@ import java.util.UUID;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** With a key, on a real server that others write to as well. */
@@ -130,6 +131,7 @@ class SignedValuesTest {
   }
 
   @Test
+  @Tag("extended")
   void of_a_thousand_forged_values_none_is_served_and_each_is_counted_and_replaced()
       throws IOException {
     Random random = new Random(31);

@@ -34,6 +34,7 @@ import java.util.concurrent.Future;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -128,6 +129,7 @@ class CrossHostDownloadTest {
   }
 
   @Test
+  @Tag("extended")
   void hosts_that_start_together_divide_their_window() throws Exception {
     int share = AdaptiveConcurrencyLimit.INITIAL;
     List<SliceBlockId> window = blocks(3 * share);
@@ -157,6 +159,7 @@ class CrossHostDownloadTest {
   }
 
   @Test
+  @Tag("extended")
   void a_slow_download_keeps_its_lease_and_a_dead_hosts_leases_end_together() throws Exception {
     Host slow = new Host();
     Host dead = new Host();
@@ -182,6 +185,7 @@ class CrossHostDownloadTest {
   }
 
   @Test
+  @Tag("extended")
   void a_hanging_download_is_taken_over_by_one_waiter() throws Exception {
     Host hanging = new Host(new Timeouts(Duration.ZERO, LONG), true);
     Host first = new Host();

@@ -34,10 +34,12 @@ import java.util.Set;
 import java.util.UUID;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** All tiers, on two real memcached servers. */
+@Tag("extended")
 class MemcachedBackedCacheTest extends BlockCacheContract {
   private static final InstantSource NO_CLOCK = InstantSource.fixed(Instant.EPOCH);
   private static final WarmupHold HOLD = new WarmupHold(1, false);

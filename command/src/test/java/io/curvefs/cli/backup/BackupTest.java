@@ -38,6 +38,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Metaservers that are backed up in the middle of changes across groups, and restored. */
 @Timeout(120)
+@Tag("extended")
 class BackupTest {
   private static final int FILES = 40;
   private static final int DIRECTORIES = 8;

@@ -30,11 +30,13 @@ import java.util.TreeMap;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 
 /** info, summary, fsck, gc, compact, dump and load on imported files. None writes to the source. */
+@Tag("extended")
 class ImportedFileMaintenanceTest extends InspectionFixture {
   private static final String SOURCE = "s3://datasets/set/";
 

@@ -45,6 +45,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import tools.jackson.databind.JsonNode;
 
@@ -93,6 +94,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
   }
 
   @Test
+  @Tag("extended")
   void young_objects_stay_also_when_the_clock_of_this_host_is_ahead() throws IOException {
     String young = leak(1);
     LeakedObjectSweep sweep = sweep(reads, true);
@@ -180,6 +182,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
   }
 
   @Test
+  @Tag("extended")
   void objects_that_clones_carry_from_group_to_group_behind_its_back_stay() throws IOException {
     List<InodeId> homes = List.of(directoryIn(1), directoryIn(2), directoryIn(3));
     AtomicReference<InodeId> file =
@@ -205,6 +208,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
   }
 
   @Test
+  @Tag("extended")
   void nothing_goes_while_files_are_cloned_without_a_pause() throws IOException {
     InodeId file = write(root, "file", random(1, 500));
     String lost = leak(1);
@@ -269,6 +273,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
   }
 
   @Test
+  @Tag("extended")
   void a_bucket_larger_than_its_memory_is_swept_in_runs() throws IOException {
     List<String> lost = new ArrayList<>(leakIntoFirstDirectory());
     List<String> needed = new ArrayList<>();
@@ -391,6 +396,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
 
   /** Without an age, only the order of the steps stands between a compaction and its objects. */
   @Test
+  @Tag("extended")
   void files_that_metaservers_and_the_command_compact_meanwhile_lose_nothing() throws Exception {
     byte[] content = random(1, 40_000);
     InodeId file = write(root, "file", content);

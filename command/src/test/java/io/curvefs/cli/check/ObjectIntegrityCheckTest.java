@@ -22,6 +22,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.IntFunction;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import tools.jackson.databind.JsonNode;
 
@@ -33,6 +34,7 @@ class ObjectIntegrityCheckTest extends InspectionFixture {
   }
 
   @Test
+  @Tag("extended")
   void files_that_miss_objects_or_have_short_ones_are_named_by_all_their_paths()
       throws IOException {
     useTrash();
@@ -81,6 +83,7 @@ class ObjectIntegrityCheckTest extends InspectionFixture {
   }
 
   @Test
+  @Tag("extended")
   void archived_objects_are_reported_with_all_their_files_until_they_are_restored()
       throws IOException {
     byte[] content = random(1, 900);
@@ -161,6 +164,7 @@ class ObjectIntegrityCheckTest extends InspectionFixture {
   }
 
   @Test
+  @Tag("extended")
   void a_bucket_larger_than_its_memory_is_checked_in_runs_each_object_once() throws IOException {
     leakIntoFirstDirectory();
     List<InodeId> broken = new ArrayList<>();

@@ -24,10 +24,12 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.locks.Condition;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import tools.jackson.databind.JsonNode;
 
 /** Compacting on demand, beside a mount that works on. */
+@Tag("extended")
 class TreeChunkCompactorTest extends InspectionFixture {
   private byte[] content;
 

@@ -27,12 +27,14 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Three idle metaservers; the third loses its Raft port but still answers clients. */
 @Timeout(120)
+@Tag("extended")
 class ClusterHealthTest {
   private final Map<ServerId, MetaServer> servers = new HashMap<>();
   private final Map<ServerId, HostPort> peers = new HashMap<>();

@@ -15,6 +15,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Random;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -121,6 +122,7 @@ class TarSourceTest {
         "pax --sparse-version=0.1",
         "pax --sparse-version=1.0"
       })
+  @Tag("extended")
   void a_sparse_file_of_more_than_8_gib_has_only_its_data_read(String format) throws Exception {
     byte[] archive =
         output(

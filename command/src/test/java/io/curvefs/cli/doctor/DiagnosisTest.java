@@ -16,6 +16,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Verdicts and findings for constructed samples of ten seconds. */
@@ -362,6 +363,7 @@ class DiagnosisTest {
   }
 
   @Test
+  @Tag("extended")
   void a_long_run_with_restarts_is_bounded_and_loses_no_request() {
     int samples = 3000;
     Observation run = new Observation(sample(Map.of()));

@@ -22,10 +22,12 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The checks of commands that are given a copy of a file system's bucket. */
+@Tag("extended")
 class BucketCopyTest extends InspectionFixture {
   private static final String BUCKET = "own";
   private static final List<String> KEYS = List.of("--access-key=any", "--secret-key=any");

@@ -33,6 +33,7 @@ import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.zip.GZIPOutputStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -315,6 +316,7 @@ class DumpFormatTest {
   }
 
   @Test
+  @Tag("extended")
   void cut_anywhere_it_is_refused() throws IOException {
     for (byte[] whole : List.of(GOLDEN.strip().getBytes(UTF_8), gzip(GOLDEN.getBytes(UTF_8)))) {
       for (int length = 0; length < whole.length; length++) {
@@ -327,6 +329,7 @@ class DumpFormatTest {
   }
 
   @Test
+  @Tag("extended")
   void with_any_byte_changed_it_is_refused() {
     byte[] whole = GOLDEN.strip().getBytes(UTF_8);
     for (int at = 0; at < whole.length; at++) {

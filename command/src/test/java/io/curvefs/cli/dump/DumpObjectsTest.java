@@ -24,6 +24,7 @@ import java.util.UUID;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.MethodOrderer;
 import org.junit.jupiter.api.Order;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.io.TempDir;
@@ -36,6 +37,7 @@ class DumpObjectsTest extends InspectionFixture {
 
   @Test
   @Order(1) // the other test leaves a file system whose store does not respond
+  @Tag("extended")
   void dry_runs_report_the_files_that_cannot_be_read() throws IOException {
     Path backup = scratch.resolve("backup");
     try (ImportedDataset dataset = new ImportedDataset(cluster, fileSystem)) {

@@ -28,11 +28,13 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
+@Tag("extended")
 class DumpTreeImporterTest extends InspectionFixture {
   private static final ByteString CAPABILITY =
       ByteString.copyFrom(HexFormat.of().parseHex("0100000200200000000000000000000000000000"));

@@ -29,6 +29,7 @@ import java.util.Random;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -104,6 +105,7 @@ class TreeExporterTest {
   }
 
   @Test
+  @Tag("extended")
   void each_file_becomes_one_object_and_is_uploaded_only_once() throws IOException {
     List<String> names = List.of("a b+c%20&<.txt", "d/e/ä中😀", "line\nfeed\1", "q?x=1#~*");
     for (String name : names) {
@@ -290,6 +292,7 @@ class TreeExporterTest {
   }
 
   @Test
+  @Tag("extended")
   void a_file_that_changes_during_its_upload_is_never_exposed_in_part() throws IOException {
     writeRandom("log", 9 * MIB);
     bucket.put("p/log", "previous");
@@ -340,6 +343,7 @@ class TreeExporterTest {
   }
 
   @Test
+  @Tag("extended")
   void corrupted_data_and_lost_responses_are_retried() throws IOException {
     byte[] large = writeRandom("large", 9 * MIB);
     try (HttpFaultProxy proxy = new HttpFaultProxy(s3.endpoint())) {

@@ -10,6 +10,7 @@ import java.nio.file.Path;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
@@ -80,6 +81,7 @@ class BucketRequestOptionsTest extends InspectionFixture {
   }
 
   @Test
+  @Tag("extended")
   void a_load_restores_the_options_of_the_dump(@TempDir Path directory) {
     Path dump = directory.resolve("dump");
     assertSucceeded(createStrict("moved", "--sse=s3", "--storage-class=STANDARD_IA"));

@@ -22,6 +22,7 @@ import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -76,6 +77,7 @@ class AwsSettingsCommandTest extends InspectionFixture {
   }
 
   @Test
+  @Tag("extended")
   void a_source_stores_the_endpoint_region_and_profile_but_keys_only_on_request()
       throws IOException {
     System.setProperty("aws.profile", "lab");

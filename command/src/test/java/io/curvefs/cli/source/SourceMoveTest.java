@@ -28,6 +28,7 @@ import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -187,6 +188,7 @@ class SourceMoveTest extends InspectionFixture {
   }
 
   @Test
+  @Tag("extended")
   void fs_set_moves_only_the_sources_whose_objects_are_at_the_new_endpoint() throws IOException {
     InodeId file = importFromOwnStore();
     int id = source().getId();
@@ -212,6 +214,7 @@ class SourceMoveTest extends InspectionFixture {
   }
 
   @Test
+  @Tag("extended")
   void load_and_recover_keep_moved_sources_and_follow_a_new_endpoint(@TempDir Path directory)
       throws IOException {
     importFromOwnStore();

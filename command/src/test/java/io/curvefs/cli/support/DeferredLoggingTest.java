@@ -5,11 +5,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** SLF4J selects its provider once, so the test needs a JVM of its own. */
+@Tag("extended")
 class DeferredLoggingTest {
   static final class Program {
     public static void main(String[] args) {

@@ -42,6 +42,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -213,6 +214,7 @@ class TrashPathFinderTest {
   }
 
   @Test
+  @Tag("extended")
   void entries_deleted_before_the_given_time_stay_in_the_trash() throws Exception {
     InodeId top = makeTree(0);
     write(vfs.paths().child(top, name("d1")), "rotated", "old");
@@ -230,6 +232,7 @@ class TrashPathFinderTest {
   }
 
   @Test
+  @Tag("extended")
   void a_removed_tree_is_one_thing_and_comes_back_as_it_was() throws Exception {
     makeTree(FILES);
     Map<String, String> before = whole(root, "");
@@ -251,6 +254,7 @@ class TrashPathFinderTest {
   }
 
   @Test
+  @Tag("extended")
   void who_was_interrupted_gets_the_rest() throws Exception {
     InodeId top = makeTree(20);
     Map<String, String> before = whole(root, "");
@@ -288,6 +292,7 @@ class TrashPathFinderTest {
   }
 
   @Test
+  @Tag("extended")
   void a_name_that_is_taken_keeps_no_other_from_coming_back() throws Exception {
     InodeId top = makeTree(20);
     removeAll(root, "tree");
@@ -355,6 +360,7 @@ class TrashPathFinderTest {
   }
 
   @Test
+  @Tag("extended")
   void a_full_volume_takes_new_bytes_and_gives_up_the_oldest_in_the_trash() throws Exception {
     String full = fileSystem + "-full";
     cluster.createVolumeFileSystem(full, 4, 41);

@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -35,6 +36,7 @@ class HelpTest {
   /** Where picocli cannot read a text as a format, it prints the text as it stands, and warns. */
   @ParameterizedTest
   @MethodSource("commands")
+  @Tag("extended")
   void every_text_is_a_format_that_can_be_read(CommandLine command) {
     assertThat(command.getUsageMessage()).isNotBlank().doesNotContain("%%", "%n", "${");
   }
@@ -95,6 +97,7 @@ class HelpTest {
 
   @ParameterizedTest
   @ValueSource(strings = {"--help", "-h", "", "stat"})
+  @Tag("extended")
   void all_commands_are_known_where_none_is_named(String argument) {
     assertThat(ALL.commandLineFor(argument).getSubcommands())
         .hasSameSizeAs(new CommandLine(Curvefs.class).getSubcommands());

@@ -35,6 +35,7 @@ class AccessRecordTest {
   }
 
   @Property
+  @net.jqwik.api.Tag("extended")
   void what_is_written_is_read_again(
       @ForAll @LongRange(max = 0xFFFF_FFFFL) long id,
       @ForAll @LongRange(max = 999_999_999_999_999_999L) long inode,

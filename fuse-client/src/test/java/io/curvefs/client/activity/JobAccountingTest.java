@@ -24,6 +24,7 @@ import java.util.stream.Stream;
 import java.util.zip.GZIPInputStream;
 import java.util.zip.GZIPOutputStream;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -252,6 +253,7 @@ class JobAccountingTest {
   }
 
   @Test
+  @Tag("extended")
   void the_tables_are_bounded_and_the_total_loses_no_request() throws IOException {
     int callers = JobAccounting.THREADS_MAX + 1;
     for (int uid = 0; uid < callers; uid++) {
@@ -377,6 +379,7 @@ class JobAccountingTest {
   }
 
   @Test
+  @Tag("extended")
   void the_lowest_cpu_quota_is_found_in_both_cgroup_versions() throws IOException {
     write("v2/a/cpu.max", "50000 100000");
     write("v2/a/cpu.stat", "nr_periods 10\nnr_throttled 4\nthrottled_usec 2000000");

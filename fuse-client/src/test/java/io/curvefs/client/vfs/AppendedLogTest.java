@@ -15,6 +15,7 @@ import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.FutureTask;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -91,6 +92,7 @@ class AppendedLogTest extends WritebackFixture {
 
   @ParameterizedTest
   @ValueSource(booleans = {false, true})
+  @Tag("extended")
   void a_merge_fetches_in_parallel_and_keeps_a_concurrent_change(boolean truncate)
       throws Exception {
     InodeId file = create();

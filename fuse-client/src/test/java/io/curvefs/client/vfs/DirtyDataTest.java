@@ -26,6 +26,7 @@ import java.util.Comparator;
 import java.util.concurrent.FutureTask;
 import java.util.stream.Stream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -122,6 +123,7 @@ class DirtyDataTest extends WritebackFixture {
 
   @ParameterizedTest
   @CsvSource({"FULL, ENOSPC", "OVER_QUOTA, EDQUOT"})
+  @Tag("extended")
   void a_store_without_space_fails_fsync_and_write_with_its_errno_and_loses_nothing(
       ObjectStoreException.Kind kind, ErrorCode errno) throws IOException {
     create(Mode.DEFAULT, MetaOptions.DEFAULTS);
@@ -166,6 +168,7 @@ class DirtyDataTest extends WritebackFixture {
   }
 
   @Test
+  @Tag("extended")
   void the_journal_keeps_acknowledged_data_while_the_store_is_full() throws Exception {
     write("old", random(1, 900));
     awaitUploaded();
@@ -190,6 +193,7 @@ class DirtyDataTest extends WritebackFixture {
   }
 
   @Test
+  @Tag("extended")
   void a_write_that_finds_the_buffer_full_fails_and_adds_nothing() throws IOException {
     create(Mode.DEFAULT, MetaOptions.DEFAULTS);
     byte[] content = random(3, BUFFER_BYTES + MIB);
@@ -243,6 +247,7 @@ class DirtyDataTest extends WritebackFixture {
   }
 
   @Test
+  @Tag("extended")
   void a_commit_that_timed_out_is_retried() throws Exception {
     byte[] content = random(6, 1000);
     create(Mode.DEFAULT, SHORT_META);

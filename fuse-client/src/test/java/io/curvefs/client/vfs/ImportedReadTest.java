@@ -40,6 +40,7 @@ import java.util.function.UnaryOperator;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -278,6 +279,7 @@ class ImportedReadTest extends OnLocalMount {
 
   @ParameterizedTest
   @EnumSource
+  @Tag("extended")
   void a_handle_reads_the_version_that_it_opened_or_fails_while_the_source_changes(StoreKind store)
       throws IOException {
     switch (store) {

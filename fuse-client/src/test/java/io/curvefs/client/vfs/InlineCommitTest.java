@@ -49,6 +49,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -288,6 +289,7 @@ class InlineCommitTest {
 
   @ParameterizedTest
   @ValueSource(strings = {"keys", "bucket", "sse"})
+  @Tag("extended")
   void a_backlog_is_uploaded_with_a_changed_bucket_configuration(String change) throws IOException {
     SetBucketRequest.Builder set = SetBucketRequest.newBuilder().setFileSystem(fileSystem);
     switch (change) {

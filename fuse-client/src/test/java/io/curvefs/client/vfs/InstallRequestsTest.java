@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -102,6 +103,7 @@ class InstallRequestsTest {
   }
 
   @Test
+  @Tag("extended")
   void a_directory_that_was_listed_without_a_lease_is_listed_again_with_one() throws Exception {
     Duration hour = Duration.ofHours(1);
     MetaOptions longTimeouts =

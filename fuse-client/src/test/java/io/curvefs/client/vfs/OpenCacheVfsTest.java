@@ -29,6 +29,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -129,6 +130,7 @@ class OpenCacheVfsTest {
   }
 
   @Test
+  @Tag("extended")
   void the_first_epoch_over_many_files_asks_for_most_of_them_together() throws Exception {
     List<ByteString> names = new ArrayList<>();
     for (int i = 0; i < 600; i++) {
@@ -168,6 +170,7 @@ class OpenCacheVfsTest {
   }
 
   @Test
+  @Tag("extended")
   void a_name_removed_here_stays_removed_while_others_list_the_directory() throws Exception {
     AtomicBoolean over = new AtomicBoolean();
     CompletableFuture<Void> lists =

@@ -23,6 +23,7 @@ import java.util.Map;
 import java.util.Random;
 import java.util.Set;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -30,6 +31,7 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(120)
 class OpenDirectoriesTest extends OnLocalMount {
   @Test
+  @Tag("extended")
   void a_large_directory_is_listed_in_pages_and_its_stats_ask_nothing() throws Exception {
     Duration second = Duration.ofSeconds(1);
     MetaOptions leases =
@@ -123,6 +125,7 @@ class OpenDirectoriesTest extends OnLocalMount {
   }
 
   @Test
+  @Tag("extended")
   void an_offset_of_an_open_directory_leads_to_the_same_place_whatever_is_removed_and_added()
       throws Exception {
     makeNumbered(PAGES_AND_MORE);
@@ -166,6 +169,7 @@ class OpenDirectoriesTest extends OnLocalMount {
   }
 
   @Test
+  @Tag("extended")
   void a_directory_that_is_emptied_while_it_is_read_shows_every_name_once() throws Exception {
     makeNumbered(PAGES_AND_MORE);
     double before = mount.requests("LIST_DIRECTORY");

@@ -28,6 +28,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -36,6 +37,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 /** No change to a name returns while the kernel of another mount may cache that name. */
 @Timeout(120)
+@Tag("extended")
 class PinnedNamesTest {
   private static final Duration SECOND = Duration.ofSeconds(1);
   private static final MetaOptions DEFAULTS = options(1, 1, 0, true);

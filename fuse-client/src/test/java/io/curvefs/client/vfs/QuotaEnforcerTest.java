@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -66,6 +67,7 @@ class QuotaEnforcerTest extends OnLocalMount {
   }
 
   @Test
+  @Tag("extended")
   void charges_continue_up_to_the_known_limit_without_metaservers() throws IOException {
     limit(Quota.newBuilder().setInodesMax(100));
     AtomicLong nanos = new AtomicLong();

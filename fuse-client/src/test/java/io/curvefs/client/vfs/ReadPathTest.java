@@ -31,12 +31,14 @@ import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** What reading costs: requests, bytes, and memory. */
 @Timeout(120)
+@Tag("extended")
 class ReadPathTest {
   private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
   private static final int MIB = 1 << 20;

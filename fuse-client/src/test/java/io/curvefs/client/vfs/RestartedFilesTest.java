@@ -38,6 +38,7 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -446,6 +447,7 @@ class RestartedFilesTest {
   }
 
   @Test
+  @Tag("extended")
   void the_blocks_of_a_dead_worker_are_returned_and_those_of_its_successor_are_not()
       throws Exception {
     mount(Storage.VOLUME);

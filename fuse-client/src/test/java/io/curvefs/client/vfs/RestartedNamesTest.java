@@ -24,6 +24,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -64,6 +65,7 @@ class RestartedNamesTest extends OnLocalMount {
   }
 
   @Test
+  @Tag("extended")
   void a_listing_continues_exactly_although_listed_entries_are_removed() throws Exception {
     Crowd.make(PAGES_AND_MORE, index -> make(numbered(index)));
     long handle = vfs.directories().open(root);

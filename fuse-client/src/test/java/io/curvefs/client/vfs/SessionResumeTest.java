@@ -50,6 +50,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -291,6 +292,7 @@ class SessionResumeTest {
   /** Applied twice, each of these fails or undoes itself. */
   @ParameterizedTest
   @CsvSource({"REQUEST, false", "REPLY, false", "REQUEST, true", "REPLY, true"})
+  @Tag("extended")
   void a_resent_request_takes_effect_once(Loss loss, boolean sessionExpires) throws Exception {
     record Case(KindCase kind, Step call) {}
     InodeId second = mount.vfs.handles().inodeOf(create("second"));
@@ -550,6 +552,7 @@ class SessionResumeTest {
 
   @ParameterizedTest
   @CsvSource({"REQUEST, false", "REPLY, false", "REQUEST, true", "REPLY, true"})
+  @Tag("extended")
   void resent_lock_changes_end_as_without_a_crash(Loss loss, boolean sessionExpires)
       throws Exception {
     long handle = create("file");

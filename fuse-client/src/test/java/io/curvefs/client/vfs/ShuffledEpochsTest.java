@@ -22,12 +22,14 @@ import java.util.function.UnaryOperator;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Counts the metadata requests of shuffled epochs under leases, with the default timeouts. */
 @Timeout(240)
+@Tag("extended")
 class ShuffledEpochsTest {
   private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
   private static final int FILES = 2_000;

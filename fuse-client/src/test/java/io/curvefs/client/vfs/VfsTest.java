@@ -21,6 +21,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -71,6 +72,7 @@ class VfsTest extends OnLocalMount {
   }
 
   @Test
+  @Tag("extended")
   void sixty_four_mebibytes_in_order_are_sixteen_puts() throws Exception {
     OpenResult opened = vfs.handles().createOpen(CALLER, root, name("big"), 0644);
     long puts = mount.objects.metrics().snapshot().puts();
@@ -111,6 +113,7 @@ class VfsTest extends OnLocalMount {
   }
 
   @Test
+  @Tag("extended")
   void reads_see_writes_at_every_stage_of_their_way() throws Exception {
     Random random = new Random(42);
     int size = 9 << 20;
@@ -290,6 +293,7 @@ class VfsTest extends OnLocalMount {
   }
 
   @Test
+  @Tag("extended")
   void a_flush_waits_for_nothing_that_others_write_meanwhile() throws Exception {
     OpenResult opened = vfs.handles().createOpen(CALLER, root, name("stream"), 0644);
     AtomicBoolean flushed = new AtomicBoolean();
@@ -340,6 +344,7 @@ class VfsTest extends OnLocalMount {
   }
 
   @Test
+  @Tag("extended")
   void the_length_never_falls_behind_what_was_written_while_it_is_committed() throws Exception {
     OpenResult opened = vfs.handles().createOpen(CALLER, root, name("appended"), 0644);
     InodeId inode = vfs.handles().inodeOf(opened.handle());
@@ -526,6 +531,7 @@ class VfsTest extends OnLocalMount {
   }
 
   @Test
+  @Tag("extended")
   void the_extents_of_a_file_that_is_rewritten_in_place_are_asked_for_again() throws IOException {
     write(root, "state", random(1, 10));
     InodeId file = vfs.paths().child(root, name("state"));

@@ -373,6 +373,7 @@ class VolumeVfsTest {
   }
 
   @Test
+  @Tag("extended")
   void a_full_volume_takes_bytes_to_its_last_block_and_again_after_a_delete() throws IOException {
     mountAnother(129, 33);
     InodeId inode = fill("fill", piece());
@@ -394,6 +395,7 @@ class VolumeVfsTest {
   }
 
   @Test
+  @Tag("extended")
   void what_is_written_while_an_added_volume_is_not_reached_goes_to_the_others(
       @TempDir Path directory) throws Exception {
     Path file = directory.resolve("second");
@@ -547,6 +549,7 @@ class VolumeVfsTest {
   }
 
   @Test
+  @Tag("extended")
   void the_backing_file_shrinks_after_a_delete() throws Exception {
     long before = bytesOnDisk();
     byte[] content = random(6, 32 << 20);
@@ -564,6 +567,7 @@ class VolumeVfsTest {
   }
 
   @Test
+  @Tag("extended")
   void what_was_deleted_before_the_last_unmount_is_discarded_by_the_next_mount() throws Exception {
     // A round of the metaserver, and they have rested.
     cluster.inHaste(() -> isDiscardedByTheNextMount(Duration.ofMillis(1500)));

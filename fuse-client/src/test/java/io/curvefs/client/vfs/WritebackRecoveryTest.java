@@ -23,11 +23,13 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** What is committed after a crash, a failed disk or a lost answer: everything once. */
 class WritebackRecoveryTest extends WritebackFixture {
   @Test
+  @Tag("extended")
   void what_was_uploaded_before_a_crash_leaves_no_objects_behind() throws Exception {
     objects.failNth(Operation.PUT, 3, ObjectStoreException.Kind.UNREACHABLE);
     InodeId file = write("file", random(1, 20 << 20));
@@ -172,6 +174,7 @@ class WritebackRecoveryTest extends WritebackFixture {
   }
 
   @Test
+  @Tag("extended")
   void nothing_of_a_file_is_shown_before_it_is_known_what_of_it_was_committed_or_dropped()
       throws Exception {
     shut();
@@ -260,6 +263,7 @@ class WritebackRecoveryTest extends WritebackFixture {
   }
 
   @Test
+  @Tag("extended")
   void a_clone_keeps_its_data_when_a_commit_loses_its_response_and_the_file_is_removed()
       throws Exception {
     byte[] content = random(1, 1_000_000);
@@ -301,6 +305,7 @@ class WritebackRecoveryTest extends WritebackFixture {
   }
 
   @Test
+  @Tag("extended")
   void a_commit_that_finds_no_metaserver_is_made_later() throws Exception {
     mount.close();
     mount = mounted(false, SHORT_META, LONG);
@@ -322,6 +327,7 @@ class WritebackRecoveryTest extends WritebackFixture {
   }
 
   @Test
+  @Tag("extended")
   void a_commit_that_finds_another_cluster_is_made_when_the_right_one_is_back() throws Exception {
     mount.close();
     mount = mounted(false, SHORT_META, LONG);

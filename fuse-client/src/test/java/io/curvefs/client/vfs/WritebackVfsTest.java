@@ -22,6 +22,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.RepetitionInfo;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -271,6 +272,7 @@ class WritebackVfsTest extends WritebackFixture {
   }
 
   @Test
+  @Tag("extended")
   void what_is_written_to_files_while_they_are_renamed_is_uploaded_too() throws Exception {
     byte[] more = random(1, 1000);
     for (int i = 0; i < 100; i++) {
@@ -293,6 +295,7 @@ class WritebackVfsTest extends WritebackFixture {
   }
 
   @Test
+  @Tag("extended")
   void writers_are_held_up_for_a_moment_when_uploads_lag_behind_the_deadline() throws Exception {
     mount.close();
     mount = mounted(true, MetaOptions.DEFAULTS, Duration.ZERO);
@@ -313,6 +316,7 @@ class WritebackVfsTest extends WritebackFixture {
   }
 
   @Test
+  @Tag("extended")
   void a_full_journal_lets_writes_through_to_the_object_store() throws Exception {
     // 64 MiB of journal, of which 24 MiB, 8 files, are being uploaded at once: one more goes
     // through.
@@ -348,6 +352,7 @@ class WritebackVfsTest extends WritebackFixture {
   }
 
   @Test
+  @Tag("extended")
   void a_journal_whose_disk_hangs_lets_writes_through() throws Exception {
     segments.hang(true);
     byte[] content = random(1, 1_000_000);
@@ -373,6 +378,7 @@ class WritebackVfsTest extends WritebackFixture {
   }
 
   @RepeatedTest(2)
+  @Tag("extended")
   void a_file_is_what_was_written_to_it_over_outages_and_crashes(RepetitionInfo repetition)
       throws Exception {
     long seed = 10 * TestSeed.get() + repetition.getCurrentRepetition();

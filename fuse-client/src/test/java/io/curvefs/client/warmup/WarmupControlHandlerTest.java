@@ -12,6 +12,7 @@ import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Jobs that are asked for through attributes. */
@@ -97,6 +98,7 @@ class WarmupControlHandlerTest extends JobsInMemory {
   }
 
   @Test
+  @Tag("extended")
   void all_jobs_are_listed_however_much_there_is_to_say_of_them() throws IOException {
     tree.file(root, "f", 10);
     WarmupJobRequest wordy =

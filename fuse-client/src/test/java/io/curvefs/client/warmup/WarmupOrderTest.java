@@ -12,6 +12,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Jobs that run ahead of a reader. */
@@ -121,6 +122,7 @@ class WarmupOrderTest extends JobsInMemory {
 
   /** As after a checkpoint: more files lie between than a job knows at a time. */
   @Test
+  @Tag("extended")
   void a_reader_that_begins_far_beyond_is_found() throws Exception {
     int count = 60_000;
     List<InodeId> files = new ArrayList<>();

@@ -18,6 +18,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Warmups of several users on one mount. */
@@ -141,6 +142,7 @@ class WarmupPermissionsTest extends JobsInMemory {
   }
 
   @Test
+  @Tag("extended")
   void a_list_file_must_be_readable_and_may_have_any_line_ends() throws IOException {
     tree.file(root, "a", 1);
     tree.file(root, "a ", 2);
@@ -209,6 +211,7 @@ class WarmupPermissionsTest extends JobsInMemory {
   }
 
   @Test
+  @Tag("extended")
   void one_user_takes_neither_all_slots_nor_the_history() throws IOException {
     tree.file(root, "empty", 0);
     int early = runAs(MEMBER, add(), "/empty").id();

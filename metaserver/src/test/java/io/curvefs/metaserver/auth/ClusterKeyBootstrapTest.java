@@ -21,6 +21,7 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.FutureTask;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -45,6 +46,7 @@ class ClusterKeyBootstrapTest {
   }
 
   @Test
+  @Tag("extended")
   void the_first_three_share_one_in_whatever_order_they_start_and_a_new_disk_needs_a_token()
       throws Exception {
     try (AuthenticatedServers servers = new AuthenticatedServers(directory, 3)) {
@@ -94,6 +96,7 @@ class ClusterKeyBootstrapTest {
   }
 
   @Test
+  @Tag("extended")
   void one_that_joins_needs_that_of_an_admin_and_knows_what_is_revoked_without_the_others()
       throws Exception {
     try (AuthenticatedServers servers = new AuthenticatedServers(directory, 1)) {

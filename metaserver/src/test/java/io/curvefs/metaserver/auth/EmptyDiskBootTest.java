@@ -25,6 +25,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** After a power failure, founding servers with empty disks start before the others. */
 @Timeout(120)
+@Tag("extended")
 class EmptyDiskBootTest {
   @TempDir Path directory;
 

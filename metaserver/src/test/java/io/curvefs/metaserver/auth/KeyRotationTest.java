@@ -34,6 +34,7 @@ import java.util.List;
 import java.util.UUID;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -114,6 +115,7 @@ class KeyRotationTest {
   }
 
   @Test
+  @Tag("extended")
   void an_old_token_never_obtains_the_new_key_or_a_token_for_it() throws Exception {
     ClusterKey abandoned = oldKey.successor(new SecureRandom());
     RpcClient ofAbandoned = servers.client(admin(abandoned));
@@ -196,6 +198,7 @@ class KeyRotationTest {
   }
 
   @Test
+  @Tag("extended")
   void a_client_rejects_the_old_key_once_it_has_a_new_token_that_is_as_good() throws Exception {
     Path file = directory.resolve("tokens");
     Grant.Builder train = Grant.newBuilder().setId(1).setFileSystem(1).setFileSystemName("train");

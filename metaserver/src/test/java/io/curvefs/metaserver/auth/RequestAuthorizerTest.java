@@ -58,6 +58,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -216,6 +217,7 @@ class RequestAuthorizerTest {
   }
 
   @Test
+  @Tag("extended")
   void without_a_token_no_request_gets_anything_with_tls_or_without() throws Exception {
     List<Request> requests = all(OURS, "ours", session(admin, "ours", false));
 
@@ -273,6 +275,7 @@ class RequestAuthorizerTest {
   }
 
   @Test
+  @Tag("extended")
   void revoking_reaches_a_connection_that_is_in_use_and_another_token_in_its_file_is_found()
       throws Exception {
     AccessToken first = token("", false);
@@ -379,6 +382,7 @@ class RequestAuthorizerTest {
   }
 
   @Test
+  @Tag("extended")
   void one_that_only_reads_changes_nothing() throws Exception {
     RpcClient reader = servers.client(token("", true));
     List<Request> requests = all(OURS, "ours", session(reader, "ours", true));

@@ -38,6 +38,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Random;
 import java.util.concurrent.FutureTask;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -117,6 +118,7 @@ class BucketBackupsTest {
   }
 
   @Test
+  @Tag("extended")
   void a_bounded_number_of_parts_is_uploaded_in_parallel() throws Exception {
     List<BackupRow> rows = incompressibleRows(PartOutputStream.PUTS_MAX + 2);
     store.hold(Operation.PUT);
@@ -296,6 +298,7 @@ class BucketBackupsTest {
   }
 
   @Test
+  @Tag("extended")
   void backups_are_thinned_by_age_and_a_burst_displaces_no_old_one() throws IOException {
     Instant end = Instant.parse("2027-03-01T12:00:00Z");
     for (int hours = 100 * 24; hours >= 0; hours--) {

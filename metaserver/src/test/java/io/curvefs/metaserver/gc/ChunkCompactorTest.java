@@ -51,6 +51,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -312,6 +313,7 @@ class ChunkCompactorTest {
   }
 
   @Test
+  @Tag("extended")
   void small_appends_are_copied_a_logarithmic_number_of_times_and_the_large_extent_never()
       throws Exception {
     int base = 3 << 20;
@@ -335,6 +337,7 @@ class ChunkCompactorTest {
   }
 
   @Test
+  @Tag("extended")
   void merges_around_kept_extents_and_holes_preserve_the_contents() throws Exception {
     Random random = new Random(2);
     byte[] expected = new byte[100_000];
@@ -406,6 +409,7 @@ class ChunkCompactorTest {
   }
 
   @Test
+  @Tag("extended")
   void islands_that_stay_as_many_are_not_copied() throws Exception {
     whenWritten =
         () -> {
@@ -470,6 +474,7 @@ class ChunkCompactorTest {
   }
 
   @Test
+  @Tag("extended")
   void what_a_leader_wrote_that_died_is_collected_by_the_next() throws Exception {
     Set<String> before = bucket.keys();
     whenWritten =

@@ -54,6 +54,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -219,6 +220,7 @@ class HeldGarbageTest {
   }
 
   @Test
+  @Tag("extended")
   void many_retained_slices_are_counted_listed_and_deleted_once() throws Exception {
     int count = 9000;
     backUp();

@@ -63,6 +63,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -324,6 +325,7 @@ class InlineBlockUploaderTest {
   }
 
   @Test
+  @Tag("extended")
   void the_budget_limits_the_blocks_and_the_bytes_of_each_file_system() throws Exception {
     long file = create("f");
     for (int slice = 1; slice <= InlineUploadQueues.BLOCKS_MAX; slice += 64) {

@@ -21,11 +21,13 @@ import java.nio.file.Path;
 import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 @Timeout(120)
+@Tag("extended")
 class QuarantineReleaserTest {
   private static final VolumePool POOL = new VolumePool(LocalGroup.FILE_SYSTEM, "fast");
   private static final FileSystem FILE_SYSTEM =

@@ -25,6 +25,7 @@ import java.util.List;
 import java.util.concurrent.Callable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -104,6 +105,7 @@ class ReclamationCostTest {
   }
 
   @Test
+  @Tag("extended")
   void trash_expiry_does_not_revisit_purged_items() throws Exception {
     List<Effect.Builder> effects = new ArrayList<>();
     for (int id = FIRST_INODE; id < FIRST_INODE + FILES; id++) {

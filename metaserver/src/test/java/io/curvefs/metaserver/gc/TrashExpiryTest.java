@@ -34,6 +34,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -241,6 +242,7 @@ class TrashExpiryTest {
   }
 
   @Test
+  @Tag("extended")
   void the_oldest_files_go_early_when_only_they_have_blocks_that_somebody_needs() throws Exception {
     int all = 20;
     fill(all);
@@ -268,6 +270,7 @@ class TrashExpiryTest {
   }
 
   @Test
+  @Tag("extended")
   void those_who_reach_different_volumes_do_not_empty_the_trash_twice_as_fast() throws Exception {
     int all = 20;
     fill(all);

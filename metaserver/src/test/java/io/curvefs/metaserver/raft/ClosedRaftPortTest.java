@@ -24,6 +24,7 @@ import java.util.Map;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -112,6 +113,7 @@ class ClosedRaftPortTest {
   }
 
   @Test
+  @Tag("extended")
   void only_who_has_the_key_is_answered() throws Exception {
     RpcClient member = client(Closure.CLOSURE_CLOSED, TlsContext.of(KEY));
     Map<String, RpcClient> strangers =

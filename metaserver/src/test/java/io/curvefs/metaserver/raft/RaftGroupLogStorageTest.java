@@ -14,6 +14,7 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Random;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -185,6 +186,7 @@ class RaftGroupLogStorageTest {
   }
 
   @Test
+  @Tag("extended")
   void logs_in_one_store_hold_what_a_list_holds_also_when_it_is_opened_again() throws Exception {
     SharedRaftLogStore store = SharedRaftLogStore.open(directory);
     try {

@@ -18,9 +18,11 @@ import java.time.Duration;
 import java.util.List;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
+@Tag("extended")
 class BucketClientCacheTest {
   private static final String UUID = "01234567-89ab-cdef-0123-456789abcdef";
 

@@ -47,6 +47,7 @@ import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -55,6 +56,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * model. Recounts lag behind, and quotas change between the plan of a request and its entry. What
  * names are refused with is for {@link NamespaceRowsModelTest}.
  */
+@Tag("extended")
 class ExtrasModelTest {
   private static final int STEPS = 400;
   private static final int STEPS_PER_CHECK = 20;

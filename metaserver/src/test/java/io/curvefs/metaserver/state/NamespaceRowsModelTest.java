@@ -36,6 +36,7 @@ import java.util.TreeMap;
 import java.util.stream.Collectors;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
+import net.jqwik.api.Tag;
 
 /** Random operations, compared with a file system made of plain Java maps. */
 class NamespaceRowsModelTest {
@@ -73,6 +74,7 @@ class NamespaceRowsModelTest {
   private long nextSlice = 1;
 
   @Property(tries = 60)
+  @Tag("extended")
   void behaves_as_the_model_and_replays_to_the_same_bytes(@ForAll long seed) throws Exception {
     NamespaceRowsModelTest model = new NamespaceRowsModelTest();
     Machine machine = new Machine(3);

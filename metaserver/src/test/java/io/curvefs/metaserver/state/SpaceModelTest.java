@@ -33,12 +33,14 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
  * Random effects on the space of a volume, compared with a map that says who owns each block. After
  * each of them bits, owners and counters agree.
  */
+@Tag("extended")
 class SpaceModelTest extends SpaceModel {
   @Test
   void bits_owners_and_counters_agree_after_every_step() {

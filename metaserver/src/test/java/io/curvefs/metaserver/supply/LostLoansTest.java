@@ -20,6 +20,7 @@ import java.util.List;
 import java.util.concurrent.ExecutionException;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.RepetitionInfo;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -106,6 +107,7 @@ class LostLoansTest extends SpaceBorrowerFixture {
   }
 
   @RepeatedTest(3)
+  @Tag("extended")
   void no_block_is_two_groups_and_none_is_lost_whatever_gets_lost_on_the_way(
       RepetitionInfo repetition) throws Exception {
     random.setSeed(seed + repetition.getCurrentRepetition());

@@ -19,6 +19,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -50,6 +51,7 @@ class MetricsEndpointTest {
   }
 
   @Test
+  @Tag("extended")
   void counters_gauges_and_timers_are_served_as_what_they_are() throws Exception {
     registry.counter("curvefs.things", "kind", "red").increment(3);
     registry.gauge("curvefs.level", 7);
@@ -106,6 +108,7 @@ class MetricsEndpointTest {
   }
 
   @Test
+  @Tag("extended")
   void a_client_that_sends_half_a_request_does_not_keep_the_others_waiting_for_ever()
       throws Exception {
     try (Socket half = new Socket(ANY.host(), endpoint.address().port())) {

@@ -19,6 +19,7 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -107,6 +108,7 @@ class EmbeddedS3ServerTest {
   }
 
   @Test
+  @Tag("extended")
   void every_request_takes_at_least_the_latency() throws Exception {
     Duration latency = Duration.ofMillis(150);
     try (EmbeddedS3Server server =
@@ -165,6 +167,7 @@ class EmbeddedS3ServerTest {
   }
 
   @Test
+  @Tag("extended")
   void a_server_may_be_stopped_twice() throws Exception {
     EmbeddedS3Server server = EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "bucket"));
     server.close();

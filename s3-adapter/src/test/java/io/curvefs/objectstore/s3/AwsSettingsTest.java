@@ -18,6 +18,7 @@ import java.util.HexFormat;
 import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -132,6 +133,7 @@ class AwsSettingsTest {
   }
 
   @Test
+  @Tag("extended")
   void an_sso_profile_fails_until_its_login_and_never_uses_the_hosts_role() throws Exception {
     server.createContext(
         "/role",

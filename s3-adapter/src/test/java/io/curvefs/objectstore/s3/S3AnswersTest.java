@@ -24,6 +24,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -114,6 +115,7 @@ class S3AnswersTest {
     "400, InvalidBucketName, REJECTED, --bucket",
     "501, NotImplemented, REJECTED, NotImplemented"
   })
+  @Tag("extended")
   void each_refusal_has_its_kind_and_names_the_remedy(
       int code, String error, Kind kind, String remedy) {
     if (kind == Kind.OVERLOADED) { // retried until the timeout

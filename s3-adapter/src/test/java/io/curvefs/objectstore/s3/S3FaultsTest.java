@@ -31,6 +31,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
@@ -162,6 +163,7 @@ class S3FaultsTest {
         "RESET_MID_BODY",
         "LOSE_REPLY"
       })
+  @Tag("extended")
   void a_put_that_meets_a_fault_twice_succeeds_the_third_time(Fault fault) throws Exception {
     expect(fault);
     proxy.inject(fault, 2);
@@ -176,6 +178,7 @@ class S3FaultsTest {
       value = Fault.class,
       mode = EnumSource.Mode.EXCLUDE,
       names = {"NOT_IMPLEMENTED_501", "MISSING_MD5_400", "NO_SUCH_KEY_404"})
+  @Tag("extended")
   void a_whole_get_that_meets_a_fault_twice_returns_good_bytes_the_third_time(Fault fault)
       throws Exception {
     store.putAndWait("block", pages());
@@ -192,6 +195,7 @@ class S3FaultsTest {
   @EnumSource(
       value = Fault.class,
       names = {"SLOW_DOWN_503", "HANG_MID_BODY", "RESET_MID_BODY", "TRUNCATE_BODY", "SHORTEN_BODY"})
+  @Tag("extended")
   void a_part_that_meets_a_fault_twice_is_good_the_third_time(Fault fault) throws Exception {
     store.putAndWait("block", pages());
     expect(fault);
@@ -206,6 +210,7 @@ class S3FaultsTest {
   @EnumSource(
       value = Fault.class,
       names = {"TRUNCATE_BODY", "SHORTEN_BODY", "FLIP_A_BIT"})
+  @Tag("extended")
   void a_body_that_is_always_damaged_is_given_up_as_corrupt(Fault fault) throws Exception {
     store.putAndWait("block", pages());
     proxy.inject(fault, HttpFaultProxy.ALWAYS);
@@ -244,6 +249,7 @@ class S3FaultsTest {
   @EnumSource(
       value = Fault.class,
       names = {"ERROR_500", "SLOW_DOWN_503", "HANG", "RESET_MID_BODY"})
+  @Tag("extended")
   void an_outage_ends_every_call_within_the_bound(Fault fault) throws Exception {
     store.putAndWait("block", pages());
     proxy.inject(fault, HttpFaultProxy.ALWAYS);
@@ -271,6 +277,7 @@ class S3FaultsTest {
   }
 
   @Test
+  @Tag("extended")
   void puts_that_share_a_thin_line_do_not_time_each_other_out() throws Exception {
     proxy.limitUplink(2_000_000); // a few at a time are quick, all at once none ends in the bound
     List<CompletableFuture<Void>> puts = new ArrayList<>();
@@ -292,6 +299,7 @@ class S3FaultsTest {
    * gave up at the bound, or began again, would do so at each of them.
    */
   @Test
+  @Tag("extended")
   void a_put_whose_bytes_move_may_take_longer_than_the_bound() throws Exception {
     List<String> failures = new ArrayList<>();
     for (int seconds = 2; seconds <= 32; seconds *= 2) {
@@ -323,6 +331,7 @@ class S3FaultsTest {
   }
 
   @Test
+  @Tag("extended")
   void an_outage_ends_puts_that_have_not_had_their_turn_as_well() throws Exception {
     proxy.inject(Fault.ERROR_500, HttpFaultProxy.ALWAYS);
     List<CompletableFuture<Void>> puts = new ArrayList<>();

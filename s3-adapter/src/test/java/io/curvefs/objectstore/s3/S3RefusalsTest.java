@@ -27,6 +27,7 @@ import javax.net.ssl.SSLSocketFactory;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
@@ -138,6 +139,7 @@ class S3RefusalsTest {
   }
 
   @Test
+  @Tag("extended")
   void a_dead_endpoint_is_unreachable() throws Exception {
     int port;
     try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
@@ -152,6 +154,7 @@ class S3RefusalsTest {
   }
 
   @Test
+  @Tag("extended")
   void an_unknown_host_is_unreachable() throws Exception {
     S3Location location =
         new S3Location("bucket", "http://nowhere.invalid:9000", "us-east-1", KEYS);
@@ -161,6 +164,7 @@ class S3RefusalsTest {
   }
 
   @Test
+  @Tag("extended")
   void https_to_a_plain_http_endpoint_is_unreachable() throws Exception {
     URI plain = URI.create(server.endpoint());
     // Loads the classes for TLS, which can take longer than the timeout of the calls below.

@@ -33,6 +33,7 @@ import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
@@ -137,6 +138,7 @@ class SecureS3Test {
   }
 
   @Test
+  @Tag("extended")
   void objects_of_any_size_go_and_come_on_one_connection() throws Exception {
     int first = front.connections();
     try (S3ObjectStore store = open("localhost")) {
@@ -217,6 +219,7 @@ class SecureS3Test {
   }
 
   @Test
+  @Tag("extended")
   void a_bad_ca_file_is_named_without_a_retry(@TempDir Path directory) throws Exception {
     Map<String, String> problems =
         Map.of(
@@ -270,6 +273,7 @@ class SecureS3Test {
   }
 
   @Test
+  @Tag("extended")
   void a_certificate_for_another_host_is_refused() {
     // The handshake is retried until the timeout.
     S3ConnectionLimits brief = S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(4));

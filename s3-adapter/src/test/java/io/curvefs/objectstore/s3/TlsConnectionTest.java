@@ -37,6 +37,7 @@ import javax.net.ssl.SSLSocket;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -243,6 +244,7 @@ class TlsConnectionTest {
   }
 
   @EachEngine
+  @Tag("extended")
   void http_and_https_proxies_carry_a_tunnel(String engine, String protocol) throws Exception {
     select(engine);
     SSLContext ofProxy = context("address");

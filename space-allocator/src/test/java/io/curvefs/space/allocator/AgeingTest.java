@@ -13,6 +13,7 @@ import java.util.SplittableRandom;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -23,6 +24,7 @@ import org.junit.jupiter.api.Test;
  * <p>With those parameters, 8 concurrent files and requests of 64 MiB, a volume that is 97 % used
  * has 1965 extents per GiB with first fit, 1831 with next fit and 81 with ours.
  */
+@Tag("extended")
 class AgeingTest {
   private static final int GROUPS = Integer.getInteger("curvefs.test.groups", 32);
   private static final int TURNS = Integer.getInteger("curvefs.test.turns", 4);

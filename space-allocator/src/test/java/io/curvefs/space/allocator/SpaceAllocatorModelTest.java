@@ -13,6 +13,7 @@ import java.util.BitSet;
 import java.util.List;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -21,6 +22,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * -Dtest.jvm.args=-Dcurvefs.test.operations=100000000}, other ones with {@code
  * -Dcurvefs.test.seed}.
  */
+@Tag("extended")
 class SpaceAllocatorModelTest {
   private static final int OPERATIONS = Integer.getInteger("curvefs.test.operations", 100_000);
   private static final long SEED = TestSeed.get();

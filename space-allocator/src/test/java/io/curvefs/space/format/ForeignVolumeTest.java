@@ -181,6 +181,7 @@ class ForeignVolumeTest {
     }
 
     @Test
+    @Tag("extended")
     void a_unit_that_is_replaced_beneath_its_session_is_left_alone() throws IOException {
       open(Duration.ofSeconds(2));
       Path theirs = directory.resolve("theirs");

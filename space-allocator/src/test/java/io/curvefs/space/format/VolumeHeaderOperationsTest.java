@@ -22,6 +22,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.zip.CRC32C;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -243,6 +244,7 @@ class VolumeHeaderOperationsTest {
   /** Formatting and growing are two writes and two flushes each. */
   @ParameterizedTest
   @EnumSource(Unflushed.class)
+  @Tag("extended")
   void a_power_cut_at_any_moment_leaves_the_old_header_or_the_new_one(Unflushed fate)
       throws IOException {
     for (long seed : TestSeed.range(20)) {

@@ -44,6 +44,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -242,6 +243,7 @@ class DefragmenterTest {
   }
 
   @Test
+  @Tag("extended")
   void a_file_in_pieces_becomes_one_and_nothing_else_changes() throws Exception {
     InodeId directory =
         vfs.entries().make(CALLER, root, name("d"), FileType.DIRECTORY, 0755, 0).id();
@@ -423,6 +425,7 @@ class DefragmenterTest {
   }
 
   @Test
+  @Tag("extended")
   void the_chunks_of_a_long_file_lie_one_behind_the_other() throws Exception {
     byte[] content = random(70, 70 * MIB);
     OpenResult file = vfs.handles().createOpen(CALLER, root, name("f"), 0644);
@@ -444,6 +447,7 @@ class DefragmenterTest {
   }
 
   @Test
+  @Tag("extended")
   void without_a_long_free_range_a_file_is_left_and_the_reason_named() throws Exception {
     unmount();
     mount(33);
@@ -483,6 +487,7 @@ class DefragmenterTest {
   }
 
   @Test
+  @Tag("extended")
   void a_session_that_is_lost_moves_nothing_and_leaves_nothing() throws Exception {
     InodeId inode = fragmented(root, "f", 5, 40_000);
     List<BlockExtent> before = chunk(inode, 0);

@@ -17,6 +17,7 @@ import java.util.Set;
 import java.util.function.LongUnaryOperator;
 import java.util.stream.IntStream;
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 class ReadOrderTest {
@@ -51,6 +52,7 @@ class ReadOrderTest {
   }
 
   @Test
+  @Tag("extended")
   void who_reads_in_the_order_of_the_listing_is_fetched_every_file_once_and_before_its_turn() {
     long[] files = files(1, 5000);
     list(DIRECTORY, files);
@@ -184,6 +186,7 @@ class ReadOrderTest {
   }
 
   @Test
+  @Tag("extended")
   void only_so_many_names_are_remembered() {
     for (int directory = 1; directory <= 40; directory++) {
       list(directory, files(directory, 100_000));

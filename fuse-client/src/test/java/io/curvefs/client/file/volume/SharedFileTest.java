@@ -22,6 +22,7 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -137,6 +138,7 @@ class SharedFileTest {
   }
 
   @Test
+  @Tag("extended")
   void what_is_appended_stays_when_another_mount_writes_far_behind_it() throws IOException {
     VolumeFile other = on.open();
     byte[] expected = Arrays.copyOf(append(), (64 << 20) + 10);
@@ -198,6 +200,7 @@ class SharedFileTest {
   }
 
   @Test
+  @Tag("extended")
   void what_is_appended_and_committed_stays_when_another_mount_was_about_to_lengthen_the_file()
       throws IOException {
     VolumeFile other = on.open();

@@ -22,6 +22,7 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -180,6 +181,7 @@ class VolumeDevicesTest {
   }
 
   @Test
+  @Tag("extended")
   void a_volume_counts_as_failed_from_an_error_until_it_has_answered_a_probe() throws Exception {
     FaultyDevice device = new FaultyDevice(new MemoryDevice(4 << 20, "one"));
     Deque<BlockDevice> present = new ConcurrentLinkedDeque<>(List.of(device));

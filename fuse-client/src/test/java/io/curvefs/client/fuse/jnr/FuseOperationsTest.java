@@ -28,12 +28,14 @@ import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Each request is answered once, also when whoever asked is gone; no open is left behind. */
 @Timeout(120)
+@Tag("extended")
 class FuseOperationsTest {
   private static final long REQUEST = 77;
   private static final int GONE = -ErrorCode.ENOENT.code();

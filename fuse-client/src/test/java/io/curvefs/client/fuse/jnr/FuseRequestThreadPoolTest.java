@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -52,6 +53,7 @@ class FuseRequestThreadPoolTest {
   }
 
   @Test
+  @Tag("extended")
   void one_thread_is_always_free_up_to_a_limit() {
     threads.start();
     begin(3);

@@ -41,12 +41,14 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Views of a cluster with three metaservers. */
 @Timeout(120)
+@Tag("extended")
 class TreeViewTest {
   private static final CallerIdentity ROOT = new CallerIdentity(0, 0);
   private static final ByteString NAME = ByteString.copyFromUtf8("user.a");

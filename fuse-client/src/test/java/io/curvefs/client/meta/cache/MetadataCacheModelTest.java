@@ -24,6 +24,7 @@ import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -31,6 +32,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * Interleaves delayed responses, changes by this and other mounts, lease changes and evictions.
  * Whatever the cache serves under a lease must equal the state of a model metaserver.
  */
+@Tag("extended")
 class MetadataCacheModelTest {
   private static final int STEPS = 8_000;
   private static final int DIRECTORIES = 3;

@@ -20,11 +20,13 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Random;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The memory that cached files take, and which of them stay when the cache is full. */
+@Tag("extended")
 class MetadataCacheSizeTest {
   private static final int ERA = 1_800_000_000;
   private static final int CAPACITY = 4_000;

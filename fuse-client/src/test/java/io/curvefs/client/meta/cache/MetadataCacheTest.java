@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.Random;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 class MetadataCacheTest {
@@ -158,6 +159,7 @@ class MetadataCacheTest {
   }
 
   @Test
+  @Tag("extended")
   void what_a_listing_brings_is_there_for_the_stats_also_when_much_else_is_known() {
     int listed = 100_000; // find(1) reads so many names before it asks for attributes
     for (long id = 1_000_000; cache.hasRoom(); id++) {

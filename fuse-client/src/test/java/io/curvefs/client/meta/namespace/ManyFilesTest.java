@@ -23,12 +23,14 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The read of many files' attributes and extents at once. */
 @Timeout(120)
+@Tag("extended")
 class ManyFilesTest {
   private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
 

@@ -44,6 +44,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -114,6 +115,7 @@ class RevalidationTest {
   }
 
   @Test
+  @Tag("extended")
   void an_epoch_after_a_leader_change_costs_under_a_hundredth_of_a_cold_one() throws Exception {
     List<InodeId> directories = directories(6);
     List<Name> names = names(directories, 1010);
@@ -144,6 +146,7 @@ class RevalidationTest {
   }
 
   @Test
+  @Tag("extended")
   void every_change_during_a_lost_lease_is_seen() throws Exception {
     List<InodeId> directories = directories(8);
     List<Name> names = names(directories, 8);

@@ -24,6 +24,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -80,6 +81,7 @@ class BlockReservationRetryQueueTest {
   }
 
   @Test
+  @Tag("extended")
   void blocks_that_could_not_be_given_back_are_given_back_later() throws IOException {
     BlockReservationClient.ReserveResult mine = reserve();
     cluster.stop(SERVER);

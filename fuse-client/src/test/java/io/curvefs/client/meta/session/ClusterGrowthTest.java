@@ -15,12 +15,14 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A fourth metaserver, under a mount that works. */
 @Timeout(120)
+@Tag("extended")
 class ClusterGrowthTest {
   private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
   private static final ByteString FILE = ByteString.copyFromUtf8("file");

@@ -14,12 +14,14 @@ import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A metaserver that comes back with an empty disk. */
 @Timeout(120)
+@Tag("extended")
 class LostServerDiskTest {
   private static final ServerId REPLACED = new ServerId(1);
   private static final ServerId COMPLETE = new ServerId(2);

@@ -32,12 +32,14 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Raft groups that go from server to server, under a mount that works. */
 @Timeout(120)
+@Tag("extended")
 class ReplicaMoveTest {
   private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
 

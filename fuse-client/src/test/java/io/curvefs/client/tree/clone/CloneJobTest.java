@@ -58,6 +58,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -246,6 +247,7 @@ class CloneJobTest {
   }
 
   @Test
+  @Tag("extended")
   void a_small_directory_gets_its_entries_and_attributes_in_one_batch() throws IOException {
     for (int i = 0; i < 10; i++) {
       fill(directory(source, "d" + i, 0750), 3);
@@ -375,6 +377,7 @@ class CloneJobTest {
 
   @ParameterizedTest
   @ValueSource(ints = {0, 40})
+  @Tag("extended")
   void a_log_whose_tail_is_merged_during_every_attempt_is_cloned_at_its_first_length(int chunk)
       throws IOException {
     NewEntry.Builder entry = file("log");
@@ -427,6 +430,7 @@ class CloneJobTest {
   }
 
   @Test
+  @Tag("extended")
   void a_rerun_keeps_the_true_copies_of_an_interrupted_clone_and_replaces_the_others()
       throws IOException {
     fill(source, PAGE + 10);

@@ -63,6 +63,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -495,6 +496,7 @@ class ImportJobTest {
   }
 
   @Test
+  @Tag("extended")
   void concurrent_imports_create_and_update_each_file_once() throws Exception {
     request.setDelete(true);
     ExecutorService pool = Executors.newFixedThreadPool(3);
@@ -589,6 +591,7 @@ class ImportJobTest {
   }
 
   @Test
+  @Tag("extended")
   void files_that_a_rollback_restores_follow_their_source_unless_they_were_edited()
       throws IOException {
     importAndEdit();
@@ -614,6 +617,7 @@ class ImportJobTest {
   }
 
   @Test
+  @Tag("extended")
   void a_restored_tree_follows_its_source_even_if_the_snapshot_has_no_records() throws IOException {
     // A clone has no import records, so its snapshot is like one of release 0.4.
     CloneTree clone = CloneTree.newBuilder().setName(name("clone")).build();
@@ -630,6 +634,7 @@ class ImportJobTest {
   }
 
   @Test
+  @Tag("extended")
   void delete_does_not_walk_the_snapshots_in_the_destination() throws IOException {
     String[] objects = IntStream.range(0, 20).mapToObj(i -> "d/" + i + "/f").toArray(String[]::new);
     run(objects);

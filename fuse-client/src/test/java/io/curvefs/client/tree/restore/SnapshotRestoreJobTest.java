@@ -45,6 +45,7 @@ import java.util.function.Predicate;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -326,6 +327,7 @@ class SnapshotRestoreJobTest {
   }
 
   @Test
+  @Tag("extended")
   void a_small_rollback_is_one_transaction_and_a_large_one_is_batched() throws IOException {
     List<InodeId> subdirectories = List.of(directory(tree, "a"), directory(tree, "b"));
     InodeId snapshot = snapshotAndChange();

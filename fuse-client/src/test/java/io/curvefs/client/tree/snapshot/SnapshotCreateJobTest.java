@@ -54,6 +54,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -260,6 +261,7 @@ class SnapshotCreateJobTest {
   }
 
   @Test
+  @Tag("extended")
   void data_dropped_after_the_view_stays_readable_and_deleting_the_snapshot_spares_the_source()
       throws Exception {
     InodeId inline = file("inline", 0, "small");

@@ -62,6 +62,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -165,6 +166,7 @@ class SnapshotDirectoryTest {
   }
 
   @Test
+  @Tag("extended")
   void the_kernel_may_cache_a_snapshot_only_from_its_completion_until_its_deletion()
       throws IOException {
     MetaOptions withLeases = MountOptions.parse("", true, Path.of("/root")).meta();
@@ -397,6 +399,7 @@ class SnapshotDirectoryTest {
   }
 
   @Test
+  @Tag("extended")
   void the_creator_and_the_owner_delete_a_snapshot_without_the_trash() throws IOException {
     for (int uid : List.of(OWNER, CREATOR)) {
       publish();
@@ -439,6 +442,7 @@ class SnapshotDirectoryTest {
   }
 
   @Test
+  @Tag("extended")
   void a_staging_tree_is_removed_only_after_its_session_has_ended() throws Exception {
     try (StagingName own = snapshots.stage(V1)) {
       build(own);

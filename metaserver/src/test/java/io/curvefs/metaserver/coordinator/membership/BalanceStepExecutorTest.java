@@ -51,6 +51,7 @@ import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -232,6 +233,7 @@ class BalanceStepExecutorTest {
   }
 
   @Test
+  @Tag("extended")
   void leaders_are_spread_without_a_command_and_then_left_alone() throws Exception {
     pass(MINUTE - 1);
     assertThat(asked).as("a server that has just been started gets nothing").isEmpty();
@@ -266,6 +268,7 @@ class BalanceStepExecutorTest {
   }
 
   @Test
+  @Tag("extended")
   void a_group_that_cannot_be_moved_is_let_be_for_a_while_and_holds_up_no_other() throws Exception {
     unmovable.addAll(List.of(1, 2, 3));
     pass(4 * MINUTE);
@@ -295,6 +298,7 @@ class BalanceStepExecutorTest {
   }
 
   @Test
+  @Tag("extended")
   void servers_of_an_earlier_version_are_asked_for_nothing() throws Exception {
     register(1, 0);
     pass(10 * MINUTE);

@@ -52,6 +52,7 @@ import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -244,6 +245,7 @@ class ClusterCareTest {
   }
 
   @Test
+  @Tag("extended")
   void who_is_silent_for_ten_minutes_is_done_without_and_who_restarts_is_not() throws Exception {
     form(1, 2, 3);
     register(4);

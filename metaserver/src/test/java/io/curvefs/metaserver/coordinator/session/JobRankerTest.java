@@ -22,6 +22,7 @@ import io.curvefs.proto.Session;
 import io.curvefs.runtime.metrics.JobLoads;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -71,6 +72,7 @@ class JobRankerTest extends CoordinatorFixture {
   }
 
   @Test
+  @Tag("extended")
   void the_jobs_of_a_thousand_hosts_are_ranked_without_a_raft_entry() throws Exception {
     create("fs");
     List<Integer> sessions = new ArrayList<>();

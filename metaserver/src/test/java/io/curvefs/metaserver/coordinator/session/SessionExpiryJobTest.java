@@ -10,10 +10,12 @@ import io.curvefs.runtime.rpc.Deadline;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 @Timeout(120)
+@Tag("extended")
 class SessionExpiryJobTest extends CoordinatorFixture {
   private final CompletableFuture<ParticipateReply> response = new CompletableFuture<>();
   private final Set<Integer> inFlight = ConcurrentHashMap.newKeySet();

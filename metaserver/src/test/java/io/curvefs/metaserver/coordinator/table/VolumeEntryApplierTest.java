@@ -33,6 +33,7 @@ import java.util.Random;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The rows of volumes and of block groups that are given out; no raft. */
@@ -372,6 +373,7 @@ class VolumeEntryApplierTest {
   }
 
   @Test
+  @Tag("extended")
   void a_search_for_a_free_block_group_is_made_in_steps() {
     int many = VolumeEntryApplier.SCANNED_MAX + 10;
     put(volume(2, (long) GROUP * many));

@@ -9,10 +9,12 @@ import java.io.InputStreamReader;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 @Timeout(120)
+@Tag("extended")
 class FreePortsTest {
   private static final int PROCESSES = 6;
   private static final int PAIRS = 150;

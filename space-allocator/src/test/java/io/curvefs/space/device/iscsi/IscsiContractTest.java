@@ -18,6 +18,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 @Tag("root")
+@Tag("extended")
 class IscsiContractTest extends BlockDeviceContract {
   @TempDir static Path directory;
 

@@ -62,6 +62,7 @@ class MappedExportTest extends BlockDeviceContract {
   }
 
   @Test
+  @Tag("extended")
   void a_read_that_is_not_answered_is_left_behind_and_others_go_on_when_the_server_does()
       throws IOException {
     ByteBuffer content = Blocks.random(8192, 1);

@@ -13,6 +13,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -38,6 +39,7 @@ class FlushTest {
   }
 
   @Test
+  @Tag("extended")
   void a_flush_may_take_longer_than_other_operations_and_loses_nothing() throws Exception {
     try (NbdServer server = server("sleep 4");
         BlockDevice device =

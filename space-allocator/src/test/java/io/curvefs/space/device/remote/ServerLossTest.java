@@ -35,6 +35,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Servers that die, come back, fall silent, grow. */
+@Tag("extended")
 class ServerLossTest {
   private static final long BYTES = 64 << 20;
   private static final int BLOCK = BlockDevice.BLOCK_BYTES;

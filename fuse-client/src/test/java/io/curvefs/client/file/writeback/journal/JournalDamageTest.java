@@ -13,11 +13,13 @@ import java.util.List;
 import java.util.Random;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** What is found in a journal that was cut off, or whose disk has lost bytes. */
 class JournalDamageTest extends JournalFixture {
   @Test
+  @Tag("extended")
   void cut_at_any_byte_a_journal_is_what_was_whole_before() throws IOException {
     LossySegments store = new LossySegments();
     List<Put> puts = new ArrayList<>();
