@@ -422,6 +422,7 @@ class RequestAuthorizerTest {
             "COORDINATE get_routing",
             "COORDINATE list_fs",
             "COORDINATE heartbeat",
+            "COORDINATE watch_settings",
             "COORDINATE close_session",
             "COORDINATE list_cache_clusters",
             "COORDINATE list_block_groups",
