@@ -403,17 +403,22 @@ public final class MetaServer implements AutoCloseable {
     coordinatorJobs.start();
     maintenance.start();
     WatchSettingsRequest watch = WatchSettingsRequest.newBuilder().setServer(self.getId()).build();
-    new SettingsWatcher(
+    SettingsWatcher settings =
+        new SettingsWatcher(
             leaders,
             () -> Optional.of(CoordinateRequest.newBuilder().setWatchSettings(watch)),
             () -> heartbeats.refresh().thenCompose(refreshed -> work.outdatedWorkEnded()),
-            timer)
-        .start();
+            timer);
     ScheduledExecutorService beat = resources.add(scheduler.newScheduledPool("beat", 1));
-    if (mustWait) { // heartbeats also start the data groups
-      coordinatorStarter.retry(beat, () -> heartbeats.start(beat), fatal);
+    Runnable startHeartbeats =
+        () -> {
+          heartbeats.start(beat);
+          settings.start();
+        };
+    if (mustWait) { // heartbeats join the cluster, and start the data groups
+      coordinatorStarter.retry(beat, startHeartbeats, fatal);
     } else {
-      heartbeats.start(beat);
+      startHeartbeats.run();
     }
     this.leadershipTransfer = leadershipTransfer;
     this.readiness = new ReadinessCheck(config.id(), map, hosted);
