@@ -51,7 +51,7 @@ final class BucketCatchUp {
     try (ObjectStore old = S3ObjectStore.open(from, S3ConnectionLimits.DEFAULTS);
         ObjectStore current = S3ObjectStore.open(to, S3ConnectionLimits.DEFAULTS)) {
       try {
-        if (isSameBucket(uuid, from, current)) {
+        if (isSameBucket(uuid, from, to)) {
           return;
         }
       } catch (ObjectStoreException e) { // the old store may have been replaced because it failed
@@ -67,9 +67,10 @@ final class BucketCatchUp {
     }
   }
 
-  private static boolean isSameBucket(String uuid, S3Location from, ObjectStore current)
+  private static boolean isSameBucket(String uuid, S3Location from, S3Location to)
       throws ObjectStoreException {
-    try (ObjectStore old = S3ObjectStore.open(from, PROBE)) {
+    try (ObjectStore old = S3ObjectStore.open(from, PROBE);
+        ObjectStore current = S3ObjectStore.open(to, PROBE)) {
       return BucketProbe.showsWrites(current, old, ObjectKeys.prefix(uuid));
     }
   }

@@ -11,6 +11,8 @@ import io.curvefs.objectstore.TrackedObjectStore;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.objectstore.testing.MemoryS3Server;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.runtime.rpc.testing.FreePorts;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -20,6 +22,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 
 /** {@code fs set} changes the bucket's settings while a mount uploads blocks. */
 class BucketChangeTest extends InspectionFixture {
@@ -101,6 +104,20 @@ class BucketChangeTest extends InspectionFixture {
           .extracting(object -> object.key())
           .containsExactlyInAnyOrderElementsOf(keys);
     }
+  }
+
+  @Test
+  @Timeout(50) // less than the timeout of an ordinary request
+  void a_new_address_that_only_the_metaservers_reach_does_not_stall_the_command()
+      throws IOException {
+    ObjectStoreConfig before = meta.fileSystem().getObjectStore();
+    ObjectStoreConfig after =
+        before.toBuilder().setEndpoint("http://127.0.0.1:" + FreePorts.pair()).build();
+    s3.clearRequests();
+
+    BucketCatchUp.run(name, meta.fileSystem().getUuid(), before, after);
+
+    assertThat(s3.requests()).noneMatch(request -> request.toString().contains("/data/"));
   }
 
   @Test
