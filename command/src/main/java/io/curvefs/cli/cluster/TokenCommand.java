@@ -196,7 +196,7 @@ final class TokenCommand {
   @Command(
       name = "revoke",
       description = {
-        "Revoke a token. Takes effect at once, including for running mounts.",
+        "Revoke a token. Takes effect at once, but a mount may open cached files for another 10 s.",
         "Its holder may still have a bucket's keys: rotate them too, with 'curvefs fs set'."
       })
   static final class RevokeToken extends MetaServerRequestCommand {
