@@ -3,6 +3,7 @@ package io.curvefs.e2e.deploy;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.CondaPackage;
 import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.MemcachedLauncher;
 import io.curvefs.e2e.fixture.Shell;
@@ -18,21 +19,29 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The Helm chart, and the manifests that are made of it. */
-@Tag("long")
+@Tag("extended")
 class HelmChartTest {
   private static final Path CHART = Checkout.HOME.resolve("deploy/helm/curvefs-csi");
   private static final String WITH_METASERVERS =
       "image=i,metaserver.enabled=true,fileSystem.name=train,fileSystem.bucket=b,";
 
+  private static String helm;
+
   @BeforeAll
   static void requireHelm() {
-    CsiTest.require("helm", "micromamba install -c conda-forge kubernetes-helm");
+    helm =
+        new CondaPackage("helm", "kubernetes-helm")
+            .findOrInstall()
+            .orElseThrow(
+                () ->
+                    new AssertionError(
+                        "helm is missing: put it in PATH, or micromamba to install it"));
   }
 
   private static Shell.Result template(Object... values) {
     return Shell.run(
         LocalClusterArguments.line(
-                "helm", "template", "curvefs", CHART, "--namespace", "curvefs", List.of(values))
+                helm, "template", "curvefs", CHART, "--namespace", "curvefs", List.of(values))
             .toArray());
   }
 
@@ -40,7 +49,7 @@ class HelmChartTest {
   void helm_finds_no_fault() {
     assertThat(
             Shell.run(
-                    "helm",
+                    helm,
                     "lint",
                     "--strict",
                     CHART,
@@ -327,14 +336,13 @@ class HelmChartTest {
     Path values = Checkout.HOME.resolve("end-to-end/src/test/resources/chart-values-01bde676.yaml");
     Shell.run("cp", "-r", CHART, chart).ok();
     Shell.run("cp", values, chart.resolve("values.yaml")).ok();
-    assertThat(
-            Shell.run("helm", "template", chart, "--set", "image=i,metaservers={m:1}").ok().out())
+    assertThat(Shell.run(helm, "template", chart, "--set", "image=i,metaservers={m:1}").ok().out())
         .contains("--role=controller", "name: registrar", "maxSurge: 1,", "--handover-wait=21600")
         .doesNotContain("StatefulSet", "--memory", "snapshot");
 
     String enabled = "snapshots.enabled=true";
     String upgraded =
-        Shell.run("helm", "template", chart, "--set", "image=i,metaservers={m:1}," + enabled)
+        Shell.run(helm, "template", chart, "--set", "image=i,metaservers={m:1}," + enabled)
             .ok()
             .out();
     assertThat(upgraded).contains("kind: VolumeSnapshotClass", "deletionPolicy: Delete");
