@@ -235,7 +235,6 @@ class ExportTest {
   }
 
   @Test
-  @Tag("long")
   void files_on_volumes_are_exported() {
     Mount volumes = cluster.mount(SharedCluster.newFileSystem(Storage.VOLUME));
     try {

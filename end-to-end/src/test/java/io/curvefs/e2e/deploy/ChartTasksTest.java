@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.localcluster.LocalClusterArguments;
@@ -16,6 +17,7 @@ import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
@@ -23,9 +25,10 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import tools.jackson.databind.json.JsonMapper;
 
 /** Runs {@code deploy/curvefs-chart} with real metaservers and a fake Kubernetes API. */
-@Tag("long")
+@Tag("extended")
 class ChartTasksTest {
   private static final Duration TIMEOUT = Duration.ofMinutes(3);
   private static final String ADMIN_SECRET = "namespaces/test/secrets/admin";
@@ -118,6 +121,27 @@ class ChartTasksTest {
   }
 
   @Test
+  void the_setup_job_creates_the_file_system_and_stores_its_token() throws IOException {
+    api.put(ADMIN_SECRET, "{}");
+    api.put(TOKEN_SECRET, "{}");
+    startMetaservers(1, 2, 3);
+    awaitReady();
+
+    runSetup("set-up", Cluster.BUCKET).ok();
+
+    String encoded =
+        JsonMapper.shared().readTree(api.get(TOKEN_SECRET)).at("/data/token").asString();
+    Path token = Files.write(directory.resolve("token"), Base64.getDecoder().decode(encoded));
+    String meta = "--meta=" + String.join(",", servers);
+    assertThat(
+            InProcessCommand.curvefs("fs", "info", "set-up", meta, "--token-file", token)
+                .ok()
+                .out())
+        .contains(Cluster.BUCKET);
+  }
+
+  @Test
+  @Tag("long")
   void the_file_system_and_its_token_are_created_once_and_survive_a_lost_disk() throws IOException {
     api.put(ADMIN_SECRET, "{}");
     api.put(TOKEN_SECRET, "{}");
@@ -150,6 +174,7 @@ class ChartTasksTest {
   }
 
   @Test
+  @Tag("long")
   void a_paused_pod_rebuilds_the_cluster_after_two_lost_disks() throws IOException {
     api.put(ADMIN_SECRET, "{}");
     api.put(TOKEN_SECRET, "{}");

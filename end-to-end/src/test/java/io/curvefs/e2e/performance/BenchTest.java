@@ -33,7 +33,7 @@ class BenchTest {
     return Shell.run(command.toArray());
   }
 
-  @Tag("long")
+  @Tag("extended")
   @Test
   void a_mount_is_measured_beside_a_directory_and_its_bucket_and_nothing_remains()
       throws IOException {

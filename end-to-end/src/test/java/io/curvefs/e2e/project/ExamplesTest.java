@@ -62,7 +62,7 @@ class ExamplesTest {
   }
 
   @Test
-  @Tag("long")
+  @Tag("extended")
   void several_workers_stream_every_sample_of_the_shards_in_every_epoch() {
     Path shards = mount.path("shards");
     Path original = local.resolve("shards");
