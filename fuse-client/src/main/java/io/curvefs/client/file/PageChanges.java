@@ -13,7 +13,10 @@ public record PageChanges(long offset, DirtyRanges ranges, Origin origin) {
     /** The data version that the file has for as long as only this mount changes it. */
     long version();
 
-    /** Whether another mount is known to have changed the file. Never turns false again. */
+    /**
+     * Whether another mount may have changed the file, judging by versions. Never turns false
+     * again.
+     */
     boolean isShared();
 
     void markShared();

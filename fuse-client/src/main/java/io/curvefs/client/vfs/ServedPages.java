@@ -34,6 +34,9 @@ final class ServedPages {
   /** The data version of a file that an earlier worker has opened. */
   static final long UNKNOWN_VERSION = -1;
 
+  /** The first change under a new Raft leader gives a version of 1 modulo this. */
+  private static final int ERA_VERSIONS = 1 << 20;
+
   private static final int GROUP_PAGES = 64;
 
   /** The heap that a group takes without its summaries. */
@@ -142,6 +145,9 @@ final class ServedPages {
     private volatile boolean isWritten;
     private volatile boolean isShared;
 
+    /** Whether a change by another mount is certain. It implies {@link #isShared}. */
+    private volatile boolean isChangedElsewhere;
+
     @GuardedBy("this")
     private long version;
 
@@ -238,6 +244,9 @@ final class ServedPages {
     private synchronized void changedLocally(long dataVersion) {
       if (version == UNKNOWN_VERSION || version == dataVersion - 1) {
         version = dataVersion;
+      } else if (version < dataVersion && dataVersion % ERA_VERSIONS == 1) {
+        isShared = true; // the jump may hide changes of other mounts, but is no evidence of any
+        version = dataVersion;
       } else if (version < dataVersion) {
         markShared();
       }
@@ -251,11 +260,12 @@ final class ServedPages {
     @Override
     public void markShared() {
       isShared = true;
+      isChangedElsewhere = true;
       warnIfConflicting();
     }
 
     private void warnIfConflicting() {
-      if (isShared && isWritten && !hasWarned.getAndSet(true)) {
+      if (isChangedElsewhere && isWritten && !hasWarned.getAndSet(true)) {
         log.warn(
             "inode {} is written through a mapping here, and another host has changed it; writes of"
                 + " two hosts to one page can be lost, except as 'Mapped files' in"

@@ -7,6 +7,7 @@ import ch.qos.logback.classic.spi.ILoggingEvent;
 import ch.qos.logback.core.read.ListAppender;
 import io.curvefs.client.file.DirtyRanges.DirtyRange;
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.state.InodeVersionCalculator;
 import io.curvefs.testing.TestSeed;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
@@ -70,22 +71,37 @@ class ServedPagesTest {
     assertThat(changes(19L * MIB, zeros)).isEmpty();
   }
 
-  @Test
-  void mapped_writes_to_a_shared_file_log_one_warning() {
+  private static List<String> logOf(Runnable action) {
     Logger logger = (Logger) LoggerFactory.getLogger(ServedPages.class);
     ListAppender<ILoggingEvent> events = new ListAppender<>();
     events.start();
     logger.addAppender(events);
     try {
-      file().markShared();
-      assertThat(events.list).isEmpty();
-      changes(0, new byte[1]);
-      changes(0, new byte[1]);
-      assertThat(events.list).hasSize(1);
-      assertThat(events.list.get(0).getFormattedMessage()).startsWith("inode " + FILE + " is");
+      action.run();
     } finally {
       logger.detachAppender(events);
     }
+    return events.list.stream().map(ILoggingEvent::getFormattedMessage).toList();
+  }
+
+  @Test
+  void mapped_writes_to_a_shared_file_log_one_warning() {
+    assertThat(logOf(file()::markShared)).isEmpty();
+    assertThat(logOf(() -> changes(0, new byte[1])))
+        .singleElement()
+        .asString()
+        .startsWith("inode " + FILE + " is");
+    assertThat(logOf(() -> changes(0, new byte[1]))).isEmpty();
+  }
+
+  @Test
+  void a_new_leader_is_not_reported_as_another_host() {
+    long first = InodeVersionCalculator.next(5, 77);
+    changes(0, new byte[1]);
+    assertThat(logOf(() -> served.changedLocally(FILE, first))).isEmpty();
+    assertThat(file().isShared()).as("the jump may hide another host's change").isTrue();
+    assertThat(logOf(() -> served.changedLocally(FILE, first + 1))).isEmpty();
+    assertThat(logOf(() -> served.changedLocally(FILE, first + 3))).hasSize(1);
   }
 
   @Test
