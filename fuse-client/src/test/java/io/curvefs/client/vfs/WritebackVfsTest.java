@@ -3,6 +3,9 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.client.file.DirtyRanges;
+import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.id.InodeId;
@@ -11,11 +14,13 @@ import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.testing.TestSeed;
 import java.io.IOException;
+import java.lang.ref.WeakReference;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Objects;
 import java.util.Random;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
@@ -69,6 +74,35 @@ class WritebackVfsTest extends WritebackFixture {
     assertThat(staged().failure()).isNull();
     mount.dropCaches();
     assertThat(read(mount, old)).isEqualTo(after);
+  }
+
+  /** They can take a quarter of a block's size, and the journal is far larger than the heap. */
+  @Test
+  void the_changed_ranges_of_journaled_pages_do_not_stay_in_the_heap() throws Exception {
+    shut();
+    InodeId inode = write("mapped", new byte[1]);
+    FileIo file = mount.data.open(inode);
+    WeakReference<PageChanges.Origin> origin = writeUnchangedPage(file);
+    file.flush();
+    awaitThat(
+        "the journaled block refers to no changes",
+        () -> {
+          System.gc();
+          return origin.refersTo(null);
+        });
+    mount.data.close(file);
+    awaitUploaded();
+    assertThat(read(other, inode)).hasSize(4096);
+  }
+
+  private static WeakReference<PageChanges.Origin> writeUnchangedPage(FileIo file)
+      throws IOException {
+    ServedPages served = new ServedPages(0);
+    served.add(file.inode(), 1);
+    PageChanges.Origin origin = Objects.requireNonNull(served.find(file.inode()));
+    PageChanges changes = new PageChanges(0, new DirtyRanges(), origin);
+    file.writePages(ByteBuffer.allocate(4096), changes, file.failures());
+    return new WeakReference<>(origin);
   }
 
   @Test

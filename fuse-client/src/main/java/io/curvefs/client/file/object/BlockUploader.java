@@ -566,10 +566,10 @@ public final class BlockUploader implements BlockSink {
     return new PendingCommit(blocks, request);
   }
 
-  /** Null unless a block is ready and has unchanged bytes. A journal has fixed the extents. */
+  /** Null unless a block is ready and has unchanged bytes. */
   private static PageChanges.@Nullable Origin originOf(PendingBlock block) {
     PageChanges changes = block.pageChanges;
-    return changes != null && block.uploaded && block.isWriteThrough() ? changes.origin() : null;
+    return changes != null && block.uploaded ? changes.origin() : null;
   }
 
   /**

@@ -25,8 +25,11 @@ public final class PendingBlock {
   /** The extents, in file order. Only {@link #omitUnchanged} changes them, and may leave none. */
   public List<Extent> extents;
 
-  /** Null unless the extents include bytes of mapped pages that this host has not changed. */
-  @Nullable PageChanges pageChanges;
+  /**
+   * Null unless the extents include bytes of mapped pages that this host has not changed, and may
+   * still be cut.
+   */
+  public @Nullable PageChanges pageChanges;
 
   /** The file offset where the block's data ends. */
   public final long fileEnd;

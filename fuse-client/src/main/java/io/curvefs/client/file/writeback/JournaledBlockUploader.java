@@ -153,6 +153,7 @@ final class JournaledBlockUploader
     entry.mark = sequence.orElse(journal.lastAccepted());
     if (sequence.isPresent()) {
       entry.sequence = sequence.getAsLong();
+      block.pageChanges = null; // the journal has fixed the extents
       store.buffer().sending(window.pages().size());
     }
   }
