@@ -101,6 +101,7 @@ class ServedPagesTest {
     assertThat(logOf(() -> served.changedLocally(FILE, first))).isEmpty();
     assertThat(file().isShared()).as("the jump may hide another host's change").isTrue();
     assertThat(logOf(() -> served.changedLocally(FILE, first + 1))).isEmpty();
+    assertThat(logOf(() -> changes(0, new byte[1]))).isEmpty();
     assertThat(logOf(() -> served.changedLocally(FILE, first + 3))).hasSize(1);
   }
 
