@@ -189,7 +189,9 @@ class CloneTest {
         """
         %s clone --threads 1 %s/kill/src %2$s/kill/dst &
         until [ -n "$(ls %2$s/kill/dst 2> /dev/null)" ] || ! kill -0 $!; do :; done
-        kill -STOP %d; kill -TERM $!; sleep 0.5; kill -CONT %3$d; wait $!
+        kill -STOP %d; kill -TERM $!
+        until grep -qs '(cancel) [SD]' /proc/$!/task/*/stat || ! kill -0 $!; do sleep 0.01; done
+        kill -CONT %3$d; wait $!
         """;
     Shell.Result interrupted =
         Shell.tryBash(

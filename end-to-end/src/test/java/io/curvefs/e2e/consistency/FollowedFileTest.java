@@ -81,8 +81,9 @@ class FollowedFileTest {
   @BeforeAll
   static void mount() {
     String fileSystem = SharedCluster.newFileSystem();
-    here = SharedCluster.get().mount(fileSystem, "attr_timeout=0"); // sees every append
-    there = SharedCluster.get().mount(fileSystem);
+    here = SharedCluster.get().unmounted(fileSystem, "attr_timeout=0"); // sees every append
+    there = SharedCluster.get().unmounted(fileSystem);
+    Mount.mountAll(here, there);
   }
 
   @AfterAll

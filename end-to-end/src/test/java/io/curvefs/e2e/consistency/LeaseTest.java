@@ -33,8 +33,9 @@ class LeaseTest {
   @BeforeAll
   static void mount() {
     String fileSystem = SharedCluster.newFileSystem();
-    reader = SharedCluster.get().mount(fileSystem);
-    writer = SharedCluster.get().mount(fileSystem);
+    reader = SharedCluster.get().unmounted(fileSystem);
+    writer = SharedCluster.get().unmounted(fileSystem);
+    Mount.mountAll(reader, writer);
     // Both at once, so that only the first test waits for the lease cooldown.
     Shell.bash(
         writer.root(),
@@ -44,8 +45,7 @@ class LeaseTest {
 
   @AfterAll
   static void unmount() {
-    reader.unmount();
-    writer.unmount();
+    Mount.unmountAll(reader, writer);
   }
 
   /** Reads a set here until that asks nobody. */

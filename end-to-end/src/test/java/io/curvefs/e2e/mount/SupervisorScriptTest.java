@@ -25,8 +25,12 @@ class SupervisorScriptTest {
     Files.writeString(
         directory.resolve("worker.py"),
         """
-        import os, signal, subprocess, time
+        import fcntl, os, signal, subprocess, termios, time
         def send(message): os.write(7, f' {message}\\n\\n'.encode())
+        def await_timeouts(count, pause=lambda: time.sleep(0.01)):  # of the supervisor's reads
+            while any(fcntl.ioctl(7, termios.FIONREAD, bytes(4))): pause()
+            end = os.path.getsize('timeouts') + count
+            while os.path.getsize('timeouts') < end: pause()
         signal.signal(signal.SIGQUIT, lambda *_: print('thread dump', flush=True))
         signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGQUIT])  # blocked in Java's children
         """
@@ -35,6 +39,7 @@ class SupervisorScriptTest {
         """
         mkdir bin libexec
         sed 's/ -t 1 / -t 0.05 /; s/^dump_seconds=3/dump_seconds=60/' '%s' > libexec/supervise-mount
+        touch timeouts; sed -i "/^watch_worker() {/a echo >> '$PWD/timeouts'" libexec/supervise-mount
         echo "exec python3 $PWD/worker.py" > bin/mount.curvefs
         CURVEFS_HANG_SECONDS=20 bash "$PWD/libexec/supervise-mount" '' "$PWD/mount"
         exit
@@ -57,16 +62,15 @@ class SupervisorScriptTest {
 
   @Test
   void a_worker_of_a_version_without_heartbeats_is_kept() throws IOException {
-    assertThat(supervise("send('serving 0'); time.sleep(2)").ok().err()).isEmpty();
+    assertThat(supervise("send('serving 0'); await_timeouts(25)").ok().err()).isEmpty();
   }
 
   @Test
   void a_runnable_worker_gets_more_time() throws IOException {
     String worker =
         """
-        end = time.monotonic() + 2
         send('heartbeat')
-        while time.monotonic() < end: pass
+        await_timeouts(25, pause=lambda: None)
         """;
     assertThat(supervise(worker).ok().err()).isEmpty();
   }
@@ -76,11 +80,11 @@ class SupervisorScriptTest {
     String worker =
         """
         send('heartbeat')
-        time.sleep(0.1)
+        await_timeouts(1)
         os.kill(os.getppid(), signal.SIGSTOP)
         time.sleep(2)
         os.kill(os.getppid(), signal.SIGCONT)
-        time.sleep(0.1)
+        await_timeouts(2)
         """;
     assertThat(supervise(worker).ok().err()).isEmpty();
   }

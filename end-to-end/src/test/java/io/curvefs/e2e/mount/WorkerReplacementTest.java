@@ -127,9 +127,11 @@ class WorkerReplacementTest {
           servers='%d %d'
           kill -STOP $servers
           echo data > $root/file &
-          sleep 15
+          sleep 15 # three times the limit for a silent worker
+          waiting=$(jobs -pr)
           kill -CONT $servers
           wait $!
+          test "$waiting" = $!
           """;
 
       run(cluster, mount, outage.formatted(cluster.metaserver(1).pid(), cluster.s3().pid()));

@@ -22,7 +22,9 @@ class TreeJobContextTest {
       throws IOException {
     most.accumulateAndGet(running.incrementAndGet(), Math::max);
     job.count("visited", 1);
-    LockSupport.parkNanos(10_000);
+    do { // the first leaves wait until every thread has a task
+      LockSupport.parkNanos(10_000);
+    } while (depth == 0 && most.get() < job.workers());
     running.decrementAndGet();
     TaskGroup children = job.newGroup();
     for (int i = 0; i < 4 && depth > 0; i++) {
@@ -37,7 +39,7 @@ class TreeJobContextTest {
     AtomicInteger most = new AtomicInteger();
     context.run(job -> walk(job, 5, new AtomicInteger(), most));
     assertThat(context.status().getCountsMap()).containsEntry("visited", 1365L);
-    assertThat(most.get()).isBetween(1, 3);
+    assertThat(most.get()).isEqualTo(3);
   }
 
   @Test

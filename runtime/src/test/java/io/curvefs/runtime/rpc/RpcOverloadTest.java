@@ -188,6 +188,19 @@ class RpcOverloadTest {
         .get();
   }
 
+  /**
+   * Waits until a client with one I/O thread has checked its connections for twice the idle
+   * timeout. That thread also times out requests, so it runs a check during each of these.
+   */
+  private static void awaitChecks(RpcClient rpc, Duration idleTimeout) throws Exception {
+    try (ServerSocket silent = new ServerSocket(0, 8, InetAddress.getLoopbackAddress())) {
+      HostPort server = new HostPort("127.0.0.1", silent.getLocalPort());
+      for (int check = 0; check < 8; check++) {
+        assertThat(hello(rpc, server, idleTimeout.dividedBy(4))).failsWithin(LONG);
+      }
+    }
+  }
+
   @Test
   void a_late_reply_keeps_the_connection_open() throws Exception {
     Duration idleTimeout = Duration.ofMillis(200);
@@ -208,7 +221,7 @@ class RpcOverloadTest {
         write(socket, List.of(helloReply(1)));
         assertThat(timedOut.get()).isTrue();
 
-        Thread.sleep(2 * idleTimeout.toMillis());
+        awaitChecks(rpc, idleTimeout);
 
         assertThat(inFlight).isNotDone();
         write(socket, List.of(helloReply(2)));

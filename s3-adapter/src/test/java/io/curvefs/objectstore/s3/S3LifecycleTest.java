@@ -9,16 +9,16 @@ import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
+import io.curvefs.objectstore.testing.MemoryS3Server;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.SocketTimeoutException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
+import java.util.concurrent.Semaphore;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -78,11 +78,16 @@ class S3LifecycleTest {
 
   @Test
   @Timeout(120)
-  void no_call_hangs_when_the_store_closes_under_it(@TempDir Path directory) throws Exception {
-    EmbeddedS3Options slow =
-        EmbeddedS3Options.in(directory, "bucket").withSimulatedLink(Duration.ofSeconds(1), 0);
-    try (EmbeddedS3Server server = EmbeddedS3Server.start(slow)) {
-      for (int pauseMillis : new int[] {0, 0, 0, 20, 200}) {
+  void no_call_hangs_when_the_store_closes_under_it() throws Exception {
+    Semaphore arrivals = new Semaphore(0);
+    try (MemoryS3Server server = MemoryS3Server.start()) {
+      server.bucket("bucket");
+      server.beforeRequest(
+          request -> {
+            arrivals.release();
+            Thread.sleep(1000); // a slow store
+          });
+      for (int arrived : new int[] {2, 1, 0, 0, 0}) {
         S3ObjectStore store =
             S3ObjectStore.open(server.location("bucket"), S3ConnectionLimits.DEFAULTS);
         CompletableFuture<Void> put = store.put("k", List.of(ByteBuffer.allocateDirect(100)));
@@ -90,7 +95,7 @@ class S3LifecycleTest {
         Thread lister =
             new Thread(() -> listing.complete(catchThrowable(() -> store.list("", null, 1))));
         lister.start();
-        TimeUnit.MILLISECONDS.sleep(pauseMillis); // lets the calls come a different way each time
+        arrivals.acquire(arrived);
         store.close();
         assertThat(put).isDone();
         requireClosedOrDone(put.handle((done, failure) -> failure).get());

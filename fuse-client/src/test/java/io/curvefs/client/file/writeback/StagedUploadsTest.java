@@ -27,11 +27,13 @@ import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
+import io.curvefs.testing.BlockedThreads;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Collection;
+import java.util.Comparator;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
@@ -271,7 +273,15 @@ class StagedUploadsTest {
     for (int i = 1; i < count; i++) {
       objects.await();
     }
-    assertThat(objects.puts.poll(100, TimeUnit.MILLISECONDS)).as("a further put").isNull();
+    Thread uploader =
+        Thread.getAllStackTraces().keySet().stream()
+            .filter(thread -> thread.getName().startsWith("writeback-upload"))
+            .max(Comparator.comparingLong(Thread::getId))
+            .orElseThrow();
+    while (!BlockedThreads.waitsOn(uploader, JournalUploadQueue.class)) {
+      Thread.sleep(1);
+    }
+    assertThat(objects.puts).as("further puts").isEmpty();
     return first;
   }
 

@@ -2,6 +2,10 @@ package io.curvefs.client.meta.session;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import ch.qos.logback.classic.Level;
+import ch.qos.logback.classic.Logger;
+import ch.qos.logback.classic.spi.ILoggingEvent;
+import ch.qos.logback.core.AppenderBase;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.id.InodeId;
@@ -11,13 +15,13 @@ import io.curvefs.proto.SetXattr;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
-import java.util.concurrent.TimeUnit;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.LinkedBlockingQueue;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.slf4j.LoggerFactory;
 
 /** A metaserver that comes back with an empty disk. */
 @Timeout(120)
@@ -42,10 +46,9 @@ class LostServerDiskTest {
       Files.move(directory.resolve("server-1"), directory.resolve("lost"));
 
       cluster.start(BEHIND);
-      CompletableFuture<Void> replaced = CompletableFuture.runAsync(() -> start(cluster, REPLACED));
-      TimeUnit.SECONDS.sleep(3); // several elections
+      cluster.start(REPLACED);
+      awaitLostElections();
       cluster.start(COMPLETE);
-      replaced.join();
       try (MetaClient client = cluster.connect("train")) {
         assertThat(client.reads().xattrNames(InodeId.ROOT)).hasSize(2);
       }
@@ -65,7 +68,7 @@ class LostServerDiskTest {
 
       cluster.start(REPLACED);
       cluster.start(BEHIND);
-      TimeUnit.SECONDS.sleep(3); // several elections
+      awaitLostElections();
       cluster.start(COMPLETE);
       try (MetaClient client = cluster.connect("train")) {
         assertThat(client.reads().xattrNames(InodeId.ROOT)).hasSize(1);
@@ -89,11 +92,33 @@ class LostServerDiskTest {
     }
   }
 
-  private static void start(LocalCluster cluster, ServerId server) {
+  /** Waits until two elections of the coordinator have begun and failed. Only JRaft's log tells. */
+  private static void awaitLostElections() throws InterruptedException {
+    BlockingQueue<String> messages = new LinkedBlockingQueue<>();
+    AppenderBase<ILoggingEvent> appender =
+        new AppenderBase<>() {
+          @Override
+          protected void append(ILoggingEvent event) {
+            messages.add(event.getFormattedMessage());
+          }
+        };
+    appender.start();
+    Logger raft = (Logger) LoggerFactory.getLogger("com.alipay.sofa.jraft.core.NodeImpl");
+    raft.addAppender(appender);
+    raft.setAdditive(false);
+    raft.setLevel(Level.INFO);
     try {
-      cluster.start(server);
-    } catch (IOException e) {
-      throw new CompletionException(e);
+      for (int begun = 0; begun < 3; ) {
+        String message = messages.take();
+        assertThat(message).doesNotContain("become leader");
+        if (message.matches("Node <.*-0/.*> term \\d+ start preVote.*")) {
+          begun++;
+        }
+      }
+    } finally {
+      raft.setLevel(null);
+      raft.setAdditive(true);
+      raft.detachAppender(appender);
     }
   }
 }

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.namespace.NamespaceMutator;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.testing.Crowd;
@@ -19,19 +20,26 @@ import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Quota;
+import io.curvefs.proto.RemoveEntries;
 import io.curvefs.proto.RemoveTree;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Queue;
 import java.util.concurrent.Callable;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.ObjIntConsumer;
 import org.junit.jupiter.api.AfterAll;
@@ -123,8 +131,22 @@ class RemoveJobTest {
     return cluster.counted("curvefs.raft.entries", "kind", "MUTATION");
   }
 
-  private static void awaitNoForegroundLoad() throws InterruptedException {
-    Thread.sleep(1500);
+  /** Asks the leaders of these directories with empty batches, which add no load. */
+  private void awaitNoForegroundLoad(Collection<InodeId> directories) throws Exception {
+    Map<RaftGroupId, InodeId> byGroup = new HashMap<>();
+    for (InodeId directory : directories) {
+      byGroup.put(mount.meta.groupOf(directory), directory);
+    }
+    try (MetaClient other = cluster.connect(fileSystem)) {
+      for (InodeId directory : byGroup.values()) {
+        MutateRequest.Builder empty =
+            MutateRequest.newBuilder()
+                .setRemoveEntries(RemoveEntries.newBuilder().setParent(directory.value()));
+        while (other.mutations().change(directory, empty).reply().getForegroundLoad()) {
+          Thread.sleep(50);
+        }
+      }
+    }
   }
 
   @Test
@@ -132,10 +154,11 @@ class RemoveJobTest {
       throws Exception {
     mount(0);
     InodeId tree = directory(ROOT, "tree", 0);
-    directory(tree, "flat", 4096);
-    Crowd.make(127, i -> directory(tree, "d" + i, 0));
+    Queue<InodeId> directories =
+        new ConcurrentLinkedQueue<>(List.of(ROOT, tree, directory(tree, "flat", 4096)));
+    Crowd.make(127, i -> directories.add(directory(tree, "d" + i, 0)));
     awaitInodes(2 + 128 + 4096);
-    awaitNoForegroundLoad();
+    awaitNoForegroundLoad(directories);
     double entries = entries();
 
     TreeStatus status = remove(1, (job, batch) -> {});
