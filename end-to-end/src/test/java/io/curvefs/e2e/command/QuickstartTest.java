@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.Covers;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.ProcessLogs;
 import io.curvefs.e2e.fixture.Shell;
@@ -42,6 +43,7 @@ class QuickstartTest {
   }
 
   @Test
+  @Covers({"quickstart", "stop"})
   void it_starts_what_is_missing_and_measures_and_stop_ends_all_of_it() throws IOException {
     String first = quickstart();
     assertThat(first)

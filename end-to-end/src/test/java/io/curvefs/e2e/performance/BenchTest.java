@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.Covers;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
@@ -62,6 +63,7 @@ class BenchTest {
   }
 
   @Test
+  @Covers("bench")
   void any_directory_is_measured() throws IOException {
     assertThat(bench(local).ok().out())
         .contains("big file: write, fsync, close", "small files: delete", local.toString());
