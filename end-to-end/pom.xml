@@ -46,6 +46,8 @@
         </plugins>
       </build>
     </profile>
+    <!-- The smoke tests wait longer than they compute. -->
+    <profile><id>quick</id><properties><test.forks>4</test.forks></properties></profile>
     <!-- The class that needs the machine to itself runs after the others. -->
     <profile>
       <id>alone</id>

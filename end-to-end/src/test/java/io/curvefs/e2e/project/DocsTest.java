@@ -20,9 +20,11 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The pages, and what they and the program name of each other. */
+@Tag("extended")
 class DocsTest {
   private static final Set<String> NOT_OURS = Set.of(".git", "target", "dist");
   private static final Pattern SOURCE = Pattern.compile("[^.]+|.*\\.(java|proto|xml|json|sh|py)");

@@ -23,9 +23,11 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Runs the contract against JRaft with RocksDB, and tests their addresses, disks and threads. */
+@Tag("extended")
 class RaftGroupReplicaTest extends ReplicatedLogContract {
   /** Where servers are that do not listen at the address that is their name. */
   private final Map<HostPort, HostPort> moved = new HashMap<>();
