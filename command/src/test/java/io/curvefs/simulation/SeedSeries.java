@@ -1,5 +1,8 @@
 package io.curvefs.simulation;
 
+import static java.nio.file.StandardOpenOption.APPEND;
+import static java.nio.file.StandardOpenOption.CREATE;
+
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -15,7 +18,7 @@ final class SeedSeries {
   private static final int TRACES_MAX = 3;
   private static final int SUMMARY_CHARACTERS_MAX = 200;
 
-  /** Printed by bin/test. */
+  /** Has a line for each series. bin/test deletes it before a run, and prints it afterwards. */
   private static final Path SUMMARY = Path.of("target", "simulation", "summary.txt");
 
   private final long startNanos = System.nanoTime();
@@ -80,7 +83,7 @@ final class SeedSeries {
   /** Prints the totals, and fails with the first violation and a list of the others. */
   void finish() throws IOException {
     Files.createDirectories(SUMMARY.getParent());
-    Files.writeString(SUMMARY, progress());
+    Files.writeString(SUMMARY, progress() + "\n", CREATE, APPEND);
     System.out.println(progress() + "\n" + counters);
     if (failed.isEmpty()) {
       return;
