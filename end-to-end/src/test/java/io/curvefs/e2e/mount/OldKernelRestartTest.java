@@ -9,7 +9,8 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Kills a worker on a real kernel without FUSE_NOTIFY_RESEND: Debian 12's User-mode Linux 6.1.
+ * Kills a worker and unmaps files on Debian 12's User-mode Linux 6.1, a real kernel that has no
+ * FUSE_NOTIFY_RESEND and whose munmap(2) does not wait for the mount.
  *
  * <p>The worker is stopped first. Unlike other architectures, User-mode Linux fails every copy of a
  * request or reply for a killed thread, and gives that request EIO.
@@ -25,5 +26,16 @@ class OldKernelRestartTest {
         .as("%s", console)
         .hasSize(3)
         .containsOnly("errors after STOP,KILL: {}");
+  }
+
+  @Test
+  void unmapped_data_is_complete_on_both_hosts_on_linux_6_1(@TempDir Path directory) {
+    String console = UserModeLinux.boot(directory, "SCENARIO=mapped_files.py");
+
+    assertThat(console.lines().filter(line -> line.startsWith("zeros ")))
+        .as("%s", console)
+        .hasSize(7)
+        .allMatch(line -> line.endsWith(": [0, 0, 0, 0, 0]"));
+    assertThat(console).doesNotContain("cannot open it through the mount point");
   }
 }

@@ -43,12 +43,32 @@ class RequestReplayTest {
   private static void launch(String arguments) {
     String script =
         """
-        CURVEFS_JAVA_FLAGS+=' -Dcurvefs.fuse.resend=false' %s %s/fs %s %s \
+        CURVEFS_JAVA_FLAGS+=' -Dcurvefs.fuse.resend=false -Dcurvefs.fuse.kernel_release=5.15' \
+          %s %s/fs %s %s \
           -o cache_size=0,write_buffer=16M,attr_timeout=600,log_file=replay.log
         """;
     Shell.bash(
         cluster.directory(),
         script.formatted(Checkout.MOUNT, cluster.addresses(), mount.root(), arguments));
+  }
+
+  @Test
+  void another_mount_has_a_mapped_file_synced_also_after_a_crash() {
+    Mount other = cluster.mount("fs");
+    try (Python program = opened("mapped")) {
+      // The mapping stays, so only a sync makes a new kernel write it back.
+      program.run("import ctypes; libc = ctypes.CDLL(None); libc.mmap.restype = ctypes.c_void_p");
+      program.run("os.ftruncate(f, 1); at = libc.mmap(None, 1, 3, 1, f, 0); os.close(f)");
+      program.run("_ = ctypes.memset(at, ord('a'), 1)");
+      assertThat(Shell.run("cat", other.path("mapped")).ok().out()).isEqualTo("a");
+
+      mount.killWorker();
+      mount.awaitServing();
+
+      program.run("_ = ctypes.memset(at, ord('b'), 1)");
+      assertThat(Shell.run("cat", other.path("mapped")).ok().out()).isEqualTo("b");
+    }
+    other.unmount();
   }
 
   private static Python opened(String name) {

@@ -12,6 +12,7 @@ import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
 import java.util.List;
+import java.util.function.Predicate;
 
 /**
  * Opens and releases file handles, and decides at each open whether the kernel's caches of the file
@@ -81,9 +82,12 @@ public final class HandleOperations {
    * reads.
    */
   private void writeBackIfSparse(InodeId inode) {
-    Attributes last = files.mayBeMapped(inode) ? namespace.lastCached(inode) : null;
-    if (last != null && last.allocated() < last.length()) {
-      files.writeBackPages(inode);
+    if (!files.mayBeMapped(inode)) {
+      return;
+    }
+    Attributes last = namespace.lastCached(inode);
+    if (last == null ? files.needsPageSync() : last.allocated() < last.length()) {
+      files.syncPages(inode);
     }
   }
 
@@ -97,6 +101,16 @@ public final class HandleOperations {
   public void allowMapping(long handle) throws ErrorCodeException {
     OpenFiles.FileHandle open = files.get(handle);
     open.allowMapping(open.version);
+  }
+
+  /**
+   * Call it for a close(2). If a mapping outlives the descriptor and munmap(2) will not wait for
+   * this mount, the opens of other mounts wait from now on.
+   *
+   * @param isMapped whether the closing process may have a shared mapping of a file
+   */
+  public void registerIfMapped(long handle, Predicate<InodeId> isMapped) throws ErrorCodeException {
+    files.registerIfMapped(handle, isMapped);
   }
 
   /** Keeps the length that a handle was opened with, while the kernel reads a backing file. */

@@ -9,6 +9,7 @@ import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MappedFileClient;
 import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -23,6 +24,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -31,14 +33,19 @@ import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Open files and their handles, including those of earlier workers. All handles of a file share one
  * {@link FileIo}. Thread-safe.
  */
 final class OpenFiles {
+  private static final Logger log = LoggerFactory.getLogger(OpenFiles.class);
+
   private final NamespaceClient namespace;
   private final FileIoProvider data;
   private final KernelCacheTracker kernelCache;
@@ -54,6 +61,9 @@ final class OpenFiles {
   private volatile @Nullable OpenListener listener;
 
   private volatile Consumer<InodeId> pageWriteBack = inode -> {};
+
+  /** Null if munmap(2) waits for the write-back of its pages. */
+  private volatile @Nullable Consumer<InodeId> pageSync;
 
   /** Set before the final flush of the mount. */
   private volatile boolean refusesWrites;
@@ -629,6 +639,45 @@ final class OpenFiles {
     pageWriteBack = writeBack;
   }
 
+  /** See {@link Vfs#setPageSync}. */
+  void setPageSync(Consumer<InodeId> sync) {
+    pageSync = sync;
+    namespace.meta().mappedFiles().start(this::flushRecalled, mappableFiles());
+  }
+
+  boolean needsPageSync() {
+    return pageSync != null;
+  }
+
+  /**
+   * See {@link HandleOperations#registerIfMapped}. The registration lasts until the release of the
+   * last mappable handle, because the kernel may write back through any of them.
+   */
+  void registerIfMapped(long handle, Predicate<InodeId> isMapped) throws ErrorCodeException {
+    if (!needsPageSync()) {
+      return;
+    }
+    FileHandle open = get(handle);
+    InodeId inode = open.data.inode();
+    MappedFileClient mapped = namespace.meta().mappedFiles();
+    if (open.file.mappable.contains(open) && (mapped.contains(inode) || isMapped.test(inode))) {
+      mapped.add(inode);
+      mapped.update(inode);
+    }
+  }
+
+  private void flushRecalled(InodeId inode) {
+    syncPages(inode);
+    FileIo file = find(inode);
+    try {
+      if (file != null) {
+        file.flush();
+      }
+    } catch (IOException e) {
+      log.warn("inode {}: cannot flush mapped pages for another mount: {}", inode, e.getMessage());
+    }
+  }
+
   /** Whether the kernel may have dirty pages of a file, which only a mapping causes. */
   boolean mayBeMapped(InodeId inode) {
     Map<InodeId, SharedFileState> files = stripes.of(inode);
@@ -646,7 +695,17 @@ final class OpenFiles {
         .toList();
   }
 
-  /** Blocks until the kernel has sent what was written through the mappings of a file. */
+  /**
+   * Blocks until the kernel has sent what was written through the mappings of a file. Not for a
+   * request that holds the kernel's lock of the file.
+   */
+  void syncPages(InodeId inode) {
+    if (mayBeMapped(inode)) {
+      Objects.requireNonNullElse(pageSync, pageWriteBack).accept(inode);
+    }
+  }
+
+  /** As {@link #syncPages}, for any request. Old kernels omit the pages that they have queued. */
   void writeBackPages(InodeId inode) {
     if (mayBeMapped(inode)) {
       pageWriteBack.accept(inode);
@@ -738,11 +797,14 @@ final class OpenFiles {
       released.file.writers.remove(released);
       released.file.unverified.remove(released);
       boolean last = false;
+      boolean isUnmapped = false;
       Map<InodeId, SharedFileState> files = stripes.of(inode);
       synchronized (files) {
         SharedFileState shared = files.get(inode);
         if (released.file.mappable.remove(released) && released.file.mappable.isEmpty()) {
           kernelCache.served().remove(inode);
+          namespace.meta().mappedFiles().remove(inode);
+          isUnmapped = true;
         }
         if (shared != null && --shared.handles == 0) {
           files.remove(inode);
@@ -758,6 +820,9 @@ final class OpenFiles {
       OpenListener currentListener = listener;
       if (last && currentListener != null) {
         currentListener.closed(inode);
+      }
+      if (isUnmapped) {
+        namespace.meta().mappedFiles().update(inode);
       }
     }
   }

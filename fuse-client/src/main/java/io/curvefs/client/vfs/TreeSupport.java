@@ -109,7 +109,7 @@ public final class TreeSupport implements TreeServices {
 
   @Override
   public Map<InodeId, String> drainAll() throws IOException {
-    files.mappableFiles().forEach(files::writeBackPages);
+    files.mappableFiles().forEach(files::syncPages);
     return files.drainAll();
   }
 
@@ -120,7 +120,7 @@ public final class TreeSupport implements TreeServices {
 
   @Override
   public void drain(InodeId file) throws IOException {
-    files.writeBackPages(file);
+    files.syncPages(file);
     files.drain(file);
   }
 

@@ -111,6 +111,14 @@ public final class Vfs {
   }
 
   /**
+   * Like {@link #setPageWriteBack}, and also waits for the pages that the kernel has queued. Only
+   * for kernels whose munmap(2) does not wait for them. Call it before requests are served.
+   */
+  public void setPageSync(Consumer<InodeId> sync) {
+    files.setPageSync(sync);
+  }
+
+  /**
    * Invalidates the kernel's pages of the files that were being written when the previous worker
    * ended: their data may be lost, or an invalidation may have been pending. Call it just before
    * requests are served again.

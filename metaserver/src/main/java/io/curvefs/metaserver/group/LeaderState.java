@@ -57,6 +57,7 @@ public final class LeaderState {
   private final FileLockQueues locks;
   private final LockDelegationRecalls delegations;
   private final InodeLeaseTable leases;
+  private final MappedFileRecalls mappedFiles;
   private final InodeVersionReader versions;
   private final KernelNameDeadlines kernelNames;
 
@@ -128,6 +129,7 @@ public final class LeaderState {
             scheduler::nanoTime,
             this::onUnresponsiveSession,
             recalls);
+    this.mappedFiles = new MappedFileRecalls(term, rows, leases, scheduler);
     this.versions = new InodeVersionReader(rows, leases);
     for (RowView.Row row : rows.scan(RowKeys.prepared(), null, Integer.MAX_VALUE)) {
       PreparedTransaction part = row.parse(PreparedTransaction.parser());
@@ -195,6 +197,10 @@ public final class LeaderState {
     return delegations;
   }
 
+  public MappedFileRecalls mappedFiles() {
+    return mappedFiles;
+  }
+
   public KernelNameDeadlines kernelNames() {
     return kernelNames;
   }
@@ -207,6 +213,7 @@ public final class LeaderState {
     refusals.removeSession(session);
     sentRefusals.removeSession(session);
     locks.removeSession(session);
+    mappedFiles.removeSession(session);
   }
 
   /**

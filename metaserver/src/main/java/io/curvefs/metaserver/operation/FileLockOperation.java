@@ -3,6 +3,7 @@ package io.curvefs.metaserver.operation;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.state.FileLockRows;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileLock;
@@ -11,6 +12,7 @@ import io.curvefs.proto.LockDelegation;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReclaimLocks;
 import io.curvefs.proto.SetLock;
+import io.curvefs.proto.SetMapped;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -60,6 +62,13 @@ public final class FileLockOperation {
       throw new ErrorCodeException(ErrorCode.ENOLCK);
     }
     return MutationPlan.of(id, Effect.newBuilder().setSetLock(set.toBuilder().clearReclaimed()));
+  }
+
+  /** Adds or removes a mapped writer, with an effect that an earlier version can replay. */
+  static MutationPlan plan(SetMapped set) throws ErrorCodeException {
+    InodeId id = OperationChecks.id(set.getInode());
+    return MutationPlan.of(
+        id, Effect.newBuilder().setSetLock(FileLockRows.setMappedWriter(id, set.getMapped())));
   }
 
   private static FileLock checked(FileLock lock, int session) throws ErrorCodeException {

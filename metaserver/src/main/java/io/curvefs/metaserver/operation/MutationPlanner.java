@@ -34,6 +34,7 @@ public final class MutationPlanner {
       case EXCHANGE -> RenameOperation.exchange(request.getExchange(), context);
       case SWAP_ENTRIES -> SwapEntriesOperation.plan(request.getSwapEntries(), context);
       case SET_LOCK -> FileLockOperation.plan(request, context);
+      case SET_MAPPED -> FileLockOperation.plan(request.getSetMapped());
       case RECLAIM_LOCKS ->
           FileLockOperation.plan(
               request.getReclaimLocks(), request.getTarget().getSession(), context);

@@ -253,6 +253,7 @@ record NamespaceReadService(
           CHECK_SPACE,
           GET_DISCARDS,
           GET_LOST_REPLY,
+          AWAIT_MAPPED_RECALL,
           DRAIN_INLINE_BLOCKS,
           VIEW,
           KIND_NOT_SET ->
@@ -291,6 +292,7 @@ record NamespaceReadService(
           CHECK_SPACE,
           GET_DISCARDS,
           GET_LOST_REPLY,
+          AWAIT_MAPPED_RECALL,
           LIST_TRASH,
           SCAN_CHUNKS,
           FIND_NAMES,
@@ -434,7 +436,8 @@ record NamespaceReadService(
         .thenCompose(
             admitted ->
                 SnapshotOpenCheck.check(group, leadership, admission.liveSessions(), request))
-        .thenCompose(allowed -> attemptOpen(group, leadership, session, request, deadline));
+        .thenCompose(allowed -> MappedFileService.beforeOpen(leadership, request))
+        .thenCompose(flushed -> attemptOpen(group, leadership, session, request, deadline));
   }
 
   private CompletableFuture<ReadReply> attemptOpen(

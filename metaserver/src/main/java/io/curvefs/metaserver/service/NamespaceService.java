@@ -27,6 +27,7 @@ public final class NamespaceService {
   private final NamespaceReadService reads;
   private final MutationService mutations;
   private final FileLockService locks;
+  private final MappedFileService mappedFiles;
   private final OpenFileReportService openReports;
   private final RequestOutcomeService lostReplies;
 
@@ -67,6 +68,7 @@ public final class NamespaceService {
             supply,
             timer);
     this.locks = new FileLockService(mutations, timer);
+    this.mappedFiles = new MappedFileService(mutations, admission);
     this.openReports = new OpenFileReportService(placement, admission);
     this.lostReplies = new RequestOutcomeService(placement, liveSessions);
   }
@@ -75,6 +77,9 @@ public final class NamespaceService {
       MetadataRaftGroup group, ReadRequest request, Deadline deadline) {
     if (group.raft().pendingBarriers() >= RAFT_BACKLOG_MAX) {
       return RpcErrors.failed(RpcErrors.overloaded());
+    }
+    if (request.hasAwaitMappedRecall()) {
+      return mappedFiles.poll(group, request);
     }
     if (request.getGetLocks().hasWanted()) {
       return locks.await(group, request);
@@ -92,6 +97,9 @@ public final class NamespaceService {
     if (Math.max(group.raft().pendingBarriers(), group.raft().pendingProposals())
         >= RAFT_BACKLOG_MAX) {
       return RpcErrors.failed(RpcErrors.overloaded());
+    }
+    if (request.hasSetMapped()) {
+      return mappedFiles.set(group, request, deadline);
     }
     return request.hasSetLock()
         ? locks.set(group, request, deadline)

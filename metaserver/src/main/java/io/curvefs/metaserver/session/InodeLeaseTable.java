@@ -10,6 +10,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.Collection;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
@@ -58,6 +59,9 @@ public final class InodeLeaseTable {
 
   @GuardedBy("this")
   private final LeaseConflictTracker changes;
+
+  @GuardedBy("this")
+  private final Set<FileKey> unleasable = new HashSet<>();
 
   /**
    * Creates the table for a term.
@@ -138,6 +142,15 @@ public final class InodeLeaseTable {
     return new LeaseRenewal(holder.lease, Duration.ofNanos(Math.max(0, holder.until - now)), isNew);
   }
 
+  /** Stops or resumes granting leases on a file. Recalls nothing. */
+  public synchronized void setLeasable(FileKey file, boolean isLeasable) {
+    if (isLeasable) {
+      unleasable.remove(file);
+    } else {
+      unleasable.add(file);
+    }
+  }
+
   /** Returns a timestamp, which must be taken before reading rows that are to be leased. */
   public long readTimestamp() {
     return nanoTime.getAsLong();
@@ -178,6 +191,7 @@ public final class InodeLeaseTable {
     FileKey file = new FileKey(fileSystem, new InodeId(first + offsets.nextSetBit(0)));
     synchronized (this) {
       if (changes.isRangeUnchanged(file, readTimestamp)
+          && areLeasable(fileSystem, first, offsets)
           && leaseSome(lease, readTimestamp, fileSystem, List.of(file.inode())).isEmpty()) {
         int holder = Objects.requireNonNull(holders.withLease(lease)).index;
         ranges.addLeases(file, offsets, holder);
@@ -186,6 +200,18 @@ public final class InodeLeaseTable {
     }
     List<InodeId> inodes = offsets.stream().mapToObj(at -> new InodeId(first + at)).toList();
     return lease(lease, readTimestamp, fileSystem, inodes);
+  }
+
+  private synchronized boolean areLeasable(int fileSystem, long first, BitSet offsets) {
+    if (unleasable.isEmpty()) {
+      return true;
+    }
+    for (int at = offsets.nextSetBit(0); at >= 0; at = offsets.nextSetBit(at + 1)) {
+      if (unleasable.contains(new FileKey(fileSystem, new InodeId(first + at)))) {
+        return false;
+      }
+    }
+    return true;
   }
 
   private synchronized List<InodeId> leaseSome(
@@ -207,6 +233,7 @@ public final class InodeLeaseTable {
   @GuardedBy("this")
   private boolean lease(LeaseHolder holder, long readTimestamp, FileKey file) {
     if (holder.index >= InodeRangeLeaseHolders.HOLDERS_MAX
+        || (!unleasable.isEmpty() && unleasable.contains(file))
         || changes.isChangedByOthers(file, holder.session.value(), readTimestamp)) {
       return false;
     }

@@ -1,5 +1,7 @@
 package io.curvefs.metaserver.state;
 
+import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
@@ -12,10 +14,14 @@ import java.nio.ByteBuffer;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.function.BiConsumer;
 
 /**
  * Stores advisory file locks, one row per locked file. Invariant: no two locks in a row conflict,
  * whether held or expired, and no held lock belongs to an expired session.
+ *
+ * <p>The <i>mapped writers</i> of a file are stored as shared locks under its negated inode number.
+ * They thus end with their sessions, and never meet the locks of programs.
  */
 public final class FileLockRows {
 
@@ -48,6 +54,33 @@ public final class FileLockRows {
     return last.encoded.equals(ByteBuffer.wrap(value))
         ? last.locks
         : new RowView.Row(key, value).parse(HeldLocks.parser());
+  }
+
+  /** Returns the effect that makes its session a mapped writer of a file, or ends that. */
+  public static SetLock setMappedWriter(InodeId inode, boolean isMapped) {
+    FileLock.Type type = isMapped ? FileLock.Type.SHARED : FileLock.Type.NONE;
+    return SetLock.newBuilder()
+        .setInode(-inode.value())
+        .setLock(FileLock.newBuilder().setType(type))
+        .build();
+  }
+
+  public static List<SessionId> mappedWriters(RowView rows, int fileSystem, InodeId inode) {
+    return of(rows, fileSystem, -inode.value()).stream()
+        .map(lock -> new SessionId(lock.getSession()))
+        .toList();
+  }
+
+  /** Passes on the file system and the inode of each file that may have mapped writers. */
+  public static void forEachMappedFile(RowView rows, BiConsumer<Integer, InodeId> action) {
+    rows.forEachRow(
+        RowKeys.fileLocks(),
+        row -> {
+          long inode = RowKeys.inodeOf(row.key());
+          if (inode < 0) {
+            action.accept(RowKeys.fileSystemOf(row.key()), new InodeId(-inode));
+          }
+        });
   }
 
   static void set(WriteSet rows, int fileSystem, int session, SetLock set)

@@ -12,6 +12,7 @@ import io.curvefs.metaserver.session.InodeChange;
 import io.curvefs.metaserver.session.InodeLeaseTable;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.session.RecallCounters;
+import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
@@ -64,6 +65,13 @@ class InodeVersionReaderTest {
     for (int i = 0; i < RANGES * InodeRanges.SIZE; i++) {
       put(InodeRanges.SIZE + i, 7, 1);
     }
+  }
+
+  @Test
+  void a_file_with_a_mapped_writer_is_not_revalidated() throws ErrorCodeException {
+    leases.setLeasable(new FileKey(FILE_SYSTEM, FILE), false);
+    assertThat(reader.read(request(MOUNT, 2).build()).getNotLeasedList())
+        .containsExactly(FILE.value());
   }
 
   @Test

@@ -33,6 +33,7 @@ final class FuseNameCallbacks {
   private final WallClock clock;
   private final boolean noOpen;
   private final FuseOpcodeTranslator opcodeShim;
+  private final MappedPageSync pageSync;
   private final Consumer<Attributes> beforeReply;
 
   /**
@@ -46,6 +47,7 @@ final class FuseNameCallbacks {
       WallClock clock,
       boolean noOpen,
       FuseOpcodeTranslator opcodeShim,
+      MappedPageSync pageSync,
       Consumer<Attributes> beforeReply) {
     this.vfs = vfs;
     this.nodes = vfs.nodes();
@@ -53,6 +55,7 @@ final class FuseNameCallbacks {
     this.clock = clock;
     this.noOpen = noOpen;
     this.opcodeShim = opcodeShim;
+    this.pageSync = pageSync;
     this.beforeReply = beforeReply;
   }
 
@@ -71,6 +74,13 @@ final class FuseNameCallbacks {
   private void lookup(long request, long parent, long nameAddress) throws IOException {
     InodeId directory = nodes.inodeOf(parent);
     ByteString name = FuseRequestRunner.name(nameAddress);
+    InodeId synced = pageSync.resolve(request, name);
+    if (synced != null) {
+      Attributes file = vfs.attributes().get(synced);
+      beforeReply.accept(file);
+      replies.entry(request, synced.value(), file, Duration.ZERO);
+      return;
+    }
     boolean isDots = name.equals(DOT) || name.equals(DOT_DOT);
     boolean staysMissing = !noOpen && !isDots && vfs.snapshots().areMissingNamesFinal(directory);
     Attributes found;

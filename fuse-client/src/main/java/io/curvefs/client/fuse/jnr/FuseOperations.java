@@ -60,6 +60,7 @@ final class FuseOperations {
   private final boolean noOpen;
   private final @Nullable PassthroughFiles passthroughFiles;
   private final FuseOpcodeTranslator opcodeShim;
+  private final MappedPageSync pageSync;
   private final FuseNameCallbacks names;
   private final CreateRaceResolver creates;
 
@@ -83,7 +84,8 @@ final class FuseOperations {
       boolean noOpen,
       boolean acls,
       @Nullable PassthroughFiles passthroughFiles,
-      FuseOpcodeTranslator opcodeShim) {
+      FuseOpcodeTranslator opcodeShim,
+      MappedPageSync pageSync) {
     this.vfs = vfs;
     this.replies = replies;
     this.metrics = metrics;
@@ -94,7 +96,9 @@ final class FuseOperations {
     this.noOpen = noOpen;
     this.passthroughFiles = passthroughFiles;
     this.opcodeShim = opcodeShim;
-    this.names = new FuseNameCallbacks(vfs, replies, clock, noOpen, opcodeShim, this::beforeReply);
+    this.pageSync = pageSync;
+    this.names =
+        new FuseNameCallbacks(vfs, replies, clock, noOpen, opcodeShim, pageSync, this::beforeReply);
     this.creates = new CreateRaceResolver(vfs, replies, clock, acls);
   }
 
@@ -273,6 +277,10 @@ final class FuseOperations {
       replies.notImplemented(request); // the kernel sends no further open requests
       return;
     }
+    if (pageSync.openedBy(request) != null) {
+      replies.openedReadOnly(request, fileInfo, MappedPageSync.HANDLE, true, 0, false);
+      return;
+    }
     releaseUndelivered(FuseOperation.OPEN, handle -> closeIfOpen(inode, handle));
     int thread = replies.callerThread(request);
     OpenMode access = access(FuseReplies.flags(fileInfo));
@@ -406,8 +414,16 @@ final class FuseOperations {
       replies.notImplemented(request);
       return;
     }
+    long handle = FuseReplies.handle(fileInfo);
+    if (handle == MappedPageSync.HANDLE) {
+      replies.done(request);
+      return;
+    }
     try {
-      vfs.writes().flushOnClose(FuseReplies.handle(fileInfo));
+      vfs.handles()
+          .registerIfMapped(
+              handle, file -> SharedMappingDetector.mayMap(replies.callerThread(request), file));
+      vfs.writes().flushOnClose(handle);
     } finally {
       vfs.locks().closed(requests.inode(inode), FuseReplies.lockOwner(fileInfo));
     }
@@ -415,7 +431,7 @@ final class FuseOperations {
   }
 
   private void fsync(long request, long inode, long dataOnly, long fileInfo) throws IOException {
-    if (!noOpen) {
+    if (!noOpen && FuseReplies.handle(fileInfo) != MappedPageSync.HANDLE) {
       vfs.writes().flush(FuseReplies.handle(fileInfo));
     }
     replies.done(request);

@@ -51,6 +51,10 @@ public final class JnrFuseMount {
 
   private static final long RESEND_POLL_MILLIS = 100;
 
+  /** Tests set the property to treat a new kernel like an old one. */
+  private static final String KERNEL_RELEASE =
+      System.getProperty("curvefs.fuse.kernel_release", System.getProperty("os.version"));
+
   private final LibFuse libFuse;
   private final Vfs vfs;
   private final MountState state;
@@ -67,7 +71,9 @@ public final class JnrFuseMount {
   private final long session;
   private final FuseRequestLoop loop;
   private final FuseRequestThreadPool threads;
+  private final KernelNotifier kernel;
   private final PageInvalidator pages;
+  private final MappedPageSync pageSync;
 
   /**
    * Mounts the file system, unless the connection is inherited.
@@ -117,11 +123,12 @@ public final class JnrFuseMount {
               + ": see the libfuse error above; the mount point must be an empty directory, and"
               + " /dev/fuse must be accessible");
     }
-    KernelNotifier kernel = new KernelNotifier(connection);
+    this.kernel = new KernelNotifier(connection);
     this.pages = new PageInvalidator(kernel::dropPages, registry);
     vfs.setAttributeInvalidator(inode -> kernel.invalidateAttributes(inode.value()));
     // No other notification makes the kernel write back pages.
     vfs.setPageWriteBack(inode -> kernel.dropPages(inode.value()));
+    this.pageSync = new MappedPageSync(mountPoint, replies::callerThread);
     if (options.noOpen()) {
       vfs.setStalePageListener(pages);
     } else {
@@ -167,7 +174,8 @@ public final class JnrFuseMount {
             options.noOpen(),
             options.acls(),
             localFiles,
-            newer)
+            newer,
+            pageSync)
         .install(callbacks);
     this.session = newSession();
     if (session == 0) {
@@ -188,10 +196,23 @@ public final class JnrFuseMount {
 
   /** Starts serving requests. */
   public void start() {
+    if (MappedPageSync.isNeeded(KERNEL_RELEASE)) {
+      vfs.setPageSync(this::syncPages);
+    }
     vfs.resume(pages);
     threads.start();
     if (connection.isInherited()) {
       AbandonableCallRunner.daemon("fuse-resume", this::finishPredecessor).start();
+    }
+  }
+
+  private void syncPages(InodeId inode) {
+    if (!pageSync.sync(inode)) {
+      log.warn(
+          "inode {}: cannot open it through the mount point to wait for its mapped pages, so a"
+              + " reader may miss the last writes; call msync before munmap",
+          inode);
+      kernel.dropPages(inode.value());
     }
   }
 

@@ -73,6 +73,7 @@ public final class MetaClient implements AutoCloseable {
   private final MetadataReader reads;
   private final MutationSender mutations;
   private final OpenFileClient opens;
+  private final MappedFileClient mappedFiles;
   private final InheritedMutations inheritedMutations;
   private final InheritedLocks inheritedLocks = new InheritedLocks();
   private final LockReclaimer reclaimer;
@@ -151,6 +152,7 @@ public final class MetaClient implements AutoCloseable {
         new MetadataReader(leaders, routes, requests, leases, leaseRenewer, operationTimeout);
     this.opens =
         new OpenFileClient(routes, sessions, openFiles, reporter, reads, mutations, this::use);
+    this.mappedFiles = new MappedFileClient(this, routes);
     this.space = new BlockReservationClient(this, openFiles, sessions);
     this.views = new ViewConnection(rpc, leaders, routes, timer);
     this.settings = new SettingsWatcher(leaders, this::watchRequest, this::applySettings, timer);
@@ -444,6 +446,10 @@ public final class MetaClient implements AutoCloseable {
     return opens;
   }
 
+  public MappedFileClient mappedFiles() {
+    return mappedFiles;
+  }
+
   /** Returns the client for the space requests of mounts that use volumes. */
   public BlockReservationClient space() {
     return space;
@@ -504,6 +510,7 @@ public final class MetaClient implements AutoCloseable {
       leaseRenewer.close();
     }
     reclaimer.close();
+    mappedFiles.close();
     delegationReturns.shutdownNow();
     sessions.close();
     timer.shutdownNow();

@@ -7,6 +7,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.posix.LockList;
+import io.curvefs.proto.AwaitMappedRecall;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileLock;
 import io.curvefs.proto.GetChunks;
@@ -19,6 +20,7 @@ import io.curvefs.proto.ListDirectory;
 import io.curvefs.proto.ListXattrs;
 import io.curvefs.proto.LockTurn;
 import io.curvefs.proto.Lookup;
+import io.curvefs.proto.MappedRecall;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.rpc.Deadline;
@@ -306,6 +308,19 @@ public final class MetadataReader {
     return leaders
         .call(group, RpcMethod.READ, request, ReadReply.class, deadline)
         .thenApply(ReadReply::getLockTurn);
+  }
+
+  /** Polls for a recall of mapped files. Not counted, because no program waits for it. */
+  MappedRecall awaitMappedRecall(RaftGroupId group, int session, long acknowledged)
+      throws ErrorCodeException {
+    ReadRequest request =
+        ReadRequest.newBuilder()
+            .setTarget(routes.target(group, session))
+            .setAwaitMappedRecall(AwaitMappedRecall.newBuilder().setAcknowledged(acknowledged))
+            .build();
+    return RpcFutures.await(
+            scheduler, leaders.call(group, RpcMethod.READ, request, ReadReply.class, deadline()))
+        .getMappedRecall();
   }
 
   public List<FileLock> locksOf(InodeId file) throws ErrorCodeException {

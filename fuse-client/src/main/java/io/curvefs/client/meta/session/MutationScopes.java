@@ -32,7 +32,11 @@ public final class MutationScopes {
 
   private static final Set<KindCase> NO_INODE =
       EnumSet.of(
-          KindCase.SET_LOCK, KindCase.RECLAIM_LOCKS, KindCase.RESERVE, KindCase.RETURN_BLOCKS);
+          KindCase.SET_LOCK,
+          KindCase.SET_MAPPED,
+          KindCase.RECLAIM_LOCKS,
+          KindCase.RESERVE,
+          KindCase.RETURN_BLOCKS);
 
   private MutationScopes() {}
 

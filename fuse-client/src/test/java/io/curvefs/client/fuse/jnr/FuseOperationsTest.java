@@ -101,7 +101,8 @@ class FuseOperationsTest {
             false,
             true,
             null,
-            new FuseOpcodeTranslator())
+            new FuseOpcodeTranslator(),
+            new MappedPageSync(Path.of("/mnt"), replies::callerThread))
         .install(callbacks);
   }
 

@@ -1,0 +1,108 @@
+package io.curvefs.client.fuse.jnr;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.id.InodeId;
+import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.NativeThreads;
+import java.nio.file.Path;
+import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongToIntFunction;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Waits until the kernel has sent a file's mapped pages, and has all replies. Before Linux 6.16,
+ * the kernel queues copies of the pages that it writes back, and no notification waits for those.
+ * fsync(2) does, so this process opens the file through its own mount, under a name in the root
+ * that only the calling thread can resolve. Thread-safe.
+ *
+ * <p>The threads wait for this process, like those of {@link KernelNotifier}. They too have their
+ * own descriptors, and the name by which the supervisor knows such threads.
+ */
+final class MappedPageSync {
+  /** The handle of such an open. No {@code HandleTable} has it. */
+  static final long HANDLE = -1;
+
+  /** The lookup needs the root's lock in the kernel, whose holder may be waiting for this sync. */
+  private static final long OPEN_SECONDS_MAX = 10;
+
+  private static final int STANDARD_ERROR = 2;
+
+  private final Path mountPoint;
+  private final LongToIntFunction callerThread;
+  private final String prefix = ".curvefs-sync-" + UUID.randomUUID() + "-";
+  private final Map<Long, InodeId> byThread = new ConcurrentHashMap<>();
+  private final ExecutorService threads =
+      Executors.newCachedThreadPool(
+          work -> AbandonableCallRunner.daemon("fuse-notify", () -> runIsolated(work)));
+
+  /**
+   * @param callerThread returns the id of the thread that has caused a request
+   */
+  MappedPageSync(Path mountPoint, LongToIntFunction callerThread) {
+    this.mountPoint = mountPoint.toAbsolutePath();
+    this.callerThread = callerThread;
+  }
+
+  /** Whether munmap(2) of this release of Linux returns before its pages are written back. */
+  static boolean isNeeded(String release) {
+    String[] numbers = release.split("\\D+", -1);
+    return Integer.parseInt(numbers[0]) * 1000 + Integer.parseInt(numbers[1]) < 6016;
+  }
+
+  private static void runIsolated(Runnable work) {
+    LibC.INSTANCE.fsync(LibC.INSTANCE.open(new byte[1], 0, 0)); // loads the classes behind them
+    NativeThreads.keepOnlyDescriptor(STANDARD_ERROR);
+    work.run();
+  }
+
+  /**
+   * Blocks while the kernel writes back a file. The caller must not serve a request that holds the
+   * kernel's lock of the file, such as a rename or lseek.
+   *
+   * @return false if the file cannot be opened, for example because the mount point has moved
+   */
+  boolean sync(InodeId inode) {
+    byte[] path = FileNameCodec.cString(mountPoint.resolve(prefix + inode));
+    CompletableFuture<Boolean> opened = new CompletableFuture<>();
+    CompletableFuture<?> ended =
+        CompletableFuture.runAsync(() -> openAndSync(inode, path, opened), threads);
+    if (!opened.copy().completeOnTimeout(false, OPEN_SECONDS_MAX, TimeUnit.SECONDS).join()) {
+      return false;
+    }
+    ended.join();
+    return true;
+  }
+
+  private void openAndSync(InodeId inode, byte[] path, CompletableFuture<Boolean> opened) {
+    long thread = NativeThreads.currentId();
+    byThread.put(thread, inode);
+    int descriptor = LibC.INSTANCE.open(path, LibC.O_CLOEXEC, 0);
+    byThread.remove(thread);
+    opened.complete(descriptor >= 0);
+    if (descriptor >= 0) {
+      if (LibC.INSTANCE.fsync(descriptor) != 0) {
+        LibC.INSTANCE.fsync(descriptor); // the first has returned an earlier error, without waiting
+      }
+      LibC.INSTANCE.close(descriptor);
+    }
+  }
+
+  /** Returns the file that a request's caller is opening for a sync; null for any other caller. */
+  @Nullable InodeId openedBy(long request) {
+    return byThread.isEmpty() ? null : byThread.get((long) callerThread.applyAsInt(request));
+  }
+
+  /** Like {@link #openedBy}, for the lookup of a name. */
+  @Nullable InodeId resolve(long request, ByteString name) {
+    InodeId inode = openedBy(request);
+    return inode != null && name.toStringUtf8().startsWith(prefix) ? inode : null;
+  }
+}
