@@ -29,7 +29,8 @@ final class CommandList {
                   "snapshot",
                   "remove",
                   "summary",
-                  "trash")),
+                  "trash",
+                  "writeback")),
           Map.entry(
               "Manage file systems",
               List.of("fs", "volume", "quota", "source", "cachecluster", "site")),

@@ -42,6 +42,7 @@ import io.curvefs.cli.support.SubcommandRunner;
 import io.curvefs.cli.trash.TrashCommand;
 import io.curvefs.cli.tree.RemoveCommand;
 import io.curvefs.cli.volume.VolumeCommand;
+import io.curvefs.cli.writeback.WritebackCommand;
 import io.curvefs.runtime.io.HomeDirectory;
 import picocli.CommandLine.Command;
 
@@ -58,6 +59,7 @@ import picocli.CommandLine.Command;
       FsCommand.class,
       VolumeCommand.class,
       TrashCommand.class,
+      WritebackCommand.class,
       QuotaCommand.class,
       SourceCommand.class,
       ImportCommand.class,
