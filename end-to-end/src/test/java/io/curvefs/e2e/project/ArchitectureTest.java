@@ -612,18 +612,23 @@ class ArchitectureTest {
           .dependOnClassesThat()
           .resideInAPackage("picocli..");
 
-  /** The classes of the metadata layer that the simulation replaces. */
+  /** The classes that the simulation replaces. */
   private static final DescribedPredicate<JavaClass> SYSTEM_ADAPTERS =
       resideInAnyPackage("io.curvefs.metaserver.raft..") // JRaft
-          .or(nameMatching(".*[.](ServerEnvironment|RaftPortConnectivity)([$].*)?"));
+          .or(
+              nameMatching(
+                  ".*[.](ServerEnvironment|RaftPortConnectivity|JournalSegmentDirectory)([$].*)?"));
 
   /** Otherwise the simulation could not replay a failure from its seed. */
   @ArchTest
-  static final ArchRule theMetadataLayerUsesOnlyItsSchedulerAndNetwork =
+  static final ArchRule simulatedCodeUsesOnlyItsSchedulerAndNetwork =
       noClasses()
           .that(
-              resideInAnyPackage("io.curvefs.metaserver..", "io.curvefs.client.meta..")
-                  .or(nameMatching(".*[.]LeaderClient([$].*)?"))
+              resideInAnyPackage(
+                      "io.curvefs.metaserver..",
+                      "io.curvefs.client.meta..",
+                      "io.curvefs.client.file.writeback.journal")
+                  .or(nameMatching(".*[.](LeaderClient|JournalUploadQueue|Writeback)([$].*)?"))
                   .and(not(SYSTEM_ADAPTERS)))
           .should(new BypassTheScheduler());
 

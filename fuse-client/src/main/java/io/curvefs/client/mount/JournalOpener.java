@@ -8,11 +8,11 @@ import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.WritebackOptions;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.runtime.io.HomeDirectory;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -277,7 +277,7 @@ final class JournalOpener {
           writeback.bytesMax(),
           writeback.enabled(),
           WallClock.SYSTEM,
-          new SecureRandom(),
+          Scheduler.SYSTEM,
           progress);
     } catch (IOException | RuntimeException e) {
       segments.close();

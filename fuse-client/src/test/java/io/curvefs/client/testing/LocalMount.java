@@ -27,10 +27,10 @@ import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.objectstore.s3.SourceBuckets;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
-import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.UUID;
 import java.util.concurrent.locks.LockSupport;
@@ -207,7 +207,7 @@ public final class LocalMount implements AutoCloseable {
                 64 << 20,
                 true,
                 WallClock.SYSTEM,
-                new SecureRandom(),
+                Scheduler.SYSTEM,
                 () -> {});
     source = new BucketBlockLoader(namespace, objects, WallClock.SYSTEM);
     sources = new SourceBuckets(meta::fileSystem, S3ConnectionLimits.DEFAULTS, objects.metrics());

@@ -8,12 +8,13 @@ import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.Journal.UnreadableException;
+import io.curvefs.client.file.writeback.journal.JournalThread;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.flow.ExponentialBackoff;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
-import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -27,7 +28,6 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -86,15 +86,14 @@ final class JournalUploadQueue implements AutoCloseable {
   private final Duration deadline;
   private final ExponentialBackoff backoffMillis;
   private final ScheduledExecutorService timer;
-  private final Thread thread;
+  private final Scheduler scheduler;
+  private final JournalThread thread;
 
   /**
    * Dedicated threads, because all background threads may be waiting for a reconciliation that runs
    * here.
    */
-  private final ExecutorService reconcileExecutor =
-      Executors.newFixedThreadPool(
-          RECONCILE_THREADS, new DefaultThreadFactory("writeback-settle", true));
+  private final ExecutorService reconcileExecutor;
 
   /**
    * The upload queue: awaited blocks first, then the oldest. A block that was given a new id may be
@@ -143,9 +142,9 @@ final class JournalUploadQueue implements AutoCloseable {
   @GuardedBy("this")
   private long loggedNanos;
 
-  private volatile long lastUploadNanos = System.nanoTime();
+  private volatile long lastUploadNanos;
 
-  private volatile long hurriedUntil = System.nanoTime();
+  private volatile long hurriedUntil;
 
   /**
    * A block to upload.
@@ -212,6 +211,7 @@ final class JournalUploadQueue implements AutoCloseable {
       FallbackBlockReader copies,
       BiFunction<SliceBlockId, List<ByteBuffer>, CompletableFuture<Void>> upload,
       WallClock clock,
+      Scheduler scheduler,
       Duration deadline,
       Duration pauseMin,
       ScheduledExecutorService timer) {
@@ -225,8 +225,12 @@ final class JournalUploadQueue implements AutoCloseable {
     this.deadline = deadline;
     this.backoffMillis = new ExponentialBackoff(pauseMin.toMillis(), PAUSE_MILLIS_MAX);
     this.timer = timer;
-    this.thread = new DefaultThreadFactory("writeback-upload", true).newThread(this::run);
-    thread.start();
+    this.scheduler = scheduler;
+    this.lastUploadNanos = scheduler.nanoTime();
+    this.hurriedUntil = lastUploadNanos;
+    this.reconcileExecutor = scheduler.newElasticPool("writeback-settle", RECONCILE_THREADS);
+    this.thread = new JournalThread(scheduler, "writeback-upload");
+    thread.start(this::run);
   }
 
   Journal journal() {
@@ -238,7 +242,7 @@ final class JournalUploadQueue implements AutoCloseable {
    * waiting for the journal to drain.
    */
   void hurry() {
-    hurriedUntil = System.nanoTime() + EXPEDITE_PERIOD.toNanos();
+    hurriedUntil = scheduler.nanoTime() + EXPEDITE_PERIOD.toNanos();
   }
 
   void add(BlockOwner owner, PendingBlock block) {
@@ -281,7 +285,7 @@ final class JournalUploadQueue implements AutoCloseable {
 
   private synchronized @Nullable UploadTask next() throws InterruptedException {
     while (!closed && !fits(waiting.peek())) {
-      wait();
+      scheduler.waitOn(this, Long.MAX_VALUE);
     }
     if (closed) {
       return null;
@@ -418,7 +422,7 @@ final class JournalUploadQueue implements AutoCloseable {
   }
 
   private synchronized void succeeded() {
-    lastUploadNanos = System.nanoTime();
+    lastUploadNanos = scheduler.nanoTime();
     if (uploadFailure != null) {
       log.info("write-back: uploads to the object store succeed again");
       uploadFailure = null;
@@ -445,7 +449,7 @@ final class JournalUploadQueue implements AutoCloseable {
     boolean shouldLog;
     synchronized (this) {
       failures++;
-      long now = System.nanoTime();
+      long now = scheduler.nanoTime();
       shouldLog = !closed && (failure() == null || now - loggedNanos > LOG_INTERVAL.toNanos());
       loggedNanos = shouldLog ? now : loggedNanos;
       if (committed == null) {
@@ -510,7 +514,7 @@ final class JournalUploadQueue implements AutoCloseable {
 
   /** Delays a writer for a bounded time while uploads lag behind the deadline. */
   void throttle() {
-    long until = System.nanoTime() + THROTTLE.toNanos();
+    long until = scheduler.nanoTime() + THROTTLE.toNanos();
     boolean counted = false;
     while (isBehind()) {
       synchronized (this) {
@@ -518,12 +522,12 @@ final class JournalUploadQueue implements AutoCloseable {
           throttled++;
           counted = true;
         }
-        long left = until - System.nanoTime();
+        long left = until - scheduler.nanoTime();
         if (left <= 0 || closed) {
           return;
         }
         try {
-          TimeUnit.NANOSECONDS.timedWait(this, left);
+          scheduler.waitOn(this, left);
         } catch (InterruptedException e) {
           Thread.currentThread().interrupt();
           return;
@@ -534,16 +538,16 @@ final class JournalUploadQueue implements AutoCloseable {
 
   /** Whether data written at the given time should become visible to other mounts soon. */
   boolean isLate(Timestamp written) {
-    return hurriedUntil - System.nanoTime() > 0
+    return hurriedUntil - scheduler.nanoTime() > 0
         || age(written).compareTo(deadline.dividedBy(2)) > 0;
   }
 
   /**
-   * Returns the {@link System#nanoTime} at which data written at the given time exceeds the
+   * Returns the {@link Scheduler#nanoTime} at which data written at the given time exceeds the
    * deadline.
    */
   long lateAt(Timestamp written) {
-    return System.nanoTime() + deadline.minus(age(written)).toNanos();
+    return scheduler.nanoTime() + deadline.minus(age(written)).toNanos();
   }
 
   /** Whether the oldest block that is not uploaded is older than the deadline. */
@@ -569,15 +573,15 @@ final class JournalUploadQueue implements AutoCloseable {
    * @return false on timeout
    */
   boolean awaitEmpty(Duration timeout) throws InterruptedException {
-    long until = System.nanoTime() + timeout.toNanos();
+    long until = scheduler.nanoTime() + timeout.toNanos();
     while (journal.usage().blocks() > 0) {
       hurry();
-      long left = until - System.nanoTime();
+      long left = until - scheduler.nanoTime();
       if (left <= 0) {
         return false;
       }
       synchronized (this) {
-        TimeUnit.NANOSECONDS.timedWait(this, Math.min(left, THROTTLE.toNanos()));
+        scheduler.waitOn(this, Math.min(left, THROTTLE.toNanos()));
       }
     }
     return true;
@@ -609,8 +613,7 @@ final class JournalUploadQueue implements AutoCloseable {
       notifyAll();
     }
     try {
-      // Do not interrupt the thread: that would close the segment it may be reading.
-      thread.join(TimeUnit.SECONDS.toMillis(10));
+      thread.join(Duration.ofSeconds(10));
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }

@@ -56,6 +56,7 @@ public final class Writeback implements BlockSinkProvider {
             store.cache()::read,
             store::upload,
             store.clock(),
+            store.scheduler(),
             deadline,
             pauseMin,
             timer);

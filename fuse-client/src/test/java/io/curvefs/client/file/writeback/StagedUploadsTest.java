@@ -38,7 +38,6 @@ import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Random;
 import java.util.UUID;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
@@ -137,7 +136,7 @@ class StagedUploadsTest {
   @BeforeEach
   void open() throws IOException {
     journal =
-        Journal.open(segments, new UUID(1, 2), 64 << 20, true, CLOCK, new Random(1), () -> {});
+        Journal.open(segments, new UUID(1, 2), 64 << 20, true, CLOCK, Scheduler.SYSTEM, () -> {});
     uploads =
         new JournalUploadQueue(
             journal,
@@ -147,6 +146,7 @@ class StagedUploadsTest {
             this::copy,
             (id, content) -> objects.put(Long.toString(id.slice()), content),
             CLOCK,
+            Scheduler.SYSTEM,
             Duration.ofSeconds(30),
             JournalUploadQueue.PAUSE_MIN,
             timer);

@@ -9,6 +9,7 @@ import io.curvefs.proto.JournalDone;
 import io.curvefs.proto.JournalRecord;
 import io.curvefs.proto.JournalTimes;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -114,7 +115,7 @@ public final class Journal implements AutoCloseable {
       Timestamp mtime,
       int generation) {}
 
-  /** Like {@link #open}, with the caller's monotonic clock. */
+  /** Like {@link #open}, with the caller's monotonic clock and generator of the writer id. */
   Journal(
       JournalSegmentStore store,
       UUID fileSystem,
@@ -123,6 +124,7 @@ public final class Journal implements AutoCloseable {
       WallClock clock,
       LongSupplier nanoTime,
       RandomGenerator random,
+      Scheduler scheduler,
       Runnable progress)
       throws IOException {
     this.store = store;
@@ -138,7 +140,8 @@ public final class Journal implements AutoCloseable {
         new JournalRecovery(store, fileSystem, damaged, segments, state).read(progress);
     this.recovered = state.blocks();
     this.appender =
-        new JournalAppender(store.name(), segments, state, bytesMax, nanoTime, this::cleanUp);
+        new JournalAppender(
+            store.name(), segments, state, bytesMax, nanoTime, scheduler, this::cleanUp);
     appender.start();
   }
 
@@ -149,7 +152,6 @@ public final class Journal implements AutoCloseable {
    * @param bytesMax the size limit of all segments together
    * @param acceptsBlocks whether new blocks are accepted; if false, the existing ones are only
    *     drained
-   * @param random generates the globally unique id of this journal instance
    * @param progress called periodically during recovery
    * @throws IOException with a one-line message for the user if the journal belongs to another file
    *     system, has an unknown version, or its disk has failed completely; damaged ranges alone do
@@ -161,11 +163,19 @@ public final class Journal implements AutoCloseable {
       long bytesMax,
       boolean acceptsBlocks,
       WallClock clock,
-      RandomGenerator random,
+      Scheduler scheduler,
       Runnable progress)
       throws IOException {
     return new Journal(
-        store, fileSystem, bytesMax, acceptsBlocks, clock, System::nanoTime, random, progress);
+        store,
+        fileSystem,
+        bytesMax,
+        acceptsBlocks,
+        clock,
+        scheduler::nanoTime,
+        scheduler.random(),
+        scheduler,
+        progress);
   }
 
   /**

@@ -4,7 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.proto.JournalBatch;
 import io.curvefs.proto.JournalCopy;
 import io.curvefs.proto.JournalRecord;
-import io.netty.util.concurrent.DefaultThreadFactory;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -12,7 +12,6 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -57,7 +56,8 @@ final class JournalAppender {
   private final long bytesMax;
   private final LongSupplier nanoTime;
   private final Runnable afterBatch;
-  private final Thread thread;
+  private final Scheduler scheduler;
+  private final JournalThread thread;
 
   /** Its monitor is the journal's lock. */
   private final JournalState state;
@@ -142,6 +142,7 @@ final class JournalAppender {
       JournalState state,
       long bytesMax,
       LongSupplier nanoTime,
+      Scheduler scheduler,
       Runnable afterBatch) {
     this.name = name;
     this.segments = segments;
@@ -149,11 +150,12 @@ final class JournalAppender {
     this.bytesMax = bytesMax;
     this.nanoTime = nanoTime;
     this.afterBatch = afterBatch;
-    this.thread = new DefaultThreadFactory("writeback-journal", true).newThread(this::run);
+    this.scheduler = scheduler;
+    this.thread = new JournalThread(scheduler, "writeback-journal");
   }
 
   void start() {
-    thread.start();
+    thread.start(this::run);
   }
 
   /**
@@ -238,7 +240,7 @@ final class JournalAppender {
     synchronized (state) {
       writing = false;
       while (queue.isEmpty() && !closed) {
-        state.wait();
+        scheduler.waitOn(state, Long.MAX_VALUE);
       }
       List<QueuedRecord> batch = new ArrayList<>();
       long bytes = 0;
@@ -438,15 +440,15 @@ final class JournalAppender {
   /** Sleeps before a retry, to avoid spinning on a disk that keeps failing. */
   @GuardedBy("state")
   private void pauseBeforeRetry() {
-    long until = System.nanoTime() + RETRY.toNanos();
+    long until = scheduler.nanoTime() + RETRY.toNanos();
     long left = RETRY.toNanos();
     try {
       while (left > 0 && !closed) {
-        TimeUnit.NANOSECONDS.timedWait(state, left);
-        left = until - System.nanoTime();
+        scheduler.waitOn(state, left);
+        left = until - scheduler.nanoTime();
       }
     } catch (InterruptedException e) {
-      thread.interrupt();
+      Thread.currentThread().interrupt();
     }
   }
 
@@ -460,7 +462,6 @@ final class JournalAppender {
       closed = true;
       state.notifyAll();
     }
-    thread.join(CLOSE_TIMEOUT.toMillis());
-    return !thread.isAlive();
+    return thread.join(CLOSE_TIMEOUT);
   }
 }

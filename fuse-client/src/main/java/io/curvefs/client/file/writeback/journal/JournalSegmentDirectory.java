@@ -21,6 +21,7 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.nio.file.attribute.PosixFilePermission;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -28,6 +29,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.concurrent.locks.LockSupport;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -41,6 +43,7 @@ import org.slf4j.LoggerFactory;
  * damaged}.
  */
 public final class JournalSegmentDirectory implements JournalSegmentStore {
+  private static final Duration READ_RETRY_PAUSE = Duration.ofMillis(100);
   private static final Logger log = LoggerFactory.getLogger(JournalSegmentDirectory.class);
   private static final Pattern NAME = Pattern.compile("([0-9a-f]{16})\\.segment");
   private static final int PID_BYTES_MAX = 32;
@@ -348,6 +351,11 @@ public final class JournalSegmentDirectory implements JournalSegmentStore {
       }
     }
     return notes;
+  }
+
+  @Override
+  public void pause() {
+    LockSupport.parkNanos(READ_RETRY_PAUSE.toNanos());
   }
 
   @Override

@@ -5,16 +5,12 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 
 /**
  * Stores numbered, append-only files. Reads and {@link #list} are thread-safe; other methods must
  * be called by one thread at a time.
  */
 public interface JournalSegmentStore extends Closeable {
-  long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
-
   /** Returns the numbers of the existing segments, in ascending order. */
   List<Long> list() throws IOException;
 
@@ -50,9 +46,7 @@ public interface JournalSegmentStore extends Closeable {
   Map<String, String> notes() throws IOException;
 
   /** Pauses before a failed read is retried. Returns immediately if waiting cannot help. */
-  default void pause() {
-    LockSupport.parkNanos(PAUSE_NANOS);
-  }
+  void pause();
 
   /**
    * Whether the next mount would find a segment. An open segment can still be written and fsynced

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -218,6 +219,7 @@ class JournalDamageTest extends JournalFixture {
               () -> at(7),
               now::get,
               () -> WRITER,
+              Scheduler.SYSTEM,
               told::incrementAndGet)) {
         assertThat(recovered.recovered()).hasSize(40);
         assertThat(found.bytesRead()).isLessThan(40 * 1000);

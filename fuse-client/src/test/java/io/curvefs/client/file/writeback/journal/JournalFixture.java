@@ -6,6 +6,7 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Collections;
@@ -41,7 +42,15 @@ abstract class JournalFixture {
 
   Journal open(JournalSegmentStore store, long bytesMax) throws IOException {
     return new Journal(
-        store, FILE_SYSTEM, bytesMax, true, () -> at(7), now::get, () -> WRITER, () -> {});
+        store,
+        FILE_SYSTEM,
+        bytesMax,
+        true,
+        () -> at(7),
+        now::get,
+        () -> WRITER,
+        Scheduler.SYSTEM,
+        () -> {});
   }
 
   /** A block that was put into a journal. */

@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.tuple;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -343,6 +344,7 @@ class JournalTest extends JournalFixture {
                       () -> at(1),
                       now::get,
                       () -> WRITER,
+                      Scheduler.SYSTEM,
                       () -> {}))
           .hasMessageContaining("belongs to another file system")
           .hasMessageContaining("writeback_dir");
@@ -474,7 +476,15 @@ class JournalTest extends JournalFixture {
 
   private Journal named(JournalSegmentStore store, RandomGenerator random) throws IOException {
     return new Journal(
-        store, FILE_SYSTEM, BYTES_MAX, true, () -> at(7), now::get, random, () -> {});
+        store,
+        FILE_SYSTEM,
+        BYTES_MAX,
+        true,
+        () -> at(7),
+        now::get,
+        random,
+        Scheduler.SYSTEM,
+        () -> {});
   }
 
   @Test
