@@ -9,6 +9,7 @@ import org.jspecify.annotations.Nullable;
  * mounts.
  *
  * @param storedBytes the journal's size on disk
+ * @param storedBytesMax its current size limit
  * @param oldest the age of the oldest block
  * @param throttled the number of closes and fsyncs delayed because uploads are lagging
  * @param failures the number of failed attempts
@@ -22,6 +23,7 @@ public record WriteBackBacklogStats(
     int blocks,
     long bytes,
     long storedBytes,
+    long storedBytesMax,
     Duration oldest,
     long throttled,
     long failures,

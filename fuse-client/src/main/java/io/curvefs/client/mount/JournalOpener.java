@@ -274,7 +274,7 @@ final class JournalOpener {
       return Journal.open(
           segments,
           uuid,
-          writeback.bytesMax(),
+          writeback.followsDisk() ? Journal.FOLLOW_DISK : writeback.bytesMax(),
           writeback.enabled(),
           WallClock.SYSTEM,
           Scheduler.SYSTEM,

@@ -77,7 +77,9 @@ final class MountMetricsRegistrar {
     gauge("curvefs.writeback.blocks", staged.apply(WriteBackBacklogStats::blocks));
     gauge("curvefs.writeback.bytes", staged.apply(WriteBackBacklogStats::bytes));
     gauge("curvefs.writeback.journal.bytes", staged.apply(WriteBackBacklogStats::storedBytes));
-    gauge("curvefs.writeback.journal.bytes.max", () -> options.enabled() ? options.bytesMax() : 0);
+    gauge(
+        "curvefs.writeback.journal.bytes.max",
+        staged.apply(usage -> options.enabled() ? usage.storedBytesMax() : 0));
     gauge(
         "curvefs.writeback.oldest.seconds",
         staged.apply(usage -> usage.oldest().toMillis() / 1000.0));

@@ -10,7 +10,7 @@ import org.junit.jupiter.api.Test;
 
 class BacklogStatusFormatTest {
   private static WriteBackBacklogStats usage(List<String> damaged) {
-    return new WriteBackBacklogStats(2, 3, 4, 5, Duration.ZERO, 0, 0, "/journal", null, damaged);
+    return new WriteBackBacklogStats(2, 3, 4, 5, 6, Duration.ZERO, 0, 0, "/journal", null, damaged);
   }
 
   @Test

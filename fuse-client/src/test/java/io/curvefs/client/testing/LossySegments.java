@@ -30,6 +30,7 @@ public final class LossySegments implements JournalSegmentStore {
   private final Map<String, Content> kept = new TreeMap<>();
   private final Map<String, String> notes = new TreeMap<>();
   private long bytesRead;
+  private long availableBytes;
 
   private static final class Content {
     byte[] bytes = new byte[0];
@@ -247,6 +248,16 @@ public final class LossySegments implements JournalSegmentStore {
   /** Deletes a note, as people do. */
   public synchronized void deleteNotes() {
     notes.clear();
+  }
+
+  /** Sets the space that the other users of the disk leave. */
+  public synchronized void setAvailableBytes(long bytes) {
+    availableBytes = bytes;
+  }
+
+  @Override
+  public synchronized long freeBytes() {
+    return availableBytes - contents.values().stream().mapToLong(file -> file.forced.length).sum();
   }
 
   @Override

@@ -42,10 +42,10 @@ import org.slf4j.LoggerFactory;
  * Only a block that can no longer be read from any source is given up: it is set aside and its file
  * is committed without the object, so that readers get an error instead of zeros. Thread-safe.
  *
- * <p>After the deadline, writers are slowed but not stopped, because the journal should keep a job
- * alive during an outage. The default deadline is that of the kernel's dirty pages. A caller that
- * waits for an upload gets EIO when an attempt for its file fails, or when no upload of any file
- * has succeeded for the write timeout.
+ * <p>When uploads stall beyond the deadline, writers are slowed but not stopped, because the
+ * journal should keep a job alive during an outage. The default deadline is that of the kernel's
+ * dirty pages. A caller that waits for an upload gets EIO when an attempt for its file fails, or
+ * when no upload of any file has succeeded for the write timeout.
  */
 final class JournalUploadQueue implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(JournalUploadQueue.class);
@@ -199,7 +199,7 @@ final class JournalUploadQueue implements AutoCloseable {
    * @param budgetBytes the pool memory that blocks in flight may use
    * @param copies the fallback for blocks that the journal cannot read; it may read the journal
    *     again
-   * @param deadline the age of the oldest block at which writers are throttled
+   * @param deadline how long uploads may make no progress before writers are throttled
    * @param pauseMin the initial retry delay, doubled on each retry
    * @param timer schedules retries; runs nothing that blocks
    */
@@ -550,9 +550,13 @@ final class JournalUploadQueue implements AutoCloseable {
     return scheduler.nanoTime() + deadline.minus(age(written)).toNanos();
   }
 
-  /** Whether the oldest block that is not uploaded is older than the deadline. */
+  /**
+   * Whether a block has waited for longer than the deadline, and no upload has succeeded in that
+   * time.
+   */
   private synchronized boolean isBehind() {
     return !notUploaded.isEmpty()
+        && scheduler.nanoTime() - lastUploadNanos > deadline.toNanos()
         && age(notUploaded.firstEntry().getValue().changed).compareTo(deadline) > 0;
   }
 
@@ -596,6 +600,7 @@ final class JournalUploadQueue implements AutoCloseable {
           usage.blocks(),
           usage.bytes(),
           usage.storedBytes(),
+          usage.storedBytesMax(),
           age,
           throttled,
           failures,

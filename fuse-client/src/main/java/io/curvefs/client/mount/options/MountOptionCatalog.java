@@ -253,7 +253,7 @@ final class MountOptionCatalog {
       WRITING.add(
           "writeback_size",
           OptionSyntax.SIZE,
-          "4G",
+          "adaptive: half of the available space",
           "size limit of the journal; when it is full, writes wait for the object store",
           "64M"); // several segments, each of at least one block
   static final MountOptionDefinition<Duration> WRITEBACK_DEADLINE =
@@ -261,7 +261,7 @@ final class MountOptionCatalog {
           "writeback_deadline",
           OptionSyntax.SECONDS,
           "30",
-          "writers are throttled once the oldest data in the journal reaches this age");
+          "writers are throttled once uploads have made no progress for this long");
 
   /** Applications wait through an outage of this length, as on a hard NFS mount. */
   private static final String OUTAGE_SECONDS = "1800";

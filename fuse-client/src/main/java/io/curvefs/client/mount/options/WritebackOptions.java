@@ -11,15 +11,16 @@ import java.util.Map;
  * @param enabled whether close and fsync return once the data is in the journal; if false, only
  *     data left by an earlier mount is uploaded
  * @param directory the parent directory of the journals, one per file system
- * @param bytesMax the journal's size limit on disk
- * @param deadline the age of the oldest data at which writers are throttled
+ * @param bytesMax the journal's size limit on disk; see {@link #followsDisk}
+ * @param deadline how long uploads may make no progress before writers are throttled
  * @param register the directory in which this host registers its journals; see {@code
  *     JournalRegistry}
  */
 public record WritebackOptions(
     boolean enabled, Path directory, long bytesMax, Duration deadline, Path register) {
   public WritebackOptions {
-    if (bytesMax < MountOptionCatalog.WRITEBACK_SIZE.minimumValue()) {
+    if (bytesMax != MountOptions.AUTO
+        && bytesMax < MountOptionCatalog.WRITEBACK_SIZE.minimumValue()) {
       throw new IllegalArgumentException(
           "option writeback_size must be at least "
               + MountOptionCatalog.WRITEBACK_SIZE.minimumText());
@@ -38,9 +39,16 @@ public record WritebackOptions(
         MountOptions.isOn(MountOptionCatalog.WRITEBACK, given),
         MountOptionCatalog.WRITEBACK_DIR.valueIn(
             given, FileNameCodec.of(cacheDirectory.resolve("writeback"))),
-        MountOptionCatalog.WRITEBACK_SIZE.valueIn(given),
+        MountOptionCatalog.WRITEBACK_SIZE.isSetIn(given)
+            ? MountOptionCatalog.WRITEBACK_SIZE.valueIn(given)
+            : MountOptions.AUTO,
         MountOptionCatalog.WRITEBACK_DEADLINE.valueIn(given),
         state.resolve("journals"));
+  }
+
+  /** Whether no size is given, so that the limit follows the free space of the disk. */
+  public boolean followsDisk() {
+    return bytesMax == MountOptions.AUTO;
   }
 
   public Path journalDirectory(String fileSystemUuid) {

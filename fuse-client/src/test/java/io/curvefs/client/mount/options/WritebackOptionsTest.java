@@ -21,7 +21,7 @@ class WritebackOptionsTest {
             new WritebackOptions(
                 false,
                 Path.of("/home/me/.cache/curvefs/writeback"),
-                4L << 30,
+                MountOptions.AUTO,
                 Duration.ofSeconds(30),
                 REGISTER));
   }
@@ -31,7 +31,8 @@ class WritebackOptionsTest {
     assertThat(parse("writeback,cache_dir=/a:/b").directory()).isEqualTo(Path.of("/a/writeback"));
     assertThat(parse("writeback,cache_dir=/a:/b,writeback_dir=/c"))
         .isEqualTo(
-            new WritebackOptions(true, Path.of("/c"), 4L << 30, Duration.ofSeconds(30), REGISTER));
+            new WritebackOptions(
+                true, Path.of("/c"), MountOptions.AUTO, Duration.ofSeconds(30), REGISTER));
   }
 
   @Test

@@ -37,6 +37,9 @@ import org.slf4j.LoggerFactory;
 public final class Journal implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(Journal.class);
 
+  /** The size limit that follows the free space of the disk; see {@link JournalSizeLimit}. */
+  public static final long FOLLOW_DISK = -1;
+
   private static final long SEGMENT_BYTES_MAX = 64 << 20;
   private static final int SEGMENTS_MIN = 8;
   private static final int COPY_BYTES = 64 << 10;
@@ -45,6 +48,7 @@ public final class Journal implements AutoCloseable {
   private final WallClock clock;
   private final long writerId;
   private final DamagedJournalRanges damaged;
+  private final JournalSizeLimit limit;
   private final JournalSegmentLog segments;
   private final JournalAppender appender;
 
@@ -133,15 +137,17 @@ public final class Journal implements AutoCloseable {
     this.writerId =
         LongStream.generate(random::nextLong).filter(drawn -> drawn != 0).findFirst().orElseThrow();
     this.damaged = new DamagedJournalRanges(store, nanoTime);
+    this.limit = new JournalSizeLimit(store, bytesMax);
     this.segments =
         new JournalSegmentLog(
-            store, fileSystem, Math.min(SEGMENT_BYTES_MAX, bytesMax / SEGMENTS_MIN));
+            store, fileSystem, Math.min(SEGMENT_BYTES_MAX, limit.bytes() / SEGMENTS_MIN));
     this.nextSequence =
         new JournalRecovery(store, fileSystem, damaged, segments, state).read(progress);
     this.recovered = state.blocks();
+    limit.update(segments.storedBytes());
     this.appender =
         new JournalAppender(
-            store.name(), segments, state, bytesMax, nanoTime, scheduler, this::cleanUp);
+            store.name(), segments, state, limit, nanoTime, scheduler, this::cleanUp);
     appender.start();
   }
 
@@ -149,7 +155,7 @@ public final class Journal implements AutoCloseable {
    * Recovers the existing segments and starts accepting records.
    *
    * @param store owned by the journal, unless this method throws
-   * @param bytesMax the size limit of all segments together
+   * @param bytesMax the size limit of all segments together, or {@link #FOLLOW_DISK}
    * @param acceptsBlocks whether new blocks are accepted; if false, the existing ones are only
    *     drained
    * @param progress called periodically during recovery
@@ -471,6 +477,7 @@ public final class Journal implements AutoCloseable {
       int blocks,
       long bytes,
       long storedBytes,
+      long storedBytesMax,
       @Nullable Timestamp oldest,
       List<String> damaged) {}
 
@@ -482,6 +489,7 @@ public final class Journal implements AutoCloseable {
           state.count(),
           state.bytes(),
           segments.storedBytes(),
+          limit.bytes(),
           oldest == null ? null : oldest.staged(),
           damaged.notes());
     }
@@ -497,6 +505,7 @@ public final class Journal implements AutoCloseable {
   /** Removes finished segments. Runs on the writer thread. */
   private void cleanUp() {
     segments.dropFinished(this::isNeeded);
+    limit.update(segments.storedBytes());
     damaged.rescanIfDue();
   }
 

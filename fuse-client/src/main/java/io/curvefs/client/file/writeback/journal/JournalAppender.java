@@ -28,8 +28,12 @@ import org.slf4j.LoggerFactory;
 final class JournalAppender {
   private static final Logger log = LoggerFactory.getLogger(JournalAppender.class);
 
-  /** Limits memory use: each block takes about 2 KiB, including its file's state. */
-  private static final int BLOCKS_MAX = 32_768;
+  /**
+   * Limits memory use to a sixteenth of the heap, or 64 MiB. Each block takes up to 2 KiB,
+   * including its file's state.
+   */
+  private static final long BLOCKS_MAX =
+      Math.max(64 << 20, Runtime.getRuntime().maxMemory() / 16) / (2 << 10);
 
   /** The limit across all blocks, at about 100 bytes per extent. Most blocks have one extent. */
   private static final int EXTENTS_MAX = 262_144;
@@ -53,7 +57,7 @@ final class JournalAppender {
 
   private final String name;
   private final JournalSegmentLog segments;
-  private final long bytesMax;
+  private final JournalSizeLimit limit;
   private final LongSupplier nanoTime;
   private final Runnable afterBatch;
   private final Scheduler scheduler;
@@ -133,21 +137,20 @@ final class JournalAppender {
   /**
    * @param name the journal's name, for messages
    * @param segments owned by the writer thread from now on
-   * @param bytesMax the size limit of all segments together
    * @param afterBatch runs on the writer thread after each batch, whether it succeeded or failed
    */
   JournalAppender(
       String name,
       JournalSegmentLog segments,
       JournalState state,
-      long bytesMax,
+      JournalSizeLimit limit,
       LongSupplier nanoTime,
       Scheduler scheduler,
       Runnable afterBatch) {
     this.name = name;
     this.segments = segments;
     this.state = state;
-    this.bytesMax = bytesMax;
+    this.limit = limit;
     this.nanoTime = nanoTime;
     this.afterBatch = afterBatch;
     this.scheduler = scheduler;
@@ -182,7 +185,7 @@ final class JournalAppender {
           && !failed
           && !paused
           && !hanging
-          && segments.storedBytes() + queuedBytes + contentBytes + RECORD_BYTES <= bytesMax;
+          && segments.storedBytes() + queuedBytes + contentBytes + RECORD_BYTES <= limit.bytes();
     }
   }
 
@@ -197,7 +200,7 @@ final class JournalAppender {
     synchronized (state) {
       return state.count() > BLOCKS_MAX / 2
           || state.extents() > EXTENTS_MAX / 2
-          || segments.storedBytes() > bytesMax / 2;
+          || segments.storedBytes() > limit.bytes() / 2;
     }
   }
 

@@ -359,6 +359,11 @@ public final class JournalSegmentDirectory implements JournalSegmentStore {
   }
 
   @Override
+  public long freeBytes() {
+    return directory.toFile().getUsableSpace();
+  }
+
+  @Override
   public String name() {
     return directory.toString();
   }

@@ -56,6 +56,11 @@ public interface JournalSegmentStore extends Closeable {
     return list().contains(number);
   }
 
+  /** Returns the free space on the disk, or 0 if it is unknown. */
+  default long freeBytes() {
+    return 0;
+  }
+
   /** Returns the location of the segments, for messages. */
   String name();
 

@@ -495,4 +495,24 @@ class JournalTest extends JournalFixture {
       assertThat(HexFormat.of().formatHex(store.bytes(1))).isEqualTo(GOLDEN);
     }
   }
+
+  @Test
+  void the_default_size_limit_follows_the_space_that_other_users_of_the_disk_leave()
+      throws Exception {
+    LossySegments disk = new LossySegments();
+    disk.setAvailableBytes(40L << 30);
+    try (Journal journal = open(disk, Journal.FOLLOW_DISK)) {
+      assertThat(journal.usage().storedBytesMax()).isEqualTo(20L << 30);
+
+      disk.setAvailableBytes(1L << 30);
+      put(journal, 2, new byte[100_000]).await();
+      inOneBatch(
+          journal,
+          () -> assertThat(journal.usage().storedBytesMax()).isBetween(511L << 20, 513L << 20));
+
+      disk.setAvailableBytes(0);
+      put(journal, 2, new byte[1]).await();
+      inOneBatch(journal, () -> assertThat(journal.usage().storedBytesMax()).isEqualTo(64L << 20));
+    }
+  }
 }
