@@ -40,6 +40,7 @@ public enum ErrorCode {
   ELOOP(40, "too many levels of symbolic links"),
   ENODATA(61, "no data available"),
   EOPNOTSUPP(95, "operation not supported"),
+  EHOSTDOWN(112, "host is down"),
   ESTALE(116, "stale file handle"),
   EDQUOT(122, "disk quota exceeded"),
 
@@ -84,6 +85,8 @@ public enum ErrorCode {
   SPACE_HELD_OPEN(1020, "no space left, except in deleted files that are still open"),
   /** The leader accepts no inline blocks now: the sender must upload them and commit again. */
   INLINE_DECLINED(1021, "small writes are not accepted now"),
+  /** The file has a pending mark: wait for its upload, and try again. */
+  UPLOAD_PENDING(1022, "the file is still being uploaded from a write-back journal"),
   /** The rows or the hold of a view are gone: start again with a new view. */
   VIEW_LOST(1030, "the consistent view was lost"),
   /** The metaserver is not, or is no longer, a member of the cluster. */

@@ -106,6 +106,8 @@ public record RequestAuthorizer(
           GET_SHARED,
           GET_LOST_REPLY,
           GET_CONTENTS,
+          AWAIT_UPLOADS,
+          LIST_PENDING,
           GET_INLINE_BLOCK,
           DRAIN_INLINE_BLOCKS,
           KIND_NOT_SET ->

@@ -49,6 +49,7 @@ final class CreateBatchOperation {
     List<NewEntry> entries = new ArrayList<>(batch.getEntriesCount());
     for (NewEntry entry : batch.getEntriesList()) {
       check(entry, onVolumes);
+      PendingWriteOperation.checkCopy(entry.getInode(), context);
       if (!names.add(entry.getName())) {
         throw new ErrorCodeException(ErrorCode.EEXIST);
       }

@@ -49,6 +49,12 @@ public final class MutationPlanner {
       case COMMIT ->
           SetAttributesOperation.withAttributes(
               request, CommitObjectDataOperation.plan(request.getCommit(), context));
+      case MARK_PENDING ->
+          SetAttributesOperation.withAttributes(
+              request,
+              PendingWriteOperation.plan(
+                  request.getMarkPending(), request.getTarget().getSession(), context));
+      case DISCARD_PENDING -> PendingWriteOperation.plan(request.getDiscardPending(), context);
       case SET_XATTR -> XattrOperation.plan(request.getSetXattr(), context);
       case REMOVE_XATTR -> XattrOperation.plan(request.getRemoveXattr(), context);
       case RESERVE -> ReserveBlocksOperation.plan(request.getReserve(), context);

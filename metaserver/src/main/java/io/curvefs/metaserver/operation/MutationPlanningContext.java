@@ -111,6 +111,12 @@ public interface MutationPlanningContext {
    */
   @Nullable Trashed trash(InodeId parent, ByteString name) throws ErrorCodeException;
 
+  /** Whether any group may have pending marks of this file system. */
+  boolean mayHavePendingWrites();
+
+  /** Returns this server's time, as in {@code Trashed.time}. */
+  long serverMillis();
+
   /** See {@code MutateRequest.snapshot_job}. */
   default boolean isSnapshotJob() {
     return false;

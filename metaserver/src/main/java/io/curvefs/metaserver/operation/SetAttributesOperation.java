@@ -32,7 +32,7 @@ final class SetAttributesOperation {
     if (set.hasBasedOn() && set.getBasedOn() != inode.getDataVersion()) {
       throw new ErrorCodeException(ErrorCode.CHANGED);
     }
-    SetAttributes.Builder bounded = set.toBuilder().clearExtentsMax();
+    SetAttributes.Builder bounded = set.toBuilder().clearExtentsMax().clearDespitePending();
     if (set.hasLength()) {
       if (inode.getType() == FileType.DIRECTORY) {
         throw new ErrorCodeException(ErrorCode.EISDIR);
@@ -42,6 +42,9 @@ final class SetAttributesOperation {
       }
       if (set.getLength() > ChunkLayout.FILE_BYTES_MAX) {
         throw new ErrorCodeException(ErrorCode.EFBIG);
+      }
+      if (set.getLength() > 0 && !set.getDespitePending()) {
+        PendingWriteOperation.requireUploaded(inode);
       }
       OperationChecks.requireTruncationSlot(inode);
       bounded.setExtentsMax(PendingTruncations.EXTENTS_PER_STEP);

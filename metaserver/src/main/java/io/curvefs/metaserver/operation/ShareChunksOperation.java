@@ -20,12 +20,12 @@ final class ShareChunksOperation {
       throws ErrorCodeException, CannotPlanYetException {
     InodeId id = OperationChecks.id(share.getInode());
     OperationChecks.requireFileInBucket(context, id);
-    return MutationPlan.of(id, effect(share.toBuilder().clearIfExists().build()));
+    return MutationPlan.of(id, effect(share.toBuilder().clearIfExists().build(), context));
   }
 
   /** Plans the first step of cloning a batch of files. */
   static MutationPlan plan(ShareFiles share, MutationPlanningContext context)
-      throws ErrorCodeException {
+      throws ErrorCodeException, CannotPlanYetException {
     if (context.volumes() != null) {
       throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
@@ -34,13 +34,17 @@ final class ShareChunksOperation {
     for (ShareChunks file : share.getFilesList()) {
       InodeId id = OperationChecks.id(file.getInode());
       OperationChecks.requireLocal(context, id);
-      plan.step(id, effect(file.toBuilder().setIfExists(true).build()));
+      plan.step(id, effect(file.toBuilder().setIfExists(true).build(), context));
     }
     return plan.build();
   }
 
-  private static Effect.Builder effect(ShareChunks share) throws ErrorCodeException {
+  private static Effect.Builder effect(ShareChunks share, MutationPlanningContext context)
+      throws ErrorCodeException, CannotPlanYetException {
     OperationChecks.requireAtMost(CHUNKS_MAX, share.getIndexesCount(), "chunks");
+    if (!share.getDespitePending() && context.mayHavePendingWrites()) {
+      PendingWriteOperation.requireUploaded(context.inode(new InodeId(share.getInode())));
+    }
     return Effect.newBuilder().setShareChunks(share);
   }
 }

@@ -68,6 +68,8 @@ final class SnapshotChecks {
               && (context.isSnapshotJob() || !effect.getSetAttributes().hasSnapshotInfo());
       case COMMIT_EXTENTS -> mayChange(effect.getCommitExtents().getInode());
       case REPLACE_EXTENTS -> mayChange(effect.getReplaceExtents().getInode());
+      case MARK_PENDING -> mayChange(effect.getMarkPending().getInode());
+      case DISCARD_PENDING -> mayChange(effect.getDiscardPending().getInode());
       case SET_XATTR -> mayChange(effect.getSetXattr().getInode());
       case REMOVE_XATTR -> mayChange(effect.getRemoveXattr().getInode());
       case SET_RIGHTS -> mayChange(effect.getSetRights().getInode());

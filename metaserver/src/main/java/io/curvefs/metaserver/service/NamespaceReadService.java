@@ -254,6 +254,8 @@ record NamespaceReadService(
           GET_DISCARDS,
           GET_LOST_REPLY,
           AWAIT_MAPPED_RECALL,
+          AWAIT_UPLOADS,
+          LIST_PENDING,
           DRAIN_INLINE_BLOCKS,
           VIEW,
           KIND_NOT_SET ->
@@ -293,6 +295,8 @@ record NamespaceReadService(
           GET_DISCARDS,
           GET_LOST_REPLY,
           AWAIT_MAPPED_RECALL,
+          AWAIT_UPLOADS,
+          LIST_PENDING,
           LIST_TRASH,
           SCAN_CHUNKS,
           FIND_NAMES,

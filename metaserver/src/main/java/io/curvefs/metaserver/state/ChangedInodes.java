@@ -105,6 +105,8 @@ public final class ChangedInodes {
       case SET_ATTRIBUTES -> Stream.of(effect.getSetAttributes().getInode());
       case COMMIT_EXTENTS -> Stream.of(effect.getCommitExtents().getInode());
       case REPLACE_EXTENTS -> Stream.of(effect.getReplaceExtents().getInode());
+      case MARK_PENDING -> Stream.of(effect.getMarkPending().getInode());
+      case DISCARD_PENDING -> Stream.of(effect.getDiscardPending().getInode());
       case SET_XATTR -> Stream.of(effect.getSetXattr().getInode());
       case REMOVE_XATTR -> Stream.of(effect.getRemoveXattr().getInode());
       case COMMIT_BLOCKS -> Stream.of(effect.getCommitBlocks().getInode());

@@ -75,6 +75,10 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
           SmallWritesFence.raise(rows, entry.getFenceSmallWrites());
           yield applied();
         }
+        case ENABLE_PENDING_WRITES -> {
+          PendingWriteRows.enable(rows, entry.getEnablePendingWrites().getFileSystem());
+          yield applied();
+        }
         case DROP_INLINE_BLOCKS -> {
           InlineBlockRows.drop(rows, entry.getDropInlineBlocks(), index);
           yield applied();
@@ -254,6 +258,9 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
   }
 
   private static Outcome createPartition(CreatePartition create, Timestamp time, WriteSet rows) {
+    if (create.getPendingWrites()) {
+      PendingWriteRows.enable(rows, create.getFileSystem());
+    }
     byte[] key = RowKeys.partition(create.getFileSystem(), create.getPartition());
     if (rows.get(key) != null) {
       return applied(); // duplicate entry

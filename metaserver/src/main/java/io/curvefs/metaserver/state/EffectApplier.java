@@ -25,6 +25,7 @@ final class EffectApplier {
   private final InodeEffectApplier inodes;
   private final TrashTable trash;
   private final FileEffectApplier data;
+  private final PendingWriteEffectApplier marks;
   private final VolumeBlockEffectApplier blocks;
   private final VolumeSpaceTable space;
   private final QuotaEffectApplier quotas;
@@ -58,7 +59,8 @@ final class EffectApplier {
     this.space = new VolumeSpaceTable(rows, fileSystem, logIndex);
     ChunkTable chunks = new ChunkTable(rows, fileSystem, table, space, logIndex);
     this.blocks = new VolumeBlockEffectApplier(session, table, space, chunks, time);
-    this.data = new FileEffectApplier(rows, fileSystem, table, blocks, chunks, time);
+    this.marks = new PendingWriteEffectApplier(rows, fileSystem, table);
+    this.data = new FileEffectApplier(rows, fileSystem, table, blocks, chunks, marks, time);
   }
 
   /** Returns the blocks whose allocation bits the effects have cleared. */
@@ -92,6 +94,8 @@ final class EffectApplier {
       case SET_ATTRIBUTES -> data.setAttributes(effect.getSetAttributes());
       case COMMIT_EXTENTS -> data.commit(effect.getCommitExtents());
       case REPLACE_EXTENTS -> data.replace(effect.getReplaceExtents());
+      case MARK_PENDING -> marks.mark(effect.getMarkPending());
+      case DISCARD_PENDING -> marks.discard(effect.getDiscardPending());
       case RESERVE_BLOCKS -> blocks.reserve(effect.getReserveBlocks());
       case COMMIT_BLOCKS -> blocks.commit(effect.getCommitBlocks());
       case RETURN_BLOCKS -> blocks.returnBlocks(effect.getReturnBlocks());

@@ -33,6 +33,7 @@ record FileEffectApplier(
     InodeRowUpdater inodes,
     VolumeBlockEffectApplier blocks,
     ChunkTable chunks,
+    PendingWriteEffectApplier marks,
     Timestamp time) {
   void setAttributes(SetAttributes set) throws StalePlanException {
     Inode.Builder inode = inodes.existing(set.getInode());
@@ -68,7 +69,10 @@ record FileEffectApplier(
     if (set.hasMtime()) {
       inode.setMtime(set.getMtime());
     }
-    JournalCommitWatermarks.raise(inode, set.getStagedList());
+    if (set.hasLength() && set.getLength() == 0) {
+      marks.drop(inode, write -> true);
+    }
+    marks.settle(inode, set.getStagedList());
     inodes.writeResized(inode, lengthBefore);
   }
 
@@ -165,7 +169,8 @@ record FileEffectApplier(
     if (commit.getRepeated() && !inodes.namespace().isSafeToRetry(inode.build(), commit)) {
       throw StalePlanException.conflict("changed since it was sent first");
     }
-    JournalCommitWatermarks.raise(inode, commit.getStagedList());
+    boolean wasMarked = PendingWriteEffectApplier.cover(inode, commit.getStagedList());
+    marks.settle(inode, commit.getStagedList());
     for (ChunkExtents added : commit.getChunksList()) {
       Chunk chunk = chunks.chunk(inode, added.getIndex());
       List<Extent> before = chunk.getExtentsList();
@@ -195,9 +200,13 @@ record FileEffectApplier(
     chunks.collect(inode.getId());
     long lengthBefore = inode.getLength();
     inode.setLength(Math.max(lengthBefore, commit.getLength()));
+    inodes.advanceDataVersion(inode);
+    if (wasMarked) {
+      inodes.writeResized(inode, lengthBefore, inode.getCtime());
+      return;
+    }
     InodeRowUpdater.clearCapability(inode);
     inode.setMtime(commit.hasMtime() ? commit.getMtime() : time);
-    inodes.advanceDataVersion(inode);
     if (commit.hasImportRecord()) {
       inode.getExtrasBuilder().setImported(commit.getImportRecord());
     }

@@ -91,6 +91,11 @@ final class InodeRowUpdater {
    */
   void advanceDataVersion(Inode.Builder inode) {
     inode.setDataVersion(InodeVersionCalculator.next(inode.getDataVersion(), era));
+    markModified(inode);
+  }
+
+  /** Keeps the next import from replacing an imported file. */
+  static void markModified(Inode.Builder inode) {
     if (inode.getExtras().hasImported()) {
       inode.getExtrasBuilder().getImportedBuilder().setModified(true);
     }
@@ -106,7 +111,7 @@ final class InodeRowUpdater {
     writeChanged(inode, inode.getCtime());
   }
 
-  private void writeChanged(Inode.Builder inode, Timestamp ctime) throws StalePlanException {
+  void writeChanged(Inode.Builder inode, Timestamp ctime) throws StalePlanException {
     inode.setCtime(ctime).setVersion(InodeVersionCalculator.next(inode.getVersion(), era));
     if (inode.hasExtras()) {
       countExtras(inode.getId(), inode);
@@ -199,6 +204,7 @@ final class InodeRowUpdater {
         throw StalePlanException.conflict("inode " + inode.getId() + " is there");
       }
       rows.put(key, inode.toByteArray());
+      PendingWriteRows.add(rows, fileSystem, inode);
       QuotaRows.count(rows, fileSystem, inode, 1);
       partition
           .setInodes(partition.getInodes() + 1)
@@ -215,6 +221,7 @@ final class InodeRowUpdater {
       countExtras(id, null);
     }
     rows.delete(RowKeys.inode(fileSystem, id));
+    PendingWriteRows.remove(rows, fileSystem, inode);
     removals++;
     if (mayHaveRows(RowKeys.xattrs(fileSystem, id))) {
       removeXattrs(id);

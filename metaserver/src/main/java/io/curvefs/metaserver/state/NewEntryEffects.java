@@ -10,6 +10,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.InsertEntries;
 import io.curvefs.proto.NewEntry;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.Xattr;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.ImportedFiles;
@@ -87,6 +88,9 @@ record NewEntryEffects(
             .setBorn(era);
     if (given.getType() == FileType.REGULAR) {
       inode.setLength(given.getLength()).setDataVersion(version).setPoolSet(poolSet);
+      for (PendingWrite lost : given.getPendingList()) {
+        inode.addPendingBuilder().mergeFrom(lost).getAgeBuilder().setIndex(inodes.logIndex());
+      }
     } else if (given.getType() == FileType.SYMLINK) {
       inode.setSymlinkTarget(given.getSymlinkTarget()).setLength(given.getSymlinkTarget().size());
     }

@@ -54,6 +54,8 @@ public final class TransactionLocks {
       case SET_ATTRIBUTES,
           COMMIT_EXTENTS,
           REPLACE_EXTENTS,
+          MARK_PENDING,
+          DISCARD_PENDING,
           SET_XATTR,
           REMOVE_XATTR,
           RESERVE_BLOCKS,

@@ -20,6 +20,7 @@ public final class RowKeys {
   private static final byte INLINE_BLOCK = 0x33;
   private static final byte UPLOAD_QUEUE = 0x34;
   private static final byte UPLOAD_QUEUE_START = 0x35;
+  private static final byte PENDING_WRITE = 0x36;
   private static final byte XATTR = 0x40;
   private static final byte FILE_LOCKS = 0x41;
   private static final byte PARTITION = 0x50;
@@ -27,6 +28,7 @@ public final class RowKeys {
   private static final byte QUOTA_USE = 0x52;
   private static final byte RECOUNT = 0x53;
   private static final byte SMALL_WRITES_FENCE = 0x54;
+  private static final byte PENDING_WRITES_ENABLED = 0x55;
   private static final byte GARBAGE = 0x60;
   private static final byte BITMAP = 0x61;
   private static final byte HELD_BLOCK_GROUP = 0x62;
@@ -183,8 +185,28 @@ public final class RowKeys {
         table(INLINE_BLOCK, fileSystem),
         table(UPLOAD_QUEUE, fileSystem),
         table(UPLOAD_QUEUE_START, fileSystem),
+        table(PENDING_WRITE, fileSystem),
+        table(PENDING_WRITES_ENABLED, fileSystem),
         table(RETAINED_SLICE, fileSystem),
         table(RETAINED_BYTES, fileSystem));
+  }
+
+  /** Key that indexes a file by the log index of its oldest pending mark. */
+  public static byte[] pendingWrite(int fileSystem, long age, long inode) {
+    return key(PENDING_WRITE, fileSystem, age, 8).putLong(inode).array();
+  }
+
+  /** Prefix of the files with pending marks of one file system, the oldest first. */
+  public static byte[] pendingWrites(int fileSystem) {
+    return table(PENDING_WRITE, fileSystem);
+  }
+
+  public static long inodeOfPendingWrite(byte[] key) {
+    return ByteBuffer.wrap(key).getLong(1 + 4 + 8);
+  }
+
+  public static byte[] pendingWritesEnabled(int fileSystem) {
+    return table(PENDING_WRITES_ENABLED, fileSystem);
   }
 
   /** Key of the data of a block that is not uploaded yet. */

@@ -16,6 +16,7 @@ import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.FileLockRows;
 import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.state.PendingWriteRows;
 import io.curvefs.metaserver.state.TransactionLocks;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.store.RowKeys;
@@ -196,6 +197,16 @@ public class LocalPlanningContext implements MutationPlanningContext {
             .setTime(group.clockBounds().latestMillis())
             .setPoolSet(volumes == null ? "" : volumes.getPoolSet());
     return (deleter == null ? trashed : trashed.setDeleter(deleter)).build();
+  }
+
+  @Override
+  public boolean mayHavePendingWrites() {
+    return new PendingWriteRows(group.rows(), fileSystem).isEnabled();
+  }
+
+  @Override
+  public long serverMillis() {
+    return group.clockBounds().latestMillis();
   }
 
   @Override

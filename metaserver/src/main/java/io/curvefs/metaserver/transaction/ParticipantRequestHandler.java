@@ -60,6 +60,9 @@ public final class ParticipantRequestHandler {
           propose(group, leadership, entry.setCreatePartition(request.getCreatePartition()));
       case FENCE_SMALL_WRITES ->
           propose(group, leadership, entry.setFenceSmallWrites(request.getFenceSmallWrites()));
+      case ENABLE_PENDING_WRITES ->
+          propose(
+              group, leadership, entry.setEnablePendingWrites(request.getEnablePendingWrites()));
       case DROP_FILE_SYSTEM ->
           propose(group, leadership, entry.setDropFileSystem(request.getDropFileSystem()))
               .thenCompose(

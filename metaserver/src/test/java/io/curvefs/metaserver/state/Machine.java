@@ -199,6 +199,16 @@ final class Machine {
   /** Sees everything, as if all partitions were in one group. */
   private final class All implements MutationPlanningContext {
     @Override
+    public boolean mayHavePendingWrites() {
+      return true;
+    }
+
+    @Override
+    public long serverMillis() {
+      return 0;
+    }
+
+    @Override
     public Inode inode(InodeId id) {
       return namespace().inode(id);
     }

@@ -32,7 +32,9 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.CommitBlocks;
 import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.DiscardPending;
 import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.MarkPending;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Promise;
 import io.curvefs.proto.PunchHole;
@@ -575,6 +577,33 @@ public final class NamespaceClient implements FileAttributeCache {
     }
     MutateRequest.Builder request = with(attributes, commit.getChanged()).setCommit(commit);
     return ownChunks.commit(commit, () -> changes.change(new InodeId(commit.getInode()), request));
+  }
+
+  /**
+   * Sets a pending mark. Requires {@code PendingWriteClient.isAvailable}.
+   *
+   * @param attributes as for a commit
+   * @return null if the mark was refused, so that the caller must commit the blocks instead
+   */
+  public @Nullable Attributes markPending(MarkPending.Builder mark, SetAttributes attributes)
+      throws ErrorCodeException {
+    MutateRequest.Builder request = with(attributes, mark.getChanged()).setMarkPending(mark);
+    try {
+      return inodeCache.putMutated(changes.change(new InodeId(mark.getInode()), request));
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.WRONG_STATE) {
+        throw e;
+      }
+      return null;
+    }
+  }
+
+  /** Gives up the pending data of these writers. The file keeps its committed content. */
+  public Attributes discardPending(InodeId file, Collection<Long> writers)
+      throws ErrorCodeException {
+    DiscardPending.Builder discard =
+        DiscardPending.newBuilder().setInode(file.value()).addAllWriters(writers);
+    return inodeCache.putMutated(changes.change(file, mutation().setDiscardPending(discard)));
   }
 
   /**

@@ -74,6 +74,7 @@ public final class MetaClient implements AutoCloseable {
   private final MutationSender mutations;
   private final OpenFileClient opens;
   private final MappedFileClient mappedFiles;
+  private final PendingWriteClient pendingWrites;
   private final InheritedMutations inheritedMutations;
   private final InheritedLocks inheritedLocks = new InheritedLocks();
   private final LockReclaimer reclaimer;
@@ -153,6 +154,7 @@ public final class MetaClient implements AutoCloseable {
     this.opens =
         new OpenFileClient(routes, sessions, openFiles, reporter, reads, mutations, this::use);
     this.mappedFiles = new MappedFileClient(this, routes);
+    this.pendingWrites = new PendingWriteClient(this, sessions);
     this.space = new BlockReservationClient(this, openFiles, sessions);
     this.views = new ViewConnection(rpc, leaders, routes, timer);
     this.settings = new SettingsWatcher(leaders, this::watchRequest, this::applySettings, timer);
@@ -448,6 +450,10 @@ public final class MetaClient implements AutoCloseable {
 
   public MappedFileClient mappedFiles() {
     return mappedFiles;
+  }
+
+  public PendingWriteClient pendingWrites() {
+    return pendingWrites;
   }
 
   /** Returns the client for the space requests of mounts that use volumes. */

@@ -90,7 +90,7 @@ public final class MetadataReader {
 
   public CompletableFuture<ReadReply> send(
       RaftGroupId group, ReadRequest.Builder request, int session, Deadline deadline) {
-    request.setTarget(routes.target(group, session));
+    request.setTarget(routes.target(group, session)).setKnowsPending(true);
     return requests.send(
         request.getKindCase(),
         () -> leaders.call(group, RpcMethod.READ, request.build(), ReadReply.class, deadline));

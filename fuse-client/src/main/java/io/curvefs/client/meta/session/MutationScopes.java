@@ -22,6 +22,8 @@ public final class MutationScopes {
           KindCase.CREATE_BATCH,
           KindCase.SET_ATTRIBUTES,
           KindCase.COMMIT,
+          KindCase.MARK_PENDING,
+          KindCase.DISCARD_PENDING,
           KindCase.COMMIT_BLOCKS,
           KindCase.SET_XATTR,
           KindCase.REMOVE_XATTR,

@@ -362,7 +362,7 @@ public final class MutationSender {
       } else if (request.hasCommitBlocks() && owner != null) {
         // the writer determines the outcome by inspecting the file
         throw new ErrorCodeException(ErrorCode.TIMED_OUT);
-      } else if (!request.hasCommitBlocks() && !request.hasSetLock()) {
+      } else if (!request.hasCommitBlocks() && !request.hasSetLock() && !request.hasMarkPending()) {
         throw new ErrorCodeException(
             ErrorCode.EIO,
             "the session expired during a change of inode %s, and the metaservers cannot tell whether it was applied"

@@ -13,6 +13,7 @@ import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.HeartbeatRequest;
+import io.curvefs.proto.HeldJournal;
 import io.curvefs.proto.JobLoadReport;
 import io.curvefs.proto.MountWorker;
 import io.curvefs.proto.OpenSessionRequest;
@@ -87,6 +88,8 @@ public final class SessionKeeper implements AutoCloseable {
   private volatile LongSupplier stagedBytes = () -> 0;
   private volatile Supplier<JobLoadReport> jobLoads = JobLoadReport::getDefaultInstance;
   private final SiteReadReporter siteReads = new SiteReadReporter();
+  private volatile @Nullable Supplier<HeldJournal> journal;
+  private volatile boolean isJournalReported;
 
   /** The {@link Scheduler#bootNanos} time at which a session was last opened or renewed. */
   private volatile long renewedAt;
@@ -210,7 +213,7 @@ public final class SessionKeeper implements AutoCloseable {
     thread.scheduleWithFixedDelay(this::heartbeat, period, period, TimeUnit.MILLISECONDS);
   }
 
-  private void refreshRouting(Deadline deadline) throws ErrorCodeException {
+  void refreshRouting(Deadline deadline) throws ErrorCodeException {
     long before;
     synchronized (refreshing) {
       before = refreshes;
@@ -284,7 +287,7 @@ public final class SessionKeeper implements AutoCloseable {
 
   private ClientSession register(Deadline deadline) throws ErrorCodeException {
     long sentAt = scheduler.bootNanos();
-    CoordinateReply reply = openSession(deadline);
+    CoordinateReply reply = openSession(journal, deadline);
     saved.set(SESSION_ID, reply.getSession());
     if (reply.getRoutingEpoch() != routes.epoch()) {
       refreshRouting(deadline); // a change of settings does not wait for a session that opens later
@@ -293,16 +296,18 @@ public final class SessionKeeper implements AutoCloseable {
         new SessionId(reply.getSession()), Duration.ofMillis(reply.getLeaseMillis()), sentAt);
   }
 
-  private CoordinateReply openSession(Deadline deadline) throws ErrorCodeException {
-    return callCoordinator(
-        CoordinateRequest.newBuilder()
-            .setOpenSession(
-                OpenSessionRequest.newBuilder()
-                    .setFileSystem(fileSystem)
-                    .setUuid(routes.fileSystem().getUuid())
-                    .setInlineBlocks(true)
-                    .setSession(description)),
-        deadline);
+  private CoordinateReply openSession(@Nullable Supplier<HeldJournal> held, Deadline deadline)
+      throws ErrorCodeException {
+    OpenSessionRequest.Builder open =
+        OpenSessionRequest.newBuilder()
+            .setFileSystem(fileSystem)
+            .setUuid(routes.fileSystem().getUuid())
+            .setInlineBlocks(true)
+            .setSession(description);
+    if (held != null) {
+      open.setJournal(held.get());
+    }
+    return callCoordinator(CoordinateRequest.newBuilder().setOpenSession(open), deadline);
   }
 
   /**
@@ -316,7 +321,7 @@ public final class SessionKeeper implements AutoCloseable {
       if (known != null && known.cycle == cycle) {
         return known.id;
       }
-      SessionId id = new SessionId(openSession(deadline).getSession());
+      SessionId id = new SessionId(openSession(null, deadline).getSession());
       if (sliceSession.compareAndSet(known, new SliceSession(cycle, id))) {
         log.info("session {} provides this mount's next slice ids", id);
         return id;
@@ -434,6 +439,21 @@ public final class SessionKeeper implements AutoCloseable {
     stagedBytes = bytes;
   }
 
+  /** Reports a journal in a heartbeat now, and in all later ones. */
+  void reportJournal(Supplier<HeldJournal> held, Deadline deadline) throws ErrorCodeException {
+    journal = held;
+    sendHeartbeat(current(deadline).id, deadline);
+  }
+
+  /** Whether the coordinator has acknowledged the journal of this worker. */
+  boolean isJournalReported() {
+    return isJournalReported;
+  }
+
+  Session description() {
+    return description;
+  }
+
   void reportJobLoads(Supplier<JobLoadReport> loads) {
     jobLoads = loads;
   }
@@ -531,27 +551,34 @@ public final class SessionKeeper implements AutoCloseable {
   private CoordinateReply sendHeartbeat(SessionId id, SiteReads reads, Deadline deadline)
       throws ErrorCodeException {
     boolean isMain = id.value() == saved.get(SESSION_ID);
-    return callCoordinator(
-        CoordinateRequest.newBuilder()
-            .setHeartbeat(
-                HeartbeatRequest.newBuilder()
-                    .setSession(id.value())
-                    .setRoutingEpoch(routes.epoch())
-                    .setStagedBytes(isMain ? stagedBytes.getAsLong() : 0)
-                    .setJobLoads(isMain ? jobLoads.get() : JobLoadReport.getDefaultInstance())
-                    .setSiteReads(reads)
-                    .setWorker(
-                        MountWorker.newBuilder()
-                            .setHost(description.getHost())
-                            .setPid(description.getPid())
-                            .setVersion(description.getVersion())
-                            .setCsiVolume(description.getCsiVolume())
-                            .setSite(description.getSite())
-                            .setInlineBlocks(true)
-                            .setWatchesSettings(isMain)
-                            .setCrashes(state.crashes())
-                            .setUpgrades(state.upgrades()))),
-        deadline);
+    HeartbeatRequest.Builder heartbeat =
+        HeartbeatRequest.newBuilder()
+            .setSession(id.value())
+            .setRoutingEpoch(routes.epoch())
+            .setStagedBytes(isMain ? stagedBytes.getAsLong() : 0)
+            .setJobLoads(isMain ? jobLoads.get() : JobLoadReport.getDefaultInstance())
+            .setSiteReads(reads)
+            .setWorker(
+                MountWorker.newBuilder()
+                    .setHost(description.getHost())
+                    .setPid(description.getPid())
+                    .setVersion(description.getVersion())
+                    .setCsiVolume(description.getCsiVolume())
+                    .setSite(description.getSite())
+                    .setInlineBlocks(true)
+                    .setWatchesSettings(isMain)
+                    .setCrashes(state.crashes())
+                    .setUpgrades(state.upgrades()));
+    Supplier<HeldJournal> held = journal;
+    if (isMain && held != null) {
+      heartbeat.setJournal(held.get());
+    }
+    CoordinateReply reply =
+        callCoordinator(CoordinateRequest.newBuilder().setHeartbeat(heartbeat), deadline);
+    if (heartbeat.hasJournal()) {
+      isJournalReported = true;
+    }
+    return reply;
   }
 
   private CoordinateReply callCoordinator(CoordinateRequest.Builder request, Deadline deadline)

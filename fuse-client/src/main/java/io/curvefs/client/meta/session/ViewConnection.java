@@ -65,6 +65,7 @@ public final class ViewConnection {
         ReadRequest.newBuilder()
             .setTarget(routes.target(new RaftGroupId(group.getGroup()), 0))
             .setView(read)
+            .setKnowsPending(true)
             .build();
     return rpc.call(
         LeaderClient.address(group.getServer()), RpcMethod.READ, request, ReadReply.class, timeout);

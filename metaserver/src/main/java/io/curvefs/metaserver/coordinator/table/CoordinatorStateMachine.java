@@ -6,6 +6,7 @@ import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.AdvanceWriteBack;
 import io.curvefs.proto.Cluster;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
@@ -81,6 +82,7 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       case PUT_VOLUMES -> VolumeEntryApplier.put(change.getPutVolumes(), tables, rows);
       case CHANGE_HOLDS -> outcome(HoldTable.apply(change.getChangeHolds(), entry::getTime, rows));
       case SET_TRASH -> setTrash(change.getSetTrash(), tables, rows);
+      case ADVANCE_WRITE_BACK -> advanceWriteBack(change.getAdvanceWriteBack(), tables, rows);
       case SET_SMALL_WRITES -> SmallWritesChanges.set(change.getSetSmallWrites(), tables, rows);
       case ADVANCE_SMALL_WRITES ->
           SmallWritesChanges.advance(change.getAdvanceSmallWrites(), tables, rows);
@@ -212,6 +214,19 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
     }
     put(rows, fileSystem.toBuilder().setTrashSeconds(set.getSeconds()));
+    return done(fileSystem.getId());
+  }
+
+  private static CoordinatorOutcome advanceWriteBack(
+      AdvanceWriteBack advance, CoordinatorTables tables, WriteSet rows) {
+    FileSystem fileSystem = tables.fileSystem(advance.getFileSystem());
+    if (fileSystem == null) {
+      return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
+    }
+    if (fileSystem.getWriteBackValue() < advance.getStateValue()) {
+      put(rows, fileSystem.toBuilder().setWriteBack(advance.getState()));
+      nextEpoch(tables, rows);
+    }
     return done(fileSystem.getId());
   }
 

@@ -62,8 +62,11 @@ public final class ServerFeatures {
   /** Servers support the features of format version 8; see {@link FormatVersionGate}. */
   public static final int FORMAT_8 = 16;
 
+  /** Servers support the features of format version 9; see {@link FormatVersionGate}. */
+  public static final int FORMAT_9 = 17;
+
   /** The feature level of this version. */
-  public static final int CURRENT = FORMAT_8;
+  public static final int CURRENT = FORMAT_9;
 
   private ServerFeatures() {}
 }

@@ -1,0 +1,138 @@
+package io.curvefs.metaserver.state;
+
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.proto.DiscardPending;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.MarkPending;
+import io.curvefs.proto.PendingAge;
+import io.curvefs.proto.PendingWrite;
+import io.curvefs.proto.StagedBlocks;
+import io.curvefs.slice.PendingWrites;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Predicate;
+
+/**
+ * Sets and ends pending marks, together with their index.
+ *
+ * <p>Invariants: a mark's sequence is above its writer's watermark, and its age is no later than
+ * the entry that first covered any of its uncommitted blocks.
+ */
+record PendingWriteEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater inodes) {
+  void mark(MarkPending mark) throws StalePlanException {
+    Inode.Builder inode = inodes.existing(mark.getInode());
+    PendingWrite write = mark.getWrite();
+    if (write.getSequence() <= PendingWrites.watermark(inode, write.getWriter())) {
+      return;
+    }
+    PendingAge now = write.getAge().toBuilder().setIndex(inodes.logIndex()).build();
+    List<PendingWrite> marks = new ArrayList<>(inode.getPendingList());
+    int at = marks.stream().map(PendingWrite::getWriter).toList().indexOf(write.getWriter());
+    if (at < 0) {
+      if (marks.size() == PendingWrites.MAX) {
+        throw StalePlanException.conflict("too many pending marks");
+      }
+      marks.add(write.toBuilder().setAge(now).build());
+    } else if (write.getSequence() > marks.get(at).getSequence()) {
+      marks.set(at, advanced(marks.get(at), write, now));
+    } else {
+      return;
+    }
+    replace(inode, marks);
+    InodeRowUpdater.clearCapability(inode);
+    InodeRowUpdater.markModified(inode);
+    inode.setMtime(mark.hasMtime() ? mark.getMtime() : inodes.time());
+    inodes.writeChanged(
+        inode,
+        mark.hasChanged()
+            ? InodeRowUpdater.later(inode.getCtime(), mark.getChanged())
+            : inodes.time());
+  }
+
+  private static PendingWrite advanced(PendingWrite before, PendingWrite write, PendingAge now) {
+    boolean hasNext = before.getNextAfter() != 0;
+    return write.toBuilder()
+        .setAge(before.getAge())
+        .setNextAfter(hasNext ? before.getNextAfter() : before.getSequence())
+        .setNextAge(hasNext ? before.getNextAge() : now)
+        .build();
+  }
+
+  void discard(DiscardPending discard) throws StalePlanException {
+    Inode.Builder inode = inodes.existing(discard.getInode());
+    int before = inode.getPendingCount();
+    drop(inode, write -> discard.getWritersList().contains(write.getWriter()));
+    if (inode.getPendingCount() < before) {
+      inodes.advanceDataVersion(inode);
+      inodes.writeChanged(inode);
+    }
+  }
+
+  /** Ends marks, so that their blocks are never committed. The caller must write the row. */
+  void drop(Inode.Builder inode, Predicate<PendingWrite> which) {
+    List<PendingWrite> dropped = inode.getPendingList().stream().filter(which).toList();
+    if (dropped.isEmpty()) {
+      return;
+    }
+    replace(inode, inode.getPendingList().stream().filter(which.negate()).toList());
+    JournalCommitWatermarks.raise(
+        inode,
+        dropped.stream()
+            .filter(write -> write.getWriter() != 0)
+            .map(
+                write ->
+                    StagedBlocks.newBuilder()
+                        .setWriter(write.getWriter())
+                        .setLast(write.getSequence())
+                        .build())
+            .toList());
+  }
+
+  /** Whether marks cover all these blocks, so that the file already has their times. */
+  static boolean cover(Inode.Builder inode, List<StagedBlocks> staged) {
+    return !staged.isEmpty()
+        && staged.stream()
+            .allMatch(
+                blocks ->
+                    inode.getPendingList().stream()
+                        .anyMatch(
+                            write ->
+                                write.getWriter() == blocks.getWriter()
+                                    && write.getSequence() >= blocks.getLast()));
+  }
+
+  /**
+   * Raises the watermarks over blocks that are committed or dropped, and ends or ages the marks
+   * that they reach. The caller must write the row.
+   */
+  void settle(Inode.Builder inode, List<StagedBlocks> staged) {
+    if (inode.getPendingCount() > 0) {
+      List<PendingWrite> left = new ArrayList<>();
+      for (PendingWrite write : inode.getPendingList()) {
+        long done =
+            staged.stream()
+                .filter(blocks -> blocks.getWriter() == write.getWriter())
+                .mapToLong(StagedBlocks::getLast)
+                .max()
+                .orElse(0);
+        if (done < write.getSequence()) {
+          left.add(aged(write, done));
+        }
+      }
+      replace(inode, left);
+    }
+    JournalCommitWatermarks.raise(inode, staged);
+  }
+
+  private static PendingWrite aged(PendingWrite write, long done) {
+    return write.getNextAfter() == 0 || done < write.getNextAfter()
+        ? write
+        : write.toBuilder().setAge(write.getNextAge()).clearNextAfter().clearNextAge().build();
+  }
+
+  private void replace(Inode.Builder inode, List<PendingWrite> marks) {
+    PendingWriteRows.remove(rows, fileSystem, inode);
+    inode.clearPending().addAllPending(marks);
+    PendingWriteRows.add(rows, fileSystem, inode);
+  }
+}

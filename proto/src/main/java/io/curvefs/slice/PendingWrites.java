@@ -1,0 +1,101 @@
+package io.curvefs.slice;
+
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeOrBuilder;
+import io.curvefs.proto.JournalMark;
+import io.curvefs.proto.PendingWrite;
+import java.util.Comparator;
+import java.util.List;
+
+/**
+ * Pure functions on the pending marks of a file. A mark says that a write-back journal has
+ * acknowledged data that the file's committed length and extents do not include yet.
+ */
+public final class PendingWrites {
+  /** The most marks that a file can have. */
+  public static final int MAX = 4;
+
+  private PendingWrites() {}
+
+  /** Returns the length that {@code stat} shows. */
+  public static long visibleLength(InodeOrBuilder inode) {
+    long length = inode.getLength();
+    for (int i = 0; i < inode.getPendingCount(); i++) {
+      length = Math.max(length, inode.getPending(i).getLength());
+    }
+    return length;
+  }
+
+  /** Returns the blocks that a reader who has seen this inode must wait for. */
+  public static List<JournalMark> marks(InodeOrBuilder inode) {
+    return inode.getPendingList().stream()
+        .map(
+            write ->
+                JournalMark.newBuilder()
+                    .setWriter(write.getWriter())
+                    .setSequence(write.getSequence())
+                    .build())
+        .toList();
+  }
+
+  /**
+   * Returns the file's marks that a reader still waits for. Data that was acknowledged after the
+   * reader began does not count, so a busy writer cannot starve it.
+   *
+   * @param awaited the {@link #marks} of the file when the reader began
+   */
+  public static List<PendingWrite> outstanding(InodeOrBuilder inode, List<JournalMark> awaited) {
+    return inode.getPendingList().stream()
+        .filter(
+            write ->
+                awaited.stream()
+                    .anyMatch(
+                        mark ->
+                            mark.getWriter() == write.getWriter()
+                                && mark.getSequence() > watermark(inode, write.getWriter())))
+        .toList();
+  }
+
+  /** Returns the sequence up to which a writer's blocks are committed or dropped; 0 if unknown. */
+  public static long watermark(InodeOrBuilder inode, long writer) {
+    for (JournalMark mark : inode.getJournalMarksList()) {
+      if (mark.getWriter() == writer) {
+        return mark.getSequence();
+      }
+    }
+    return 0;
+  }
+
+  /** Returns the oldest mark of a file that has one. */
+  public static PendingWrite oldest(InodeOrBuilder inode) {
+    return inode.getPendingList().stream()
+        .min(Comparator.comparingLong(write -> write.getAge().getIndex()))
+        .orElseThrow();
+  }
+
+  /**
+   * Returns the file for a copy under another inode id, which no journal can complete: its marks
+   * become one that is lost for good.
+   */
+  public static Inode withLostMark(Inode inode) {
+    if (inode.getPendingCount() == 0) {
+      return inode;
+    }
+    PendingWrite oldest = oldest(inode);
+    return inode.toBuilder()
+        .clearPending()
+        .addPending(
+            PendingWrite.newBuilder()
+                .setSequence(1)
+                .setLength(visibleLength(inode))
+                .setHost(oldest.getHost())
+                .setMountPoint(oldest.getMountPoint())
+                .setAge(oldest.getAge()))
+        .build();
+  }
+
+  /** Returns the mount that set a mark, for messages. */
+  public static String location(PendingWrite write) {
+    return write.getHost() + ":" + write.getMountPoint();
+  }
+}
