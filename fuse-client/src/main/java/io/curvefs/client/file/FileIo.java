@@ -90,24 +90,6 @@ public interface FileIo extends FileAttributeView {
    */
   void flush() throws IOException;
 
-  /**
-   * Returns the current position in the file's sequence of writes. A handle records it before its
-   * first write, for {@link #flushOnClose}.
-   */
-  default long writeSequence() {
-    return 0;
-  }
-
-  /**
-   * Completes close(2) after writes: does a {@link #flush}, and ensures that other mounts do not
-   * see only part of the writes.
-   *
-   * @param since the {@link #writeSequence} before the first of them
-   */
-  default void flushOnClose(long since) throws IOException {
-    flush();
-  }
-
   /** Returns once all written data is committed and visible to other mounts. */
   void drain() throws IOException;
 
@@ -143,12 +125,6 @@ public interface FileIo extends FileAttributeView {
   default boolean isInBucket() {
     return false;
   }
-
-  /**
-   * Signals that the file is about to grow without a write. Other mounts see zeros there until it
-   * is written.
-   */
-  default void beforeExtend() {}
 
   /**
    * Signals that the data was changed other than by a write, such as by a truncate or another

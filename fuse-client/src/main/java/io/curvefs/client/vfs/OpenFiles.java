@@ -147,17 +147,7 @@ final class OpenFiles {
     private final AtomicBoolean used = new AtomicBoolean();
     private final AtomicBoolean read = new AtomicBoolean();
 
-    /**
-     * The file's {@link FileIo#writeSequence} at this handle's first write; negative if it has not
-     * written.
-     */
-    private final AtomicLong writesSince = new AtomicLong(-1);
-
-    /**
-     * Whether the handle was written since its last close(2); other processes may hold duplicate
-     * descriptors.
-     */
-    private final AtomicBoolean written = new AtomicBoolean();
+    private volatile boolean hasWritten;
 
     /** The file's {@link FileIo#failures} at the open. */
     private final long failuresAtOpen;
@@ -193,10 +183,7 @@ final class OpenFiles {
       this.saved = saved;
       this.inheritsLoss = saved.hasLostData();
       used.set(true);
-      if (saved.hasWritten()) {
-        writesSince.set(0); // other mounts may already see a part of its writes
-        written.set(true);
-      }
+      this.hasWritten = saved.hasWritten();
     }
 
     /** Whether a program has opened the handle for writing. */
@@ -315,11 +302,11 @@ final class OpenFiles {
       if (refusesWrites) {
         throw new ErrorCodeException(ErrorCode.EROFS, "the mount is shutting down");
       }
-      if (writesSince.get() < 0) {
+      if (!hasWritten) {
         if (saved != null) {
           saved.markWritten();
         }
-        writesSince.compareAndSet(-1, data.writeSequence());
+        hasWritten = true;
         file.writers.add(this);
       }
       DirtyFileRecord dirty = file.dirty;
@@ -333,7 +320,6 @@ final class OpenFiles {
         file.writing.readLock().unlock();
       }
       closeFailed = false;
-      written.set(true); // after the write: a duplicate descriptor may have been closed meanwhile
       if (refusesWrites) {
         flush(); // the final flush may have missed this write
       }
@@ -356,13 +342,11 @@ final class OpenFiles {
       }
       TierTrace.current().served(ServiceTier.WRITES, 0);
       file.mappedWrites.onDescriptorClosed();
-      boolean wrote = written.getAndSet(false);
       try {
-        flush(wrote ? () -> data.flushOnClose(writesSince.get()) : data::flush);
+        flush(data::flush);
         closeFailed = false;
       } catch (IOException e) {
         closeFailed = true;
-        written.compareAndSet(false, wrote);
         throw e;
       }
     }

@@ -128,9 +128,6 @@ public final class SparseFileOperations {
     file.drain();
     boolean lengthens =
         kind == Promise.Kind.LENGTHEN && end > namespace.lastKnown(file.inode()).length();
-    if (lengthens) {
-      file.beforeExtend();
-    }
     Attributes after =
         namespace.preallocate(
             Promise.newBuilder()

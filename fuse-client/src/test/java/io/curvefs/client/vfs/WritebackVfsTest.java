@@ -9,7 +9,6 @@ import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.id.InodeId;
-import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.testing.TestSeed;
@@ -29,8 +28,6 @@ import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.RepetitionInfo;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 
 /** What programs and other mounts see of files in the journal, and what holds writers up. */
 class WritebackVfsTest extends WritebackFixture {
@@ -130,67 +127,6 @@ class WritebackVfsTest extends WritebackFixture {
       assertThat(other.namespace.freshAttributes(file).mode()).isEqualTo(0644);
     }
     assertThat(mount.requests("SET_ATTRIBUTES")).isLessThanOrEqualTo(20);
-  }
-
-  @Test
-  void others_see_nothing_of_a_closed_file_before_all_of_it_is_uploaded() throws Exception {
-    mount.close();
-    mount = mounted(false, MetaOptions.DEFAULTS, Duration.ZERO); // all that waits is late
-    int blocks = 20;
-    objects.hold(Operation.PUT);
-    objects.failNth(Operation.PUT, blocks, ObjectStoreException.Kind.UNREACHABLE);
-    OpenResult opened =
-        mount.vfs.handles().createOpen(CALLER, mount.vfs.root(), name("file"), 0644);
-    InodeId file = mount.vfs.handles().inodeOf(opened.handle());
-    for (int block = 0; block < blocks; block++) {
-      mount
-          .vfs
-          .writes()
-          .write(opened.handle(), (long) block << 22, ByteBuffer.wrap(random(block, 1000)));
-    }
-    mount.vfs.writes().flushOnClose(opened.handle());
-    mount.vfs.handles().release(opened.handle());
-    awaitThat("all are on their way", () -> objects.held(Operation.PUT) == blocks);
-    shut(); // for those that are tried again
-    objects.release(Operation.PUT);
-    awaitThat("one has failed twice", () -> staged().failures() > 1);
-    assertThat(read(other, file)).isEmpty();
-    awaitUploaded();
-    assertThat(read(other, file)).isEqualTo(read(mount, file));
-    assertThat(other.vfs.attributes().get(file).length()).isEqualTo(((blocks - 1L) << 22) + 1000);
-  }
-
-  @ParameterizedTest
-  @ValueSource(booleans = {false, true})
-  void who_closes_a_file_that_others_see_with_zeros_waits_for_its_upload(boolean isAllocated)
-      throws Exception {
-    byte[] content = random(1, 9_000_000);
-    OpenResult opened =
-        mount.vfs.handles().createOpen(CALLER, mount.vfs.root(), name("file"), 0644);
-    InodeId file = mount.vfs.handles().inodeOf(opened.handle());
-    if (isAllocated) {
-      mount.vfs.space().allocate(opened.handle(), 0, content.length, false);
-    } else {
-      mount.vfs.attributes().set(set(file).setLength(content.length));
-    }
-    objects.hold(Operation.PUT);
-    mount.vfs.writes().write(opened.handle(), 0, ByteBuffer.wrap(content));
-    FutureTask<Void> close =
-        new FutureTask<>(
-            () -> {
-              mount.vfs.writes().flushOnClose(opened.handle());
-              return null;
-            });
-    Thread closing = new Thread(close);
-    closing.start();
-    // Until then, the close waits for the journal.
-    awaitThat("the uploads of all blocks", () -> objects.held(Operation.PUT) == 3);
-    awaitThat("the close to wait", () -> close.isDone() || waitsForPendingBlocks(closing));
-    assertThat(close.isDone()).as("closed before it was uploaded").isFalse();
-    objects.release(Operation.PUT);
-    close.get(LONG.toSeconds(), TimeUnit.SECONDS);
-    assertThat(read(other, file)).isEqualTo(content);
-    mount.vfs.handles().release(opened.handle());
   }
 
   @Test

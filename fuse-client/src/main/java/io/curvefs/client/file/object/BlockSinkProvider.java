@@ -12,7 +12,7 @@ public interface BlockSinkProvider extends UploadBacklog, AutoCloseable {
   SinkProviderFactory BUCKET =
       (store, timer, drained) ->
           (inode, chunks, state) ->
-              new BlockUploader(store, inode, chunks, state, CommitPolicy.WRITE_THROUGH);
+              new BlockUploader(store, inode, chunks, state, JournalCommitListener.NONE);
 
   /** Opens the provider when the mount starts. */
   @FunctionalInterface

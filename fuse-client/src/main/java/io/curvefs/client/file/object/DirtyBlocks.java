@@ -1,9 +1,17 @@
 package io.curvefs.client.file.object;
 
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.page.BufferPage;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.DirtyRanges;
+import io.curvefs.client.file.PageChanges;
+import io.curvefs.id.SliceId;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.ChunkLayout;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
+import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
@@ -11,8 +19,14 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /** The unsealed write buffers of one file, by block number. Guarded by the file's lock. */
-public final class DirtyBlocks {
+final class DirtyBlocks {
   private final TreeMap<Long, DirtyBlock> windows = new TreeMap<>();
+
+  /** The slice that the next block may continue; null if there is none. */
+  private @Nullable OpenSlice openSlice;
+
+  /** A slice that so far has only full blocks, the last of which ends at {@code fileEnd}. */
+  private record OpenSlice(SliceId id, int length, long fileEnd) {}
 
   /**
    * A copy of dirty data.
@@ -21,17 +35,40 @@ public final class DirtyBlocks {
    */
   record DirtyDataCopy(int offset, ByteBuffer bytes) {}
 
-  public boolean isEmpty() {
+  boolean isEmpty() {
     return windows.isEmpty();
   }
 
-  /** Returns the dirty block with this number, creating it if necessary. */
-  DirtyBlock getOrCreate(long number) {
-    return windows.computeIfAbsent(number, n -> new DirtyBlock());
+  int count() {
+    return windows.size();
   }
 
-  @Nullable DirtyBlock find(long number) {
-    return windows.get(number);
+  long bytes() {
+    return windows.values().stream().mapToLong(DirtyBlock::dirtyBytes).sum();
+  }
+
+  /** Copies data into the blocks, and returns the numbers of those to upload now, in order. */
+  List<Long> put(
+      long offset,
+      ByteBuffer src,
+      int length,
+      @Nullable PageChanges changes,
+      Deque<BufferPage> pages) {
+    List<Long> due = new ArrayList<>();
+    long end = offset + length;
+    for (long at = offset; at < end; ) {
+      long number = at / DirtyBlock.BYTES;
+      int within = (int) (at % DirtyBlock.BYTES);
+      int count = (int) Math.min(end - at, DirtyBlock.BYTES - within);
+      DirtyBlock window = windows.computeIfAbsent(number, n -> new DirtyBlock());
+      window.trackChanges(at, count, changes);
+      window.put(within, src, count, pages);
+      if (window.isReady()) {
+        due.addAll(leadingUpTo(number));
+      }
+      at += count;
+    }
+    return due;
   }
 
   /** Returns the numbers of all dirty blocks, in order. */
@@ -43,7 +80,7 @@ public final class DirtyBlocks {
    * Returns a block's number, preceded by those of the adjacent dirty blocks that a sequential
    * writer left before it. Committing the block without them would leave a hole in the file.
    */
-  List<Long> leadingUpTo(long number) {
+  private List<Long> leadingUpTo(long number) {
     long first = number;
     while (isWrittenToItsEnd(windows.get(first - 1))) {
       first--;
@@ -55,8 +92,53 @@ public final class DirtyBlocks {
     return window != null && !window.written(DirtyBlock.BYTES - 1, DirtyBlock.BYTES).isEmpty();
   }
 
-  void remove(long number) {
-    windows.remove(number);
+  /** Turns a dirty block into a sealed one. Returns null if it no longer exists. */
+  @Nullable PendingBlock seal(long number, SliceId fresh, boolean inline, Timestamp changed) {
+    DirtyBlock window = windows.remove(number);
+    if (window == null) {
+      return null;
+    }
+    long windowStart = number * DirtyBlock.BYTES;
+    List<DirtyRanges.DirtyRange> ranges = window.ranges();
+    int length = window.dirtyBytes();
+    long fileEnd = windowStart + ranges.get(ranges.size() - 1).to();
+    OpenSlice continued = window.isDense() && !inline ? sliceEndingAt(windowStart) : null;
+    SliceId slice = continued != null ? continued.id() : fresh;
+    int sliceOffset = continued != null ? continued.length() : 0;
+    int sliceLength = sliceOffset + length;
+    openSlice = window.isFull() ? new OpenSlice(slice, sliceLength, fileEnd) : null;
+
+    List<Extent> extents = new ArrayList<>();
+    int at = sliceOffset;
+    for (DirtyRanges.DirtyRange range : ranges) {
+      extents.add(
+          Extent.newBuilder()
+              .setChunkOffset(ChunkLayout.chunkOffset(windowStart) + range.from())
+              .setLength(range.length())
+              .setSlice(slice.value())
+              .setSliceOffset(at)
+              .setSliceLength(sliceLength)
+              .build());
+      at += range.length();
+    }
+    SliceBlockId id =
+        new SliceBlockId(slice.value(), sliceOffset / ChunkLayout.BLOCK_BYTES, length);
+    return PendingBlock.sealed(
+        id, ChunkLayout.chunkIndex(windowStart), extents, fileEnd, changed, window, inline);
+  }
+
+  /** Returns the slice that a block at this file offset would continue, within the same chunk. */
+  private @Nullable OpenSlice sliceEndingAt(long fileOffset) {
+    return openSlice != null
+            && openSlice.fileEnd() == fileOffset
+            && ChunkLayout.chunkOffset(fileOffset) != 0
+        ? openSlice
+        : null;
+  }
+
+  /** Makes the next block start a new slice. */
+  void closeSlice() {
+    openSlice = null;
   }
 
   /** Drops all dirty data and releases its pages. */
@@ -65,10 +147,11 @@ public final class DirtyBlocks {
       buffer.release(window.pages());
     }
     windows.clear();
+    closeSlice();
   }
 
   /** Returns the file offset where the dirty data ends; 0 if there is none. */
-  public long end() {
+  long end() {
     Map.Entry<Long, DirtyBlock> last = windows.lastEntry();
     if (last == null) {
       return 0;
@@ -82,7 +165,7 @@ public final class DirtyBlocks {
   }
 
   /** Returns copies of the dirty data in a range. */
-  public List<DirtyDataCopy> copy(long offset, int length) {
+  List<DirtyDataCopy> copy(long offset, int length) {
     List<DirtyDataCopy> found = new ArrayList<>();
     long end = offset + length;
     for (Map.Entry<Long, DirtyBlock> entry : within(offset, end).entrySet()) {

@@ -166,24 +166,14 @@ public final class ObjectBackedFileIo implements FileIo {
   }
 
   @Override
-  public long writeSequence() {
-    return written.nextSequence();
-  }
-
-  @Override
-  public void flushOnClose(long since) throws IOException {
-    writer.flush();
-    uploader.close(since);
-  }
-
-  @Override
   public void drain() throws IOException {
     writer.drain();
   }
 
   @Override
   public boolean attachToCommit(SetAttributes.Builder set) {
-    return uploader.attachToCommit(set);
+    chunks.passBornTo(set::setBorn);
+    return written.attachToCommit(set.build());
   }
 
   @Override
@@ -207,9 +197,6 @@ public final class ObjectBackedFileIo implements FileIo {
 
   private Attributes sendSetAttributes(SetAttributes.Builder set, AttributeSource action)
       throws ErrorCodeException {
-    if (set.getLength() > 0) {
-      uploader.beforeExtend();
-    }
     chunks.passBornTo(set::setBorn);
     return action.get();
   }
@@ -242,11 +229,6 @@ public final class ObjectBackedFileIo implements FileIo {
   }
 
   @Override
-  public void beforeExtend() {
-    uploader.beforeExtend();
-  }
-
-  @Override
   public void changed() {
     chunks.invalidate();
   }
@@ -258,7 +240,7 @@ public final class ObjectBackedFileIo implements FileIo {
 
   @Override
   public Attributes withUncommitted(AttributeSource committed) throws ErrorCodeException {
-    uploader.awaitRecovered();
+    written.awaitRecovered();
     UncommittedFileWrites.UncommittedChanges uncommitted = written.uncommitted();
     Attributes attributes = committed.get();
     return uncommitted == null
@@ -306,8 +288,7 @@ public final class ObjectBackedFileIo implements FileIo {
 
   void flushOlderThan(Duration age) {
     writer.flushOlderThan(age);
-    // makes sufficiently old writes to a file that stays open visible to other mounts
-    uploader.scheduleCommitIfDue();
+    uploader.scheduleCommitIfDue(); // a backoff may have prevented it
   }
 
   @Override

@@ -77,11 +77,8 @@ final class ObjectFileReader {
     ReadContext read =
         new ReadContext(stream, fileLength, readAhead(stream, offset, length, fileLength));
     int from = dst.position();
-    List<DirtyBlocks.DirtyDataCopy> dirty;
     // copy before fetching the extents: dirty data may move into them concurrently
-    synchronized (state) {
-      dirty = state.active.copy(offset, length);
-    }
+    List<DirtyBlocks.DirtyDataCopy> dirty = state.copyDirty(offset, length);
     for (int attempt = 1; ; attempt++) {
       try {
         readExtents(read, offset, dst.duplicate().limit(from + length));
@@ -103,9 +100,7 @@ final class ObjectFileReader {
     for (DirtyBlocks.DirtyDataCopy part : dirty) {
       dst.put(from + part.offset(), part.bytes(), 0, part.bytes().capacity());
     }
-    synchronized (state) {
-      state.active.overlay(offset, dst, from, length);
-    }
+    state.overlayDirty(offset, dst, from, length);
     dst.position(from + length);
     return length;
   }
@@ -214,50 +209,28 @@ final class ObjectFileReader {
   /** Starts loading a piece's first block, if the read would load all of it anyway. */
   private void prefetchIfSmall(Extent piece) {
     SliceBlockId id = ExtentBlocks.at(inode, piece, piece.getSliceOffset());
-    if (store.cache().modeFor(id, ReadPattern.RANDOM) != ReadMode.WHOLE
-        || store.cache().isInMemory(id)) {
-      return;
+    if (store.cache().modeFor(id, ReadPattern.RANDOM) == ReadMode.WHOLE
+        && !store.cache().isInMemory(id)
+        && !state.isPending(id)) {
+      store.cache().prefetch(id);
     }
-    synchronized (state) {
-      if (state.pending.find(id) != null) {
-        return;
-      }
-    }
-    store.cache().prefetch(id);
   }
 
   /** Returns a chunk's committed extents, overlaid with those of its pending blocks. */
   private List<Extent> extents(int chunk) throws ErrorCodeException {
     while (true) {
-      long before;
-      List<Extent> sent;
-      synchronized (state) {
-        before = state.generation;
-        sent = state.pending.extents(chunk);
-      }
+      UncommittedFileWrites.PendingExtents pending = state.pendingExtents(chunk);
       List<Extent> committed = chunks.extents(chunk);
-      synchronized (state) {
-        if (state.generation != before) {
-          continue; // a block has moved from pending to committed
-        }
+      if (!state.isCurrent(pending)) {
+        continue; // a block has moved from pending to committed
       }
+      List<Extent> sent = pending.extents();
       if (sent.isEmpty()) {
         return committed;
       }
       List<Extent> both = new ArrayList<>(committed);
       both.addAll(sent);
       return both;
-    }
-  }
-
-  /**
-   * Fills dst from a block that is being uploaded. Returns false if the block is not pending in
-   * memory.
-   */
-  private boolean readPending(SliceBlockId id, int offset, ByteBuffer dst) {
-    synchronized (state) {
-      PendingBlock block = state.pending.find(id);
-      return block != null && block.read(offset, dst);
     }
   }
 
@@ -279,7 +252,7 @@ final class ObjectFileReader {
       int within = at % ChunkLayout.BLOCK_BYTES;
       int count = Math.min(piece.getLength() - done, id.length() - within);
       ByteBuffer part = dst.duplicate().limit(dst.position() + count);
-      if (!readPending(id, within, part)) {
+      if (!state.readPending(id, within, part)) {
         ReadMode mode = store.cache().modeFor(id, read.pattern);
         if (mode == ReadMode.STREAM) {
           readAhead.hold(id, ExtentBlocks.rangeOf(chunkStart, piece, id), read.stream);

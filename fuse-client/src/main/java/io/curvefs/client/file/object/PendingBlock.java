@@ -1,104 +1,343 @@
 package io.curvefs.client.file.object;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.DirtyRanges.DirtyRange;
 import io.curvefs.client.file.PageChanges;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.InlineBlocks;
+import io.curvefs.slice.ObjectDeletionPolicy;
+import io.curvefs.slice.ObjectFacts;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A sealed but uncommitted block, and the extents that will reference it. Guarded by its file's
- * lock.
+ * A sealed block, and the extents that will reference it. Only {@link UncommittedFileWrites}
+ * changes it, under its lock; each event checks the {@link BlockState} that it starts from. The
+ * public accessors need no lock while the caller is appending, uploading or reconciling the block.
  */
 public final class PendingBlock {
   /** The protobuf tag and length that precede an extent. */
   private static final int EXTENT_FRAME_BYTES = 2;
 
-  public final SliceBlockId id;
-  public final int chunk;
+  private final SliceBlockId id;
+  private final int chunk;
+  private final long fileEnd;
+  private final Timestamp changed;
 
-  /** The extents, in file order. Only {@link #omitUnchanged} changes them, and may leave none. */
-  public List<Extent> extents;
+  private BlockState state = BlockState.SEALED;
+  private JournalPosition position = JournalPosition.NONE;
+  private Timestamp mtime;
 
-  /**
-   * Null unless the extents include bytes of mapped pages that this host has not changed, and may
-   * still be cut.
-   */
-  public @Nullable PageChanges pageChanges;
+  /** In file order. Only {@link #omitUnchanged} changes them, and may leave none. */
+  private List<Extent> extents;
 
-  /** The file offset where the block's data ends. */
-  public final long fileEnd;
-
-  /** The file's modification time once this block is committed. */
-  public Timestamp mtime;
-
-  /** When its data was last written. */
-  public final Timestamp changed;
+  /** Null unless the extents include unchanged bytes of mapped pages, and may still be cut. */
+  private @Nullable PageChanges pageChanges;
 
   /** The data; null once it is in the bucket or durable elsewhere. */
-  public @Nullable DirtyBlock window;
+  private @Nullable DirtyBlock window;
 
-  /** Its sequence number in the upload order. A replacement block has the same number. */
-  public long sequence;
+  private @Nullable InlineBlock inline;
 
-  /** Whether it can be committed: it is in the bucket, or {@link #inline} and ready. */
-  public boolean uploaded;
+  /** Its number in the commit order. A replacement block has the same number. */
+  private long sequence;
 
-  /** The data that its commit carries; null if the mount uploads it. */
-  public @Nullable InlineBlock inline;
-
-  /**
-   * The value of {@link UncommittedFileWrites#attemptsFailed} after its last failure; 0 if it has
-   * not failed or has succeeded since.
-   */
-  public long failedAttempt;
+  /** The number of the file's attempt that last failed for it; 0 if it has succeeded since. */
+  private long failedAttempt;
 
   /** An upload from memory has failed at least once. */
-  boolean retried;
-
-  /** No upload is in flight: the next flush starts one. */
-  boolean awaitsRetry;
+  private boolean retried;
 
   /** The upload in flight started before a flush that waits for it. */
-  boolean predatesFlush;
+  private boolean predatesFlush;
 
-  /** Whether it was included in a commit that was sent, possibly by an earlier mount. */
-  public boolean sent;
+  private boolean hasObject;
 
-  /** The state that a stage in front of the bucket, such as the journal, keeps for a block. */
-  public interface StagingState {
-    boolean holdsBlock();
-  }
+  /** The commits that were sent, possibly by an earlier mount, and not certainly rejected. */
+  private int commitsSent;
 
-  public StagingState staging = () -> false;
-
-  public PendingBlock(
-      SliceBlockId id,
-      int chunk,
-      List<Extent> extents,
-      long fileEnd,
-      Timestamp changed,
-      @Nullable DirtyBlock window) {
+  private PendingBlock(
+      SliceBlockId id, int chunk, List<Extent> extents, long fileEnd, Timestamp changed) {
     this.id = id;
     this.chunk = chunk;
     this.extents = extents;
     this.fileEnd = fileEnd;
     this.mtime = changed;
     this.changed = changed;
-    this.window = window;
   }
 
-  /**
-   * Returns whether the block is uploaded directly from memory, and so is durable only once
-   * committed. Other blocks are held by a stage in front of the bucket.
-   */
-  public boolean isWriteThrough() {
-    return !staging.holdsBlock();
+  /** Creates a block that owns the pages of a dirty block. */
+  static PendingBlock sealed(
+      SliceBlockId id,
+      int chunk,
+      List<Extent> extents,
+      long fileEnd,
+      Timestamp changed,
+      DirtyBlock window,
+      boolean isInline) {
+    PendingBlock block = new PendingBlock(id, chunk, extents, fileEnd, changed);
+    block.window = window;
+    block.pageChanges = window.pageChanges();
+    if (isInline) {
+      block.inline =
+          InlineBlocks.of(
+              id.slice(),
+              ByteString.copyFrom(window.content().stream().map(ByteString::copyFrom).toList()));
+    }
+    return block;
+  }
+
+  /** Creates a block that an earlier mount left in the journal, and may have committed. */
+  public static PendingBlock recovered(
+      SliceBlockId id,
+      int chunk,
+      List<Extent> extents,
+      long fileEnd,
+      Timestamp changed,
+      Timestamp mtime,
+      JournalPosition position) {
+    PendingBlock block = new PendingBlock(id, chunk, extents, fileEnd, changed);
+    block.state = BlockState.JOURNALED;
+    block.position = position;
+    block.mtime = mtime;
+    block.commitsSent = 1;
+    return block;
+  }
+
+  /** Returns the same journaled data as a slice of its own, whose id was never used before. */
+  public PendingBlock renamed(long slice) {
+    int blockStart = id.index() * SliceBlockId.BYTES_MAX;
+    List<Extent> moved = new ArrayList<>(extents.size());
+    for (Extent extent : extents) {
+      moved.add(
+          extent.toBuilder()
+              .setSlice(slice)
+              .setSliceOffset(extent.getSliceOffset() - blockStart)
+              .setSliceLength(id.length())
+              .build());
+    }
+    SliceBlockId newId = new SliceBlockId(slice, 0, id.length());
+    PendingBlock block = recovered(newId, chunk, moved, fileEnd, changed, mtime, position);
+    block.commitsSent = 0;
+    return block;
+  }
+
+  public SliceBlockId id() {
+    return id;
+  }
+
+  public int chunk() {
+    return chunk;
+  }
+
+  public List<Extent> extents() {
+    return extents;
+  }
+
+  /** Returns the file offset where the block's data ends. */
+  public long fileEnd() {
+    return fileEnd;
+  }
+
+  /** Returns when its data was last written. */
+  public Timestamp changed() {
+    return changed;
+  }
+
+  /** Returns the file's modification time once this block is committed. */
+  public Timestamp mtime() {
+    return mtime;
+  }
+
+  public JournalPosition position() {
+    return position;
+  }
+
+  /** Returns the data that its commit carries; null if the mount uploads it. */
+  public @Nullable InlineBlock inline() {
+    return inline;
+  }
+
+  /** Returns whether a commit of it may have been applied. */
+  public boolean wasSent() {
+    return commitsSent > 0;
+  }
+
+  /** Returns whether it bypasses the journal, and so is durable only once committed. */
+  boolean isWriteThrough() {
+    return position.sequence() == 0;
+  }
+
+  boolean is(BlockState expected) {
+    return state == expected;
+  }
+
+  boolean isPending() {
+    return state.isPending();
+  }
+
+  long sequence() {
+    return sequence;
+  }
+
+  boolean wasRetried() {
+    return retried;
+  }
+
+  boolean hasFailedSince(long attempt) {
+    return failedAttempt > attempt;
+  }
+
+  /** Returns null unless the block is ready and has unchanged bytes. */
+  PageChanges.@Nullable Origin origin() {
+    return pageChanges != null && is(BlockState.READY) ? pageChanges.origin() : null;
+  }
+
+  /** Returns whether it has an object that the mount may delete. */
+  boolean hasDeletableObject() {
+    return hasObject
+        && ObjectDeletionPolicy.decide(
+                ObjectFacts.of(ObjectFacts.Source.WRITER)
+                    .with(ObjectFacts.Fact.WRITE_PENDING, !is(BlockState.OBSOLETE))
+                    .with(ObjectFacts.Fact.COMMIT_SENT, wasSent()))
+            .allowsDeletion();
+  }
+
+  // ---- events ----
+
+  void queued(long number) {
+    sequence = number;
+  }
+
+  void setMtime(Timestamp time) {
+    mtime = time;
+  }
+
+  /** The journal has accepted the block, or has given it the position of one that bypasses it. */
+  void offeredToJournal(JournalPosition given, DirtyMemoryLimiter buffer) {
+    position = given;
+    if (!isWriteThrough()) {
+      state = state.to(BlockState.APPENDING);
+      pageChanges = null; // the journal has fixed the extents
+      buffer.sending(pageCount());
+    }
+  }
+
+  /** Returns the data, whose pages the caller then owns. */
+  DirtyBlock appended(DirtyMemoryLimiter buffer) {
+    moveIfPending(BlockState.JOURNALED);
+    return endSending(buffer);
+  }
+
+  /** Falls back to an upload from memory. */
+  void appendFailed(DirtyMemoryLimiter buffer) {
+    moveIfPending(BlockState.SEALED);
+    position = new JournalPosition(position.writer(), 0, position.watermark());
+    buffer.sendCompleted(pageCount());
+    releaseUnlessPending(buffer);
+  }
+
+  /** Starts an upload from memory, and returns the data. */
+  List<ByteBuffer> beginUpload(DirtyMemoryLimiter buffer) {
+    boolean isFirst = is(BlockState.SEALED);
+    state = state.to(BlockState.UPLOADING);
+    if (isFirst && inline == null) {
+      buffer.sending(pageCount());
+    }
+    return content();
+  }
+
+  /** An inline block is in the shared cache. It keeps its pages until its commit. */
+  void shared(DirtyMemoryLimiter buffer) {
+    moveIfPending(BlockState.READY);
+    releaseUnlessPending(buffer);
+  }
+
+  /** The block is in the bucket, or is journaled, inline and in the shared cache. */
+  void uploaded() {
+    moveIfPending(BlockState.READY);
+    hasObject = inline == null;
+    failedAttempt = 0;
+  }
+
+  /** Returns whether the failed upload started before the latest flush. */
+  boolean uploadFailed(DirtyMemoryLimiter buffer, ErrorCode error) {
+    state = state.to(BlockState.AWAITING_RETRY);
+    buffer.failed(retried ? 0 : pageCount(), error);
+    retried = true;
+    boolean isEarlier = predatesFlush;
+    predatesFlush = false;
+    return isEarlier;
+  }
+
+  void uploadFromJournalFailed() {
+    if (is(BlockState.JOURNALED)) { // the report may arrive after the retry has succeeded
+      state = state.to(BlockState.RETRYING_FROM_JOURNAL);
+    }
+  }
+
+  void attemptFailed(long attempt) {
+    failedAttempt = attempt;
+  }
+
+  void flushStarted() {
+    predatesFlush = !is(BlockState.AWAITING_RETRY);
+  }
+
+  void commitSent() {
+    commitsSent++;
+  }
+
+  void commitRejected() {
+    commitsSent--;
+  }
+
+  /** Turns an inline block into one to upload. */
+  void declined(DirtyMemoryLimiter buffer) {
+    state = state.to(isWriteThrough() ? BlockState.AWAITING_RETRY : BlockState.JOURNALED);
+    inline = null;
+    if (isWriteThrough()) {
+      buffer.sending(pageCount());
+    }
+  }
+
+  /** Moves to a final state, and releases the pages unless I/O in flight uses them. */
+  void end(BlockState last, DirtyMemoryLimiter buffer) {
+    BlockState before = state;
+    state = state.to(last);
+    if (before == BlockState.AWAITING_RETRY) {
+      buffer.release(endSending(buffer).pages());
+    } else if (before != BlockState.UPLOADING && before != BlockState.APPENDING) {
+      releaseUnlessPending(buffer);
+    }
+  }
+
+  private void moveIfPending(BlockState next) {
+    if (isPending()) {
+      state = state.to(next);
+    }
+  }
+
+  // ---- data ----
+
+  /** Stops counting the pages as in flight, and passes them to the caller. */
+  DirtyBlock endSending(DirtyMemoryLimiter buffer) {
+    buffer.retried(retried ? pageCount() : 0);
+    buffer.sendCompleted(pageCount());
+    return takeWindow();
+  }
+
+  private void releaseUnlessPending(DirtyMemoryLimiter buffer) {
+    if (!isPending() && window != null) {
+      buffer.release(takeWindow().pages());
+    }
   }
 
   /** Cuts the unchanged bytes of mapped pages out of the extents. They stay in the object. */
@@ -128,8 +367,15 @@ public final class PendingBlock {
     return extents.stream().mapToLong(one -> one.getSerializedSize() + EXTENT_FRAME_BYTES).sum();
   }
 
-  /** Returns the data, which must still be in memory. */
-  public DirtyBlock requireWindow() {
+  List<ByteBuffer> content() {
+    return requireWindow().content();
+  }
+
+  private int pageCount() {
+    return requireWindow().pages().size();
+  }
+
+  private DirtyBlock requireWindow() {
     if (window == null) {
       throw new IllegalStateException("the data of block " + id + " was already released");
     }

@@ -1,118 +1,136 @@
 package io.curvefs.client.file.object;
 
 import io.curvefs.cache.SliceBlockId;
-import io.curvefs.id.InodeId;
-import io.curvefs.proto.ChunkExtents;
-import io.curvefs.proto.CommitExtents;
+import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.proto.Extent;
-import io.curvefs.proto.InlineBlock;
+import io.curvefs.slice.InlineBlocks;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Deque;
-import java.util.HashSet;
 import java.util.List;
-import java.util.Set;
-import java.util.TreeMap;
+import java.util.Map;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One file's sealed but uncommitted blocks, in sealing order. Blocks staged in front of the bucket
- * come first, and none follows a write-through block, so a failure loses only a suffix of the
- * queue. Guarded by the file's lock.
+ * One file's pending blocks, in sealing order. Journaled blocks come first, and none is appended
+ * after a write-through block, so a failure loses only a suffix of the queue. Guarded by the file's
+ * lock.
  */
-public final class SealedBlockQueue {
+final class SealedBlockQueue {
   /**
    * The maximum size of the extents in one commit, well below a metaserver's request size limit.
    */
   private static final long COMMIT_BYTES_MAX = 8 << 20;
 
-  public final Deque<PendingBlock> queue = new ArrayDeque<>();
+  private final Deque<PendingBlock> queue = new ArrayDeque<>();
   private long lastSequence;
 
-  public boolean isEmpty() {
+  boolean isEmpty() {
     return queue.isEmpty();
   }
 
-  public void add(PendingBlock block) {
-    block.sequence = ++lastSequence;
+  void add(PendingBlock block) {
+    block.queued(++lastSequence);
     queue.add(block);
   }
 
   /** Returns the sequence number of the most recently added block. */
-  public long lastSequence() {
+  long lastSequence() {
     return lastSequence;
+  }
+
+  @Nullable PendingBlock first() {
+    return queue.peekFirst();
   }
 
   /** Returns the most recently added block, or null if it may already be part of a commit. */
   @Nullable PendingBlock lastUnsent() {
     PendingBlock last = queue.peekLast();
-    return last == null || last.sent ? null : last;
+    return last == null || last.wasSent() ? null : last;
   }
 
-  /** Returns whether any block up to a sequence number is still pending. */
-  public boolean hasUpTo(long sequence) {
-    PendingBlock first = queue.peekFirst();
-    return first != null && first.sequence <= sequence;
-  }
-
-  public boolean contains(PendingBlock block) {
-    return queue.contains(block);
-  }
-
-  public List<PendingBlock> all() {
+  List<PendingBlock> all() {
     return List.copyOf(queue);
   }
 
-  public void removeAll(Collection<PendingBlock> blocks) {
-    Set<PendingBlock> gone = new HashSet<>(blocks);
-    queue.removeIf(gone::contains);
+  List<PendingBlock> inState(BlockState state) {
+    return queue.stream().filter(block -> block.is(state)).toList();
   }
 
-  /** Returns whether any block is write-through, that is, uploaded directly from memory. */
-  public boolean hasWriteThrough() {
-    return hasWriteThrough(lastSequence);
+  /** Returns whether any block up to a sequence number is still pending. */
+  boolean hasUpTo(long sequence) {
+    return !queue.isEmpty() && queue.getFirst().sequence() <= sequence;
   }
 
-  /** Returns whether any block up to a sequence number is write-through. */
-  public boolean hasWriteThrough(long sequence) {
-    return queue.stream().anyMatch(block -> block.isWriteThrough() && block.sequence <= sequence);
+  boolean hasUpTo(long sequence, Predicate<PendingBlock> condition) {
+    return queue.stream().anyMatch(block -> block.sequence() <= sequence && condition.test(block));
   }
 
-  /** Returns the blocks whose upload from memory must be retried. */
-  List<PendingBlock> awaitingRetry() {
-    return queue.stream().filter(block -> block.awaitsRetry).toList();
+  boolean hasWriteThrough() {
+    return hasUpTo(lastSequence, PendingBlock::isWriteThrough);
   }
 
-  /** Drops the write-through suffix of the queue. */
-  void dropWriteThrough() {
-    List<PendingBlock> kept = queue.stream().takeWhile(block -> !block.isWriteThrough()).toList();
-    queue.clear();
-    queue.addAll(kept);
+  /** Returns the first write-through block and all after it. */
+  List<PendingBlock> writeThroughSuffix() {
+    return queue.stream().dropWhile(block -> !block.isWriteThrough()).toList();
   }
 
-  /** Returns the number of uploaded blocks at the head of the queue. */
-  public int uploadedPrefix() {
-    return (int) queue.stream().takeWhile(block -> block.uploaded).count();
+  /** Removes those of the blocks that are still pending, and gives them their final state. */
+  void remove(Collection<PendingBlock> blocks, BlockState last, DirtyMemoryLimiter buffer) {
+    for (PendingBlock block : blocks) {
+      if (block.isPending()) {
+        block.end(last, buffer);
+      }
+    }
+    queue.removeIf(block -> !block.isPending());
+  }
+
+  /** Replaces pending blocks in place, and returns the replacements that were used. */
+  List<PendingBlock> replace(
+      Map<PendingBlock, PendingBlock> replacements, DirtyMemoryLimiter buffer) {
+    List<PendingBlock> used = new ArrayList<>();
+    for (int left = queue.size(); left > 0; left--) {
+      PendingBlock block = queue.remove();
+      PendingBlock other = replacements.get(block);
+      if (other != null) {
+        block.end(BlockState.DROPPED, buffer);
+        other.queued(block.sequence());
+        used.add(other);
+      }
+      queue.add(other != null ? other : block);
+    }
+    return used;
+  }
+
+  /** Returns the number of ready blocks at the head of the queue. */
+  int readyPrefix() {
+    return (int) queue.stream().takeWhile(block -> block.is(BlockState.READY)).count();
   }
 
   /**
-   * Returns the blocks for one commit: uploaded blocks at the head, either all write-through or all
-   * staged, up to the request size limit.
-   *
-   * @param countMax the maximum number of blocks
+   * Returns whether the ready blocks are worth a commit that nobody waits for: there are enough of
+   * them, or they are journaled and no further upload will trigger one.
    */
-  public List<PendingBlock> committable(int countMax) {
+  boolean isCommitDue(int blocksMin) {
+    int ready = readyPrefix();
+    return ready >= blocksMin
+        || (ready > 0 && ready == queue.size() && !queue.getFirst().isWriteThrough());
+  }
+
+  /**
+   * Returns the blocks for one commit: ready blocks at the head, either all write-through or all
+   * journaled, up to the request size limit.
+   */
+  List<PendingBlock> committable() {
     List<PendingBlock> blocks = new ArrayList<>();
     long bytes = 0;
     for (PendingBlock block : queue) {
-      if (blocks.size() == countMax) {
-        break;
-      }
       bytes += block.commitBytes();
       boolean first = blocks.isEmpty();
       boolean alike = first || blocks.get(0).isWriteThrough() == block.isWriteThrough();
-      if (!block.uploaded || !alike || (!first && bytes > COMMIT_BYTES_MAX)) {
+      if (!block.is(BlockState.READY) || !alike || (!first && bytes > COMMIT_BYTES_MAX)) {
         break;
       }
       blocks.add(block);
@@ -120,10 +138,12 @@ public final class SealedBlockQueue {
     return blocks;
   }
 
-  /** Returns whether the oldest block is write-through and not yet uploaded. */
-  boolean isHeadUploading() {
-    PendingBlock first = queue.peekFirst();
-    return first != null && first.isWriteThrough() && !first.uploaded;
+  /** Returns whether one commit can carry the data of all blocks, and of these dirty ones. */
+  boolean fitsInCommit(DirtyBlocks dirty) {
+    return queue.stream().allMatch(block -> block.inline() != null)
+        && queue.size() + dirty.count() <= InlineBlocks.COMMIT_BLOCKS_MAX
+        && queue.stream().mapToLong(block -> block.id().length()).sum() + dirty.bytes()
+            <= InlineBlocks.COMMIT_BYTES_MAX;
   }
 
   /**
@@ -132,18 +152,18 @@ public final class SealedBlockQueue {
    */
   boolean isPrefixAboutToGrow(long sequence) {
     for (PendingBlock block : queue) {
-      if (!block.uploaded) {
-        return block.sequence <= sequence && block.isWriteThrough() && !block.retried;
+      if (!block.is(BlockState.READY)) {
+        return block.sequence() <= sequence && block.isWriteThrough() && !block.wasRetried();
       }
     }
     return false;
   }
 
-  public List<Extent> extents(int chunk) {
+  List<Extent> extents(int chunk) {
     List<Extent> extents = new ArrayList<>();
     for (PendingBlock block : queue) {
-      if (block.chunk == chunk) {
-        extents.addAll(block.extents);
+      if (block.chunk() == chunk) {
+        extents.addAll(block.extents());
       }
     }
     return extents;
@@ -151,7 +171,7 @@ public final class SealedBlockQueue {
 
   @Nullable PendingBlock find(SliceBlockId id) {
     for (PendingBlock block : queue) {
-      if (block.id.equals(id)) {
+      if (block.id().equals(id)) {
         return block;
       }
     }
@@ -159,38 +179,7 @@ public final class SealedBlockQueue {
   }
 
   /** Returns the highest file offset at which a block ends; 0 if there are none. */
-  public long end() {
-    return queue.stream().mapToLong(block -> block.fileEnd).max().orElse(0);
-  }
-
-  /**
-   * Builds the commit request for the blocks.
-   *
-   * @param blocks must not be empty
-   */
-  public static CommitExtents.Builder commit(InodeId inode, List<PendingBlock> blocks) {
-    TreeMap<Integer, ChunkExtents.Builder> byChunk = new TreeMap<>();
-    List<InlineBlock> inline = new ArrayList<>();
-    long end = 0;
-    for (PendingBlock block : blocks) {
-      if (block.extents.isEmpty()) {
-        continue;
-      }
-      ChunkExtents.Builder chunk =
-          byChunk.computeIfAbsent(block.chunk, index -> ChunkExtents.newBuilder().setIndex(index));
-      block.extents.forEach(chunk::addExtents);
-      end = Math.max(end, block.fileEnd);
-      if (block.inline != null) {
-        inline.add(block.inline);
-      }
-    }
-    CommitExtents.Builder commit =
-        CommitExtents.newBuilder()
-            .setInode(inode.value())
-            .setLength(end)
-            .addAllInlineBlocks(inline)
-            .setMtime(blocks.get(blocks.size() - 1).mtime);
-    byChunk.values().forEach(commit::addChunks);
-    return commit;
+  long end() {
+    return queue.stream().mapToLong(PendingBlock::fileEnd).max().orElse(0);
   }
 }

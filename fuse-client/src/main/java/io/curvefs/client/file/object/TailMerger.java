@@ -105,9 +105,9 @@ public final class TailMerger {
    * lock.
    */
   void remember(ObjectIoContext store, PendingBlock block) {
-    if (block.inline != null
-        || (block.extents.size() == 1 && startsWithinBlock(block.extents.get(0)))) {
-      bucket.written().offer(store.key(block.id), block.requireWindow().content());
+    if (block.inline() != null
+        || (block.extents().size() == 1 && startsWithinBlock(block.extents().get(0)))) {
+      bucket.written().offer(store.key(block.id()), block.content());
     }
   }
 

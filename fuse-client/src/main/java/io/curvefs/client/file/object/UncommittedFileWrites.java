@@ -1,78 +1,119 @@
 package io.curvefs.client.file.object;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.page.BufferPage;
 import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
+import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.PageChanges;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SliceId;
+import io.curvefs.proto.Extent;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
-import io.curvefs.slice.InlineBlocks;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.Deque;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * The uncommitted writes of one file. Its monitor is the file's lock: hold it to access the fields,
- * never hold it during a request, and notify waiters after a change.
+ * The state machine for the uncommitted writes of one file: its dirty data, its sealed blocks (see
+ * {@link BlockState}), and the one request that may be in flight for them. Each method is atomic,
+ * and none does I/O: the uploaders ask for work with a {@code begin} method, and report its
+ * outcome. No other class locks this one. Thread-safe.
  */
 public final class UncommittedFileWrites {
+  private static final Logger log = LoggerFactory.getLogger(UncommittedFileWrites.class);
+
+  /**
+   * How long a flush waits for its other uploads, to commit them together with the finished ones.
+   */
+  private static final Duration FLUSH_BATCH_DELAY = Duration.ofSeconds(2);
+
   private final ObjectIoContext store;
   private final InodeId inode;
   private final FileExtentCache chunks;
 
   @GuardedBy("this")
-  public final DirtyBlocks active = new DirtyBlocks();
+  private final DirtyBlocks active = new DirtyBlocks();
 
   @GuardedBy("this")
-  public final SealedBlockQueue pending = new SealedBlockQueue();
+  private final SealedBlockQueue pending = new SealedBlockQueue();
 
-  /** The slice that the next block may continue; null if there is none. */
+  /** Null unless the file uses write-back. */
   @GuardedBy("this")
-  public @Nullable OpenSlice openSlice;
+  private @Nullable FileJournal journal;
 
+  /** Whether a commit or another request is in flight. One at a time keeps them in order. */
   @GuardedBy("this")
-  public boolean committing;
+  private boolean requestInFlight;
+
+  /** The write-through commit that got no response, which is retried before any other. */
+  @GuardedBy("this")
+  private @Nullable PendingCommit unanswered;
+
+  /**
+   * Whether journaled blocks may be committed already. Nothing is committed until that is known.
+   */
+  @GuardedBy("this")
+  private boolean journalInDoubt;
+
+  /**
+   * Whether the blocks in doubt are those of an earlier mount. They may have been committed and
+   * then truncated, so nothing of the file is served.
+   */
+  @GuardedBy("this")
+  private boolean recovering;
 
   /** Whether a background flush of aged data is in progress. */
   @GuardedBy("this")
-  boolean flushingOld;
+  private boolean flushingOld;
 
   /** The end offset of the data written since the last commit; 0 if there is none. */
   @GuardedBy("this")
-  public long writtenEnd;
+  private long writtenEnd;
 
   /** The time of the last write, or of the last attribute change attached to it. */
   @GuardedBy("this")
-  public Timestamp changed = Timestamp.getDefaultInstance();
+  private Timestamp changed = Timestamp.getDefaultInstance();
 
   /**
    * The modification time to commit: that of the last write, unless it was set explicitly since.
    */
   @GuardedBy("this")
-  public Timestamp mtime = Timestamp.getDefaultInstance();
+  private Timestamp mtime = Timestamp.getDefaultInstance();
 
   /** Non-empty only while there are uncommitted writes. */
   @GuardedBy("this")
-  public final AttributesToCommit attributes = new AttributesToCommit();
+  private final AttributesToCommit attributes = new AttributesToCommit();
 
   /** An upper bound for when the oldest dirty or write-through data was written. */
   @GuardedBy("this")
-  public long firstWriteNanos;
+  private long firstWriteNanos;
 
   /** Whether any handle has written since the last flush. */
   @GuardedBy("this")
-  boolean writtenSinceFlush;
+  private boolean writtenSinceFlush;
 
   @GuardedBy("this")
-  public boolean commitQueued;
+  private boolean commitQueued;
 
   @GuardedBy("this")
-  final DirtyDataRetryPolicy retry;
+  private final DirtyDataRetryPolicy retry;
 
   /** The number of upload and commit attempts that failed and will be retried. */
   @GuardedBy("this")
@@ -98,13 +139,7 @@ public final class UncommittedFileWrites {
 
   /** Incremented whenever the pending blocks change in a way that readers can see. */
   @GuardedBy("this")
-  public long generation;
-
-  /**
-   * A slice that so far has only full blocks, the last of which ends at file offset {@code
-   * fileEnd}.
-   */
-  public record OpenSlice(SliceId id, int length, long fileEnd) {}
+  private long generation;
 
   /**
    * The effect of uncommitted writes on the attributes.
@@ -117,6 +152,33 @@ public final class UncommittedFileWrites {
   public record UncommittedChanges(
       long end, Timestamp mtime, Timestamp changed, SetAttributes attributes) {}
 
+  /** The extents that the pending blocks added to a chunk at one moment. */
+  record PendingExtents(List<Extent> extents, long generation) {}
+
+  /**
+   * The result of an append to the journal.
+   *
+   * @param data the caller owns its pages
+   * @param isPending false if the block was dropped during the append
+   * @param isOldest whether no earlier journaled block is pending
+   */
+  public record Appended(DirtyBlock data, boolean isPending, boolean isOldest) {}
+
+  /** One caller's wait for the commit of the blocks up to {@code last}. */
+  static final class Flush {
+    private long last;
+    private long failuresBefore;
+    private long attemptsBefore;
+    private long batchDeadline;
+    private long deadline;
+  }
+
+  enum FlushStep {
+    RETRY_UPLOADS,
+    COMMIT,
+    DONE
+  }
+
   public UncommittedFileWrites(ObjectIoContext store, InodeId inode, FileExtentCache chunks) {
     this.store = store;
     this.inode = inode;
@@ -128,172 +190,130 @@ public final class UncommittedFileWrites {
     durability = listener;
   }
 
-  /** Records that a write is being accepted. */
-  @GuardedBy("this")
-  void onWrite() {
+  /** Makes later blocks go through a journal. */
+  public synchronized void setJournal(FileJournal fileJournal) {
+    journal = fileJournal;
+  }
+
+  // ---- writing ----
+
+  /**
+   * Accepts a write, and returns the numbers of the dirty blocks to seal now, in order.
+   *
+   * @param file what the write buffer flushes when it is full
+   */
+  synchronized List<Long> write(
+      long offset,
+      ByteBuffer src,
+      int length,
+      @Nullable PageChanges changes,
+      Deque<BufferPage> pages,
+      long failuresSeen,
+      DirtyMemoryLimiter.DirtyFile file)
+      throws ErrorCodeException {
+    requireNoFailureSince(failuresSeen);
     writes++;
     durability.onWritten();
-  }
-
-  synchronized long writes() {
-    return writes;
-  }
-
-  /**
-   * Records a successful flush.
-   *
-   * @param writesBefore {@link #writes} when it started
-   */
-  synchronized void onFlushed(long writesBefore) {
-    if (writes == writesBefore) {
-      durability.onDurable();
+    if (!hasUndurable()) {
+      firstWriteNanos = store.scheduler().nanoTime(); // durable data does not count toward the age
     }
+    List<Long> due = active.put(offset, src, length, changes, pages);
+    writtenSinceFlush = true;
+    writtenEnd = Math.max(writtenEnd, offset + length);
+    changed = store.clock().now();
+    mtime = changed;
+    store.buffer().written(file);
+    return due;
   }
 
-  /** Drops all data that is not durable. Handles that are open now fail from then on. */
-  @GuardedBy("this")
-  public void dropUndurable() {
-    failures++;
-    durability.onDropped();
-    pending.awaitingRetry().forEach(block -> store.buffer().release(endUpload(block).pages()));
-    for (PendingBlock block : pending.queue) {
-      if (block.inline != null && block.uploaded && block.isWriteThrough()) {
-        store.buffer().release(block.takeWindow().pages());
-      }
-    }
-    pending.dropWriteThrough();
-    retry.reset();
-    openSlice = null;
-    writtenEnd = pending.end();
-    active.release(store.buffer());
-    attributes.clear();
-    chunks.lost();
-    generation++;
-    notifyAll();
-  }
-
-  /**
-   * Ends a block's upload from memory, after success or when it is dropped. The caller takes
-   * ownership of its pages.
-   */
-  @GuardedBy("this")
-  DirtyBlock endUpload(PendingBlock block) {
-    DirtyBlock window = block.takeWindow();
-    block.awaitsRetry = false;
-    store.buffer().retried(block.retried ? window.pages().size() : 0);
-    store.buffer().sendCompleted(window.pages().size());
-    return window;
-  }
-
-  /** Records a failed upload or commit. The block stays dirty, and callers waiting for it fail. */
-  @GuardedBy("this")
-  public void attemptFailed(PendingBlock block, Throwable cause) {
-    block.failedAttempt = ++attemptsFailed;
-    attemptFailure = String.valueOf(cause.getMessage());
-    attemptErrorCode = DirtyDataRetryPolicy.errorCodeOf(cause);
-    notifyAll();
-  }
-
-  public synchronized long attemptsFailed() {
-    return attemptsFailed;
-  }
-
-  /**
-   * Fails if an attempt for an awaited block has failed.
-   *
-   * @param before {@link #attemptsFailed} when the caller started waiting
-   * @param sequence the sequence number of the last awaited block
-   */
-  @GuardedBy("this")
-  public void requireNoFailedAttemptSince(long before, long sequence) throws ErrorCodeException {
-    if (attemptsFailed > before
-        && pending.queue.stream()
-            .anyMatch(block -> block.sequence <= sequence && block.failedAttempt > before)) {
-      throw new ErrorCodeException(
-          attemptErrorCode, "inode " + inode + " cannot be flushed yet: " + attemptFailure);
-    }
-  }
-
-  /** Returns whether there is dirty or write-through data, which a failure would lose. */
-  @GuardedBy("this")
-  public boolean hasUndurable() {
-    return !active.isEmpty() || pending.hasWriteThrough();
+  synchronized List<Long> dirtyBlockNumbers() {
+    return active.numbers();
   }
 
   /** Returns whether there is dirty data, and one commit can carry it with all pending blocks. */
   synchronized boolean fitsInCommit() {
-    if (active.isEmpty()) {
-      return false;
-    }
-    long bytes = 0;
-    for (PendingBlock block : pending.queue) {
-      if (block.inline == null) {
-        return false;
-      }
-      bytes += block.id.length();
-    }
-    List<Long> dirty = active.numbers();
-    for (long number : dirty) {
-      bytes += Objects.requireNonNull(active.find(number)).dirtyBytes();
-    }
-    return bytes <= InlineBlocks.COMMIT_BYTES_MAX
-        && pending.queue.size() + dirty.size() <= InlineBlocks.COMMIT_BLOCKS_MAX;
+    return !active.isEmpty() && pending.fitsInCommit(active);
   }
 
-  /** Updates the state after blocks were removed from the pending queue. */
-  @GuardedBy("this")
-  public void onBlocksRemoved() {
-    if (pending.isEmpty() && active.isEmpty()) {
-      writtenEnd = 0;
-      if (attributes.isEmpty()) {
-        durability.onDurable();
-      }
-    } else {
-      firstWriteNanos = store.scheduler().nanoTime();
+  /**
+   * Seals a dirty block, offers it to the journal, and queues it to be committed after the earlier
+   * ones. Returns null if it no longer exists.
+   */
+  synchronized @Nullable PendingBlock seal(long number, SliceId fresh, boolean mayInline) {
+    PendingBlock block = active.seal(number, fresh, mayInline && fitsInCommit(), changed);
+    if (block == null) {
+      return null;
     }
-    if (pending.awaitingRetry().isEmpty()) {
-      retry.reset();
+    if (active.isEmpty()) { // an explicitly set mtime applies to all data written so far
+      block.setMtime(mtime);
     }
+    if (journal != null) {
+      block.offeredToJournal(
+          pending.hasWriteThrough() ? journal.bypass() : journal.append(block, block.content()),
+          store.buffer());
+    }
+    if (block.inline() != null || block.fileEnd() == writtenEnd) {
+      store.tails().remember(store, block);
+    }
+    pending.add(block);
     generation++;
-    notifyAll();
+    return block;
   }
 
-  @GuardedBy("this")
-  public void requireNoFailureSince(long failuresBefore) throws ErrorCodeException {
-    if (failures > failuresBefore) {
-      throw FileIo.dataDropped(inode);
+  /** Tells the write buffer if the file has no dirty block left. */
+  synchronized void untrackIfClean(DirtyMemoryLimiter.DirtyFile file) {
+    if (active.isEmpty()) {
+      store.buffer().sent(file);
     }
   }
 
-  @GuardedBy("this")
-  public void awaitChange(long deadline) throws ErrorCodeException {
-    if (!tryAwaitChange(deadline)) {
-
-      throw new ErrorCodeException(
-          ErrorCode.EIO,
-          "writing inode " + inode + " has been stuck for " + store.buffer().stallTimeout());
-    }
-  }
-
-  /** Waits for a change. Returns false if the deadline has already passed. */
-  @GuardedBy("this")
-  public boolean tryAwaitChange(long until) throws ErrorCodeException {
-    long left = until - store.scheduler().nanoTime();
-    if (left <= 0) {
+  /** See {@link FileIo#attachToCommit}. */
+  synchronized boolean attachToCommit(SetAttributes set) {
+    // Journaled blocks may be committed late, so nothing is attached to them.
+    PendingBlock last = journal != null ? null : pending.lastUnsent();
+    if (requestInFlight || (active.isEmpty() && last == null)) {
       return false;
     }
-    try {
-      store.scheduler().waitOn(this, left);
-      return true;
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw new ErrorCodeException(ErrorCode.EINTR);
+    changed = store.clock().now();
+    mtime = set.hasMtime() ? set.getMtime() : mtime;
+    if (active.isEmpty() && last != null) {
+      last.setMtime(mtime);
     }
+    attributes.add(set);
+    return true;
   }
 
-  /** Returns the deadline for a wait that starts now. */
-  public long stallDeadline() {
-    return store.scheduler().nanoTime() + store.buffer().stallTimeout().toNanos();
+  // ---- reading ----
+
+  synchronized List<DirtyBlocks.DirtyDataCopy> copyDirty(long offset, int length) {
+    return active.copy(offset, length);
+  }
+
+  synchronized void overlayDirty(long offset, ByteBuffer dst, int dstFrom, int length) {
+    active.overlay(offset, dst, dstFrom, length);
+  }
+
+  synchronized PendingExtents pendingExtents(int chunk) {
+    return new PendingExtents(pending.extents(chunk), generation);
+  }
+
+  synchronized boolean isCurrent(PendingExtents extents) {
+    return extents.generation == generation;
+  }
+
+  /** Returns whether a block with this id still needs to be committed. */
+  synchronized boolean isPending(SliceBlockId id) {
+    return pending.find(id) != null;
+  }
+
+  public synchronized boolean isPending(PendingBlock block) {
+    return block.isPending();
+  }
+
+  /** Fills dst from a pending block. Returns false if the block is not in memory. */
+  synchronized boolean readPending(SliceBlockId id, int offset, ByteBuffer dst) {
+    PendingBlock block = pending.find(id);
+    return block != null && block.read(offset, dst);
   }
 
   /** Returns whether there is dirty data or a sealed but uncommitted block. */
@@ -319,15 +339,615 @@ public final class UncommittedFileWrites {
     return !attributes.isEmpty();
   }
 
-  /**
-   * Returns a lower bound for the sequence number of the block that will receive the next write.
-   */
-  synchronized long nextSequence() {
-    return pending.lastSequence() + 1;
+  // ---- uploading from memory ----
+
+  /** Returns the data to upload; null if the block is journaled, dropped or being uploaded. */
+  synchronized @Nullable List<ByteBuffer> beginUpload(PendingBlock block) {
+    return block.is(BlockState.SEALED) ? block.beginUpload(store.buffer()) : null;
   }
 
+  /** Returns the blocks whose uploads the caller must repeat, with their data. */
+  synchronized Map<PendingBlock, List<ByteBuffer>> beginRetries() {
+    Map<PendingBlock, List<ByteBuffer>> contents = new LinkedHashMap<>();
+    for (PendingBlock block : pending.inState(BlockState.AWAITING_RETRY)) {
+      contents.put(block, block.beginUpload(store.buffer()));
+    }
+    return contents;
+  }
+
+  /** An inline block is in the shared cache, so a commit may take it. */
+  synchronized void shared(PendingBlock block) {
+    block.shared(store.buffer());
+    notifyAll();
+  }
+
+  /** Returns the block's data, whose pages the caller then owns. */
+  synchronized DirtyBlock uploaded(PendingBlock block) {
+    block.uploaded();
+    generation++;
+    notifyAll();
+    return block.endSending(store.buffer());
+  }
+
+  /** Keeps the block for the next flush. */
+  synchronized void uploadFailed(PendingBlock block, Throwable failure) {
+    if (!block.isPending()) {
+      store.buffer().release(block.endSending(store.buffer()).pages());
+      return;
+    }
+    if (!block.wasRetried() && !retry.isPaused()) {
+      log.warn(
+          "inode {}: an upload failed and is retried while the file is open: {}",
+          inode,
+          failure.getMessage());
+    }
+    retry.failed();
+    boolean predatesFlush =
+        block.uploadFailed(store.buffer(), DirtyDataRetryPolicy.errorCodeOf(failure));
+    if (predatesFlush && DirtyDataRetryPolicy.isRejection(failure)) {
+      notifyAll(); // space may have been freed before the flush, which retries the upload
+    } else {
+      attemptFailed(block, failure);
+    }
+  }
+
+  // ---- committing ----
+
+  @GuardedBy("this")
+  private boolean mayCommit() {
+    // A commit whose retry was declined is repeated as a whole, after all its uploads.
+    return !requestInFlight
+        && !journalInDoubt
+        && (unanswered == null || !unanswered.awaitsUploads());
+  }
+
+  /** See {@link SealedBlockQueue#isCommitDue}. */
+  synchronized boolean isCommitDue(int blocksMin) {
+    return mayCommit() && pending.isCommitDue(blocksMin);
+  }
+
+  /**
+   * Returns whether the caller must queue a background commit. At most one is queued, because all
+   * threads may be waiting for a metaserver.
+   */
+  synchronized boolean tryQueueCommit(int blocksMin) {
+    boolean queues = !commitQueued && isCommitDue(blocksMin) && !retry.isPaused();
+    commitQueued |= queues;
+    return queues;
+  }
+
+  /** Starts the queued background commit, and returns whether it has anything to do. */
+  synchronized boolean dequeueCommit() {
+    commitQueued = false;
+    return isCommitDue(1);
+  }
+
+  synchronized boolean isNextCommitWriteThrough() {
+    PendingBlock first = pending.first();
+    return first != null && first.isWriteThrough();
+  }
+
+  /** Pauses background work after a failure. */
+  synchronized void backOff() {
+    retry.failed();
+  }
+
+  /** Returns the commit that the caller must send and then report; null if there is none. */
+  synchronized @Nullable PendingCommit beginCommit() {
+    if (!mayCommit()) {
+      return null;
+    }
+    PendingCommit again = unanswered;
+    unanswered = null;
+    PendingCommit commit =
+        again != null && !again.isDropped() ? again.repeated(attributes.get()) : newCommit();
+    requestInFlight = commit != null;
+    return commit;
+  }
+
+  @GuardedBy("this")
+  private @Nullable PendingCommit newCommit() {
+    for (PendingBlock block : pending.inState(BlockState.READY)) {
+      PageChanges.Origin origin = block.origin();
+      if (origin != null && origin.isShared()) {
+        block.omitUnchanged();
+        generation++;
+      }
+    }
+    List<PendingBlock> blocks = pending.committable();
+    if (blocks.isEmpty()) {
+      return null;
+    }
+    blocks.forEach(PendingBlock::commitSent);
+    PendingCommit commit = PendingCommit.of(inode, blocks, attributes.get(), changed);
+    chunks.passBornTo(commit.request()::setBorn);
+    return commit;
+  }
+
+  /**
+   * Returns the data of the commit's inline blocks that were in memory; the caller owns its pages.
+   *
+   * @param sendsMore whether the caller sends further requests, and then calls {@link #endRequest}
+   */
+  synchronized Map<PendingBlock, DirtyBlock> committed(
+      PendingCommit commit, Attributes after, boolean sendsMore) {
+    requestInFlight = sendsMore;
+    attributes.committed(commit.attributes());
+    chunks.committed(after, commit.request().getChunksList());
+    if (commit.request().getRepeated()) {
+      chunks.invalidate(); // newer extents may hide those of the first attempt
+    }
+    Map<PendingBlock, DirtyBlock> carried = new LinkedHashMap<>();
+    if (commit.isWriteThrough()) {
+      commit.inlineBlocks().forEach(block -> carried.put(block, block.takeWindow()));
+    }
+    pending.remove(commit.blocks(), BlockState.COMMITTED, store.buffer());
+    onBlocksRemoved();
+    return carried;
+  }
+
+  /** Another mount has changed the file, so the next commit omits unchanged bytes. */
+  synchronized void commitOutdated(PageChanges.Origin condition) {
+    condition.markShared();
+    endRequest();
+  }
+
+  /** Turns the commit's inline blocks into blocks to upload, and returns the journaled ones. */
+  synchronized List<PendingBlock> commitDeclined(PendingCommit commit) {
+    endRequest();
+    List<PendingBlock> declined = commit.inlineBlocks();
+    for (PendingBlock block : declined) {
+      block.declined(store.buffer());
+    }
+    if (commit.request().getRepeated()) { // the first attempt is still in doubt
+      commit.request().clearInlineBlocks();
+      unanswered = commit;
+    }
+    return commit.isWriteThrough() ? List.of() : declined;
+  }
+
+  /**
+   * Returns whether the blocks are journaled, and so must be {@link #reconciled}. Others are kept
+   * for a retry, or dropped.
+   *
+   * @param refused null after an internal error
+   */
+  synchronized boolean commitFailed(PendingCommit commit, @Nullable ErrorCodeException refused) {
+    endRequest();
+    if (!commit.isWriteThrough()) {
+      journalInDoubt = true;
+      if (refused != null && refused.errorCode() == ErrorCode.ENOENT) {
+        // Certain, because a retry of an applied commit gets the first reply.
+        commit.blocks().forEach(PendingBlock::commitRejected);
+      }
+      return true;
+    }
+    if (commit.isDropped()) {
+      return false;
+    }
+    if (refused == null || DirtyDataRetryPolicy.isPermanent(refused)) {
+      log.error(
+          "inode {}: a commit failed; uncommitted data is lost: {}",
+          inode,
+          refused == null ? "internal error" : refused.getMessage());
+      dropUndurable();
+    } else {
+      unanswered = commit;
+      retry.failed();
+      attemptFailed(commit.blocks().get(0), refused);
+    }
+    return false;
+  }
+
+  /** Lets the next request start. */
+  public synchronized void endRequest() {
+    requestInFlight = false;
+    notifyAll();
+  }
+
+  /** Updates the state after blocks were removed from the pending queue. */
+  @GuardedBy("this")
+  private void onBlocksRemoved() {
+    if (pending.isEmpty() && active.isEmpty()) {
+      writtenEnd = 0;
+      if (attributes.isEmpty()) {
+        durability.onDurable();
+      }
+    } else {
+      firstWriteNanos = store.scheduler().nanoTime();
+    }
+    if (pending.inState(BlockState.AWAITING_RETRY).isEmpty()) {
+      retry.reset();
+    }
+    generation++;
+    notifyAll();
+  }
+
+  // ---- flushing ----
+
+  synchronized long writes() {
+    return writes;
+  }
+
+  /**
+   * Records a successful flush.
+   *
+   * @param writesBefore {@link #writes} when it started
+   */
+  synchronized void onFlushed(long writesBefore) {
+    if (writes == writesBefore) {
+      durability.onDurable();
+    }
+  }
+
+  /** Returns whether any handle has written since the last call. */
+  synchronized boolean takeWrittenSinceFlush() {
+    boolean written = writtenSinceFlush;
+    writtenSinceFlush = false;
+    return written;
+  }
+
+  /** Returns whether the caller must flush data that has this age or is due for a retry. */
+  synchronized boolean tryBeginBackgroundFlush(Duration age) {
+    boolean young =
+        writtenEnd == 0 || store.scheduler().nanoTime() - firstWriteNanos < age.toNanos();
+    boolean due = retry.isDue() || (!young && !retry.isPaused());
+    boolean begins = due && !flushingOld && hasUndurable();
+    flushingOld |= begins;
+    return begins;
+  }
+
+  synchronized void endBackgroundFlush() {
+    flushingOld = false;
+  }
+
+  /** Starts to wait for the commit of all blocks that are sealed now. */
+  synchronized Flush beginFlush() {
+    pending.all().forEach(PendingBlock::flushStarted);
+    Flush flush = new Flush();
+    flush.last = pending.lastSequence();
+    flush.failuresBefore = failures;
+    flush.attemptsBefore = attemptsFailed;
+    flush.batchDeadline = store.scheduler().nanoTime() + FLUSH_BATCH_DELAY.toNanos();
+    flush.deadline = stallDeadline();
+    return flush;
+  }
+
+  /**
+   * Waits until the flush is complete or its caller has work to do.
+   *
+   * @param progressed whether the last step committed blocks, which restarts the timeout
+   */
+  synchronized FlushStep awaitFlushStep(Flush flush, boolean progressed) throws ErrorCodeException {
+    if (progressed) {
+      flush.deadline = stallDeadline();
+    }
+    while (true) {
+      requireNoFailureSince(flush.failuresBefore);
+      if (!pending.hasUpTo(flush.last)) {
+        return FlushStep.DONE;
+      }
+      requireNoFailedAttemptSince(flush.attemptsBefore, flush.last);
+      if (pending.hasUpTo(flush.last, block -> block.is(BlockState.AWAITING_RETRY))) {
+        return FlushStep.RETRY_UPLOADS;
+      }
+      if (!mayCommit() || pending.readyPrefix() == 0) {
+        flush.deadline = extendedDeadline(flush.deadline);
+        awaitChange(flush.deadline);
+      } else if (!pending.isPrefixAboutToGrow(flush.last) || !tryAwaitChange(flush.batchDeadline)) {
+        return FlushStep.COMMIT;
+      }
+    }
+  }
+
+  /**
+   * Returns the deadline for waiting. Uploads share a queue with those of all files, so while this
+   * file is queued, the timeout counts from the last completed upload of any file.
+   */
+  public synchronized long extendedDeadline(long before) {
+    PendingBlock first = pending.first();
+    if (first == null || first.is(BlockState.READY) || !mayCommit()) {
+      return before;
+    }
+    long later = before;
+    if (first.isWriteThrough()) {
+      later = store.buffer().stallDeadline();
+    } else if (journal != null && !first.is(BlockState.RETRYING_FROM_JOURNAL)) {
+      later = journal.lastUploadNanos() + store.buffer().stallTimeout().toNanos();
+    }
+    return later - before > 0 ? later : before;
+  }
+
+  // ---- write-back ----
+
+  public synchronized Appended appended(PendingBlock block) {
+    DirtyBlock data = block.appended(store.buffer());
+    generation++;
+    notifyAll();
+    boolean isOldest = !pending.hasUpTo(block.sequence() - 1, other -> !other.isWriteThrough());
+    return new Appended(data, block.isPending(), isOldest);
+  }
+
+  /** The caller must then upload the block from memory. */
+  public synchronized void appendFailed(PendingBlock block) {
+    block.appendFailed(store.buffer());
+    generation++;
+    notifyAll();
+  }
+
+  /**
+   * Waits for the appends of all blocks that are sealed now. Returns false if any of them is
+   * write-through, and so is not durable yet.
+   */
+  public synchronized boolean awaitJournaled() throws ErrorCodeException {
+    long failuresBefore = failures;
+    long deadline = stallDeadline();
+    long last = pending.lastSequence();
+    while (pending.hasUpTo(last, block -> block.is(BlockState.APPENDING))) {
+      awaitChange(deadline);
+    }
+    requireNoFailureSince(failuresBefore);
+    return !pending.hasUpTo(last, PendingBlock::isWriteThrough);
+  }
+
+  public synchronized void uploadFromJournalEnded(PendingBlock block, boolean succeeded) {
+    if (succeeded) {
+      block.uploaded();
+    } else {
+      block.uploadFromJournalFailed();
+    }
+    notifyAll();
+  }
+
+  /** Returns the objects of these blocks that no commit references or ever will. */
+  public synchronized List<SliceBlockId> deletableObjects(List<PendingBlock> blocks) {
+    return blocks.stream().filter(PendingBlock::hasDeletableObject).map(PendingBlock::id).toList();
+  }
+
+  /**
+   * Returns the attribute changes that the caller must send before it calls {@link #endRequest};
+   * null if there are none.
+   */
+  public synchronized @Nullable UncommittedChanges beginAttributesRequest()
+      throws ErrorCodeException {
+    if (!attributes.isEmpty()) {
+      awaitNoRequest(); // the commit in flight may include them
+    }
+    if (attributes.isEmpty()) {
+      return null;
+    }
+    requestInFlight = true;
+    return new UncommittedChanges(writtenEnd, mtime, changed, attributes.get());
+  }
+
+  public synchronized void attributesSent(SetAttributes sent) {
+    attributes.committed(sent);
+  }
+
+  /**
+   * Sets the modification time that the pending blocks give the file. The result completes when
+   * that is durable, and is null if the caller must commit the blocks instead.
+   */
+  public synchronized @Nullable CompletableFuture<Void> setJournaledMtime(Timestamp time)
+      throws ErrorCodeException {
+    awaitNoRequest();
+    List<PendingBlock> blocks = pending.all();
+    if (blocks.isEmpty()) {
+      return CompletableFuture.completedFuture(null);
+    }
+    if (journal == null || pending.hasWriteThrough()) {
+      return null;
+    }
+    blocks.forEach(block -> block.setMtime(time));
+    mtime = time;
+    return journal.appendMtime(blocks.get(blocks.size() - 1).position().sequence(), time);
+  }
+
+  /**
+   * Returns the blocks that a truncation to zero makes obsolete; the caller sends it and then calls
+   * {@link #endRequest}. Returns null if some data is not durable in the journal.
+   */
+  public synchronized @Nullable List<PendingBlock> beginTruncation() throws ErrorCodeException {
+    awaitNoRequest();
+    if (hasUndurable() || !pending.inState(BlockState.APPENDING).isEmpty()) {
+      return null;
+    }
+    requestInFlight = true;
+    return pending.all();
+  }
+
+  public synchronized void truncated(List<PendingBlock> obsolete) {
+    pending.remove(obsolete, BlockState.OBSOLETE, store.buffer());
+    active.closeSlice();
+    writtenEnd = Math.max(pending.end(), active.end());
+    onBlocksRemoved();
+  }
+
+  /** Adopts the blocks that an earlier mount left in the journal, until they are reconciled. */
+  public synchronized void recover(List<PendingBlock> blocks) {
+    for (PendingBlock block : blocks) {
+      pending.add(block);
+      changed = block.changed();
+      mtime = block.mtime();
+    }
+    writtenEnd = pending.end();
+    firstWriteNanos = store.scheduler().nanoTime();
+    journalInDoubt = true;
+    recovering = true;
+  }
+
+  /** Waits until it is known which of the blocks that an earlier mount left are committed. */
+  synchronized void awaitRecovered() throws ErrorCodeException {
+    long deadline = recovering ? stallDeadline() : 0;
+    while (recovering) {
+      awaitChange(deadline);
+    }
+  }
+
+  /** Returns the blocks that are durable in the journal; null unless they are in doubt. */
+  public synchronized @Nullable List<PendingBlock> blocksInDoubt() {
+    return journalInDoubt
+        ? pending.all().stream()
+            .filter(block -> !block.isWriteThrough() && !block.is(BlockState.APPENDING))
+            .toList()
+        : null;
+  }
+
+  /**
+   * Ends the doubt, and returns the blocks that the caller must upload.
+   *
+   * @param replacements the same data under new ids, for blocks that must not keep theirs
+   */
+  public synchronized List<PendingBlock> reconciled(
+      List<PendingBlock> committed, Map<PendingBlock, PendingBlock> replacements) {
+    pending.remove(committed, BlockState.COMMITTED, store.buffer());
+    List<PendingBlock> renamed = pending.replace(replacements, store.buffer());
+    renamed.forEach(Objects.requireNonNull(journal)::rename);
+    // The upload status of recovered blocks was lost with the earlier mount.
+    List<PendingBlock> toUpload = recovering ? pending.inState(BlockState.JOURNALED) : renamed;
+    active.closeSlice();
+    journalInDoubt = false;
+    recovering = false;
+    if (!committed.isEmpty()) {
+      chunks.invalidate();
+    }
+    onBlocksRemoved();
+    return toUpload;
+  }
+
+  // ---- failures ----
+
   /** How often dirty data was dropped. */
-  public synchronized long failures() {
+  synchronized long failures() {
     return failures;
+  }
+
+  /**
+   * Records a failed upload or commit. The block stays pending, and callers waiting for it fail.
+   *
+   * @return whether it is the oldest block
+   */
+  @CanIgnoreReturnValue
+  public synchronized boolean attemptFailed(PendingBlock block, Throwable cause) {
+    block.attemptFailed(++attemptsFailed);
+    attemptFailure = String.valueOf(cause.getMessage());
+    attemptErrorCode = DirtyDataRetryPolicy.errorCodeOf(cause);
+    notifyAll();
+    return pending.first() == block;
+  }
+
+  /** Makes the callers that wait for any block fail. */
+  public synchronized void failWaiters(Throwable cause) {
+    PendingBlock first = pending.first();
+    if (first != null) {
+      attemptFailed(first, cause);
+    }
+  }
+
+  /** Drops the data that is not durable, because no further flush will be requested. */
+  synchronized void abandon(DirtyMemoryLimiter.DirtyFile file) {
+    if (hasUndurable()) {
+      log.error("inode {}: the last writes could not be uploaded and are lost", inode);
+      dropUndurable();
+    }
+    if (writes > 0) { // a reader's close must not take the limiter's mount-wide lock
+      store.buffer().sent(file);
+    }
+  }
+
+  /** Discards all data, and returns the blocks that were pending. */
+  @CanIgnoreReturnValue
+  public synchronized List<PendingBlock> fileDeleted() {
+    log.debug("inode {} was removed; discarding the data written to it", inode);
+    List<PendingBlock> obsolete = pending.all();
+    pending.remove(obsolete, BlockState.OBSOLETE, store.buffer());
+    journalInDoubt = false;
+    recovering = false;
+    dropUndurable();
+    onBlocksRemoved();
+    return obsolete;
+  }
+
+  /** Returns whether there is dirty or write-through data, which a failure would lose. */
+  @GuardedBy("this")
+  private boolean hasUndurable() {
+    return !active.isEmpty() || pending.hasWriteThrough();
+  }
+
+  /** Drops all data that is not durable. Handles that are open now fail from then on. */
+  @GuardedBy("this")
+  private void dropUndurable() {
+    failures++;
+    durability.onDropped();
+    pending.remove(pending.writeThroughSuffix(), BlockState.DROPPED, store.buffer());
+    retry.reset();
+    writtenEnd = pending.end();
+    active.release(store.buffer());
+    attributes.clear();
+    chunks.lost();
+    generation++;
+    notifyAll();
+  }
+
+  // ---- waiting ----
+
+  /** Waits until no request is in flight and no commit of journaled blocks is in doubt. */
+  @GuardedBy("this")
+  private void awaitNoRequest() throws ErrorCodeException {
+    long deadline = stallDeadline();
+    long attemptsBefore = attemptsFailed;
+    while (requestInFlight || journalInDoubt) {
+      if (journalInDoubt) {
+        requireNoFailedAttemptSince(attemptsBefore, Long.MAX_VALUE);
+      }
+      awaitChange(deadline);
+    }
+  }
+
+  /** Fails if an attempt after the given one has failed for a block up to a sequence number. */
+  @GuardedBy("this")
+  private void requireNoFailedAttemptSince(long before, long sequence) throws ErrorCodeException {
+    if (attemptsFailed > before
+        && pending.hasUpTo(sequence, block -> block.hasFailedSince(before))) {
+      throw new ErrorCodeException(
+          attemptErrorCode, "inode " + inode + " cannot be flushed yet: " + attemptFailure);
+    }
+  }
+
+  @GuardedBy("this")
+  private void requireNoFailureSince(long failuresBefore) throws ErrorCodeException {
+    if (failures > failuresBefore) {
+      throw FileIo.dataDropped(inode);
+    }
+  }
+
+  @GuardedBy("this")
+  private void awaitChange(long deadline) throws ErrorCodeException {
+    if (!tryAwaitChange(deadline)) {
+      throw new ErrorCodeException(
+          ErrorCode.EIO,
+          "writing inode " + inode + " has been stuck for " + store.buffer().stallTimeout());
+    }
+  }
+
+  /** Waits for a change. Returns false if the deadline has already passed. */
+  @GuardedBy("this")
+  private boolean tryAwaitChange(long until) throws ErrorCodeException {
+    long left = until - store.scheduler().nanoTime();
+    if (left <= 0) {
+      return false;
+    }
+    try {
+      store.scheduler().waitOn(this, left);
+      return true;
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new ErrorCodeException(ErrorCode.EINTR);
+    }
+  }
+
+  /** Returns the deadline for a wait that starts now. */
+  private long stallDeadline() {
+    return store.scheduler().nanoTime() + store.buffer().stallTimeout().toNanos();
   }
 }

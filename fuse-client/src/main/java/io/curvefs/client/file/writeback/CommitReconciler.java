@@ -1,7 +1,6 @@
 package io.curvefs.client.file.writeback;
 
 import io.curvefs.client.file.object.PendingBlock;
-import io.curvefs.client.file.object.SliceIdGenerator;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -11,11 +10,9 @@ import io.curvefs.proto.JournalMark;
 import io.curvefs.proto.ReadReply;
 import java.util.HashMap;
 import java.util.HashSet;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import org.jspecify.annotations.Nullable;
 
 /** Determines from a file's metadata which blocks of an in-doubt commit were applied. */
 final class CommitReconciler {
@@ -69,9 +66,9 @@ final class CommitReconciler {
     int committed = 0;
     for (int i = 0; i < blocks.size(); i++) {
       PendingBlock block = blocks.get(i);
-      if (!isDecidedByMarks(block, marks, unmarked) && !extentsByChunk.containsKey(block.chunk)) {
-        ReadReply reply = source.read(block.chunk);
-        extentsByChunk.put(block.chunk, extents(reply, block.chunk));
+      if (!isDecidedByMarks(block, marks, unmarked) && !extentsByChunk.containsKey(block.chunk())) {
+        ReadReply reply = source.read(block.chunk());
+        extentsByChunk.put(block.chunk(), extents(reply, block.chunk()));
         for (JournalMark mark : reply.getInodes(0).getJournalMarksList()) {
           marks.put(mark.getWriter(), mark.getSequence());
         }
@@ -79,51 +76,33 @@ final class CommitReconciler {
       }
       boolean decidedByMarks = isDecidedByMarks(block, marks, unmarked);
       if (decidedByMarks
-          ? BlockJournalState.of(block).sequence
-              <= marks.getOrDefault(BlockJournalState.of(block).writer, 0L)
-          : isReferredTo(block, extentsByChunk.getOrDefault(block.chunk, List.of()))) {
+          ? block.position().sequence() <= marks.getOrDefault(block.position().writer(), 0L)
+          : isReferredTo(block, extentsByChunk.getOrDefault(block.chunk(), List.of()))) {
         committed = i + 1;
-      } else if (!decidedByMarks && block.sent) {
-        doubtful.add(block.id.slice());
+      } else if (!decidedByMarks && block.wasSent()) {
+        doubtful.add(block.id().slice());
       }
     }
     return new CommitOutcome(
         committed,
         blocks.subList(committed, blocks.size()).stream()
-            .filter(block -> doubtful.contains(block.id.slice()))
+            .filter(block -> doubtful.contains(block.id().slice()))
             .toList());
-  }
-
-  /**
-   * Maps committed blocks to null, which removes them, and in-doubt blocks to the same data under
-   * new ids.
-   */
-  static Map<PendingBlock, @Nullable PendingBlock> replacements(
-      List<PendingBlock> blocks, CommitOutcome outcome, SliceIdGenerator fresh)
-      throws ErrorCodeException {
-    Map<PendingBlock, @Nullable PendingBlock> replacements = new LinkedHashMap<>();
-    for (PendingBlock block : blocks.subList(0, outcome.committed())) {
-      replacements.put(block, null);
-    }
-    for (PendingBlock block : outcome.inDoubt()) {
-      replacements.put(block, JournaledBlockQueue.renamed(block, fresh.next().value()));
-    }
-    return replacements;
   }
 
   /** Whether the marks determine if the block is committed. */
   private static boolean isDecidedByMarks(
       PendingBlock block, Map<Long, Long> marks, boolean unmarked) {
-    return marks.containsKey(BlockJournalState.of(block).writer)
-        || (unmarked && BlockJournalState.of(block).writer != 0);
+    return marks.containsKey(block.position().writer())
+        || (unmarked && block.position().writer() != 0);
   }
 
   /** Whether any of the extents references the block's data. */
   private static boolean isReferredTo(PendingBlock block, List<Extent> committed) {
-    int from = block.extents.get(0).getSliceOffset();
-    int to = from + block.id.length();
+    int from = block.extents().get(0).getSliceOffset();
+    int to = from + block.id().length();
     for (Extent extent : committed) {
-      if (extent.getSlice() == block.id.slice()
+      if (extent.getSlice() == block.id().slice()
           && extent.getSliceOffset() < to
           && from < extent.getSliceOffset() + extent.getLength()) {
         return true;

@@ -103,7 +103,7 @@ final class JournalUploadQueue implements AutoCloseable {
   private final PriorityQueue<UploadTask> waiting =
       new PriorityQueue<>(
           Comparator.comparing((UploadTask item) -> !item.first)
-              .thenComparingLong(item -> BlockJournalState.of(item.block).sequence));
+              .thenComparingLong(item -> item.block.position().sequence()));
 
   /** The number of waiters for each awaited file. */
   @GuardedBy("this")
@@ -247,7 +247,7 @@ final class JournalUploadQueue implements AutoCloseable {
 
   void add(BlockOwner owner, PendingBlock block) {
     synchronized (this) {
-      notUploaded.put(BlockJournalState.of(block).sequence, block);
+      notUploaded.put(block.position().sequence(), block);
     }
     add(new UploadTask(owner, block, 0, 0, false));
   }
@@ -303,7 +303,7 @@ final class JournalUploadQueue implements AutoCloseable {
   }
 
   private static long charge(UploadTask item) {
-    return Math.max(CHARGE_BYTES_MIN, item.block.id.length());
+    return Math.max(CHARGE_BYTES_MIN, item.block.id().length());
   }
 
   private void send(UploadTask item) {
@@ -312,7 +312,7 @@ final class JournalUploadQueue implements AutoCloseable {
       untrack(item.block);
       return;
     }
-    SliceBlockId id = item.block.id;
+    SliceBlockId id = item.block.id();
     PagedBytes content;
     CompletableFuture<Void> put;
     try {
@@ -375,7 +375,7 @@ final class JournalUploadQueue implements AutoCloseable {
 
   private boolean trySetAside(PendingBlock block) {
     try {
-      journal.setAside(block.id);
+      journal.setAside(block.id());
     } catch (IOException e) {
       log.error("write-back: a damaged block cannot be set aside: {}", e.getMessage());
       return false;
@@ -396,7 +396,7 @@ final class JournalUploadQueue implements AutoCloseable {
    * to be uploaded.
    */
   private synchronized void untrack(PendingBlock block) {
-    notUploaded.remove(BlockJournalState.of(block).sequence, block);
+    notUploaded.remove(block.position().sequence(), block);
     notifyAll();
   }
 
@@ -408,7 +408,7 @@ final class JournalUploadQueue implements AutoCloseable {
       untrack(item.block);
       succeeded();
     } else {
-      failed(null, "uploading block " + item.block.id + ": " + cause(problem).getMessage());
+      failed(null, "uploading block " + item.block.id() + ": " + cause(problem).getMessage());
       item.owner.uploadFailed(item.block, cause(problem));
       scheduleRetry(item, 0);
     }
@@ -557,7 +557,7 @@ final class JournalUploadQueue implements AutoCloseable {
   private synchronized boolean isBehind() {
     return !notUploaded.isEmpty()
         && scheduler.nanoTime() - lastUploadNanos > deadline.toNanos()
-        && age(notUploaded.firstEntry().getValue().changed).compareTo(deadline) > 0;
+        && age(notUploaded.firstEntry().getValue().changed()).compareTo(deadline) > 0;
   }
 
   private Duration age(@Nullable Timestamp written) {

@@ -2,11 +2,14 @@ package io.curvefs.client.file.writeback;
 
 import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.object.BlockSink;
+import io.curvefs.client.file.object.JournalPosition;
+import io.curvefs.client.file.object.ObjectIoContext;
 import io.curvefs.client.file.object.PendingBlock;
-import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.client.file.object.UncommittedFileWrites;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
 import java.io.IOException;
@@ -19,19 +22,24 @@ import java.util.concurrent.TimeoutException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/**
- * Orders attribute changes and truncation of one file with its journaled writes. Thread-safe; the
- * file's lock is never held during a request.
- */
+/** Orders attribute changes and truncation of one file with its journaled writes. Thread-safe. */
 final class JournaledSetattr {
   private static final Logger log = LoggerFactory.getLogger(JournaledSetattr.class);
 
+  private final ObjectIoContext store;
+  private final InodeId inode;
+  private final UncommittedFileWrites state;
   private final JournaledBlockUploader commits;
-  private final Journal journal;
 
-  JournaledSetattr(JournaledBlockUploader commits, Journal journal) {
+  JournaledSetattr(
+      ObjectIoContext store,
+      InodeId inode,
+      UncommittedFileWrites state,
+      JournaledBlockUploader commits) {
+    this.store = store;
+    this.inode = inode;
+    this.state = state;
     this.commits = commits;
-    this.journal = journal;
   }
 
   /**
@@ -39,32 +47,15 @@ final class JournaledSetattr {
    * deferred commit.
    */
   void sendAttributes() throws ErrorCodeException {
-    SetAttributes attributes;
-    Timestamp changed;
-    synchronized (commits.state) {
-      if (!commits.state.attributes.isEmpty()) {
-        commits.awaitNotCommitting(); // the commit in flight may include them
-      }
-      if (commits.state.attributes.isEmpty()) {
-        return;
-      }
-      attributes = commits.state.attributes.get();
-      changed = commits.state.changed;
-      // one request at a time, so that an older one cannot arrive later
-      commits.state.committing = true;
+    UncommittedFileWrites.UncommittedChanges changes = state.beginAttributesRequest();
+    if (changes == null) {
+      return;
     }
-    boolean sent = false;
     try {
-      commits.store.namespace().setAttributes(attributes, changed);
-      sent = true;
+      store.namespace().setAttributes(changes.attributes(), changes.changed());
+      state.attributesSent(changes.attributes());
     } finally {
-      synchronized (commits.state) {
-        commits.state.committing = false;
-        if (sent) {
-          commits.state.attributes.committed(attributes);
-        }
-        commits.state.notifyAll();
-      }
+      state.endRequest();
       commits.scheduleCommitIfDue();
     }
   }
@@ -86,21 +77,10 @@ final class JournaledSetattr {
    * later.
    */
   private void setTimes(Timestamp explicitMtime) throws IOException {
-    CompletableFuture<Void> safe = null;
-    synchronized (commits.state) {
-      commits.awaitNotCommitting();
-      if (commits.state.pending.isEmpty()) {
-        return;
-      }
-      if (!commits.state.pending.hasWriteThrough()) {
-        commits.staged.setTimes(explicitMtime);
-        commits.state.mtime = explicitMtime;
-        safe = journal.appendMtime(commits.inode, commits.staged.lastSequence(), explicitMtime);
-      }
-    }
+    CompletableFuture<Void> safe = state.setJournaledMtime(explicitMtime);
     try {
       if (safe != null) {
-        safe.get(commits.state.stallDeadline() - System.nanoTime(), TimeUnit.NANOSECONDS);
+        safe.get(store.buffer().stallTimeout().toNanos(), TimeUnit.NANOSECONDS);
         return;
       }
     } catch (InterruptedException e) {
@@ -109,7 +89,7 @@ final class JournaledSetattr {
     } catch (ExecutionException | TimeoutException e) {
       log.warn(
           "inode {}: cannot record the modification time in the journal: {}",
-          commits.inode,
+          inode,
           e.getMessage());
     }
     commits.awaitCommitted();
@@ -126,32 +106,18 @@ final class JournaledSetattr {
   private Optional<Attributes> truncateToZero(
       SetAttributes.Builder set, FileAttributeView.AttributeSource action)
       throws ErrorCodeException {
-    List<PendingBlock> dropped;
-    synchronized (commits.state) {
-      commits.awaitNotCommitting();
-      if (commits.state.hasUndurable() || commits.staged.hasNonDurable()) {
-        return Optional.empty();
-      }
-      commits.state.committing = true; // blocks other commits until this finishes
-      dropped = commits.state.pending.all();
-      set.addAllStaged(JournaledBlockQueue.marks(dropped));
+    List<PendingBlock> obsolete = state.beginTruncation();
+    if (obsolete == null) {
+      return Optional.empty();
     }
-    boolean emptied = false;
     try {
+      set.addAllStaged(JournalPosition.ranges(obsolete));
       Attributes after = action.get();
-      emptied = true;
+      state.truncated(obsolete);
+      commits.dropFromJournal(obsolete);
       return Optional.of(after);
     } finally {
-      synchronized (commits.state) {
-        commits.state.committing = false;
-        if (emptied) {
-          commits.onTruncatedToZero(dropped);
-        }
-        commits.state.notifyAll();
-      }
-      if (emptied) {
-        commits.dropFromJournal(dropped);
-      }
+      state.endRequest();
       commits.scheduleCommitIfDue();
     }
   }

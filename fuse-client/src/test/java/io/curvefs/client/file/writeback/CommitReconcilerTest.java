@@ -3,6 +3,7 @@ package io.curvefs.client.file.writeback;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.client.file.object.JournalPosition;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.error.ErrorCodeException;
@@ -33,7 +34,11 @@ class CommitReconcilerTest {
 
   /** A block whose slice is numbered as it is, in a chunk of its own. */
   private static PendingBlock block(long writer, long sequence) {
-    return JournaledBlockQueue.of(
+    return sent(writer, sequence).renamed(sequence);
+  }
+
+  private static PendingBlock sent(long writer, long sequence) {
+    return JournaledBlockUploader.recovered(
         new StagedBlock(
             writer,
             sequence,
@@ -99,13 +104,6 @@ class CommitReconcilerTest {
     assertThat(committed(block(0, 2))).isEqualTo(1);
   }
 
-  /** Of a slice that others may be of, too. */
-  private static PendingBlock sent(long writer, long sequence) {
-    PendingBlock block = block(writer, sequence);
-    block.sent = true;
-    return block;
-  }
-
   @Test
   void without_any_mark_nothing_of_a_journal_is_committed_and_one_question_is_enough()
       throws Exception {
@@ -122,21 +120,20 @@ class CommitReconcilerTest {
     mark(9, 100);
     mark(3, 1);
     PendingBlock sent = sent(4, 5);
-    PendingBlock sameSlice =
-        new PendingBlock(new SliceBlockId(5, 1, LENGTH), 5, List.of(extent(5)), LENGTH, NOW, null);
+    PendingBlock sameSlice = sent(4, 6).renamed(5);
     assertThat(outcome(sent(3, 2), sent, sameSlice, block(4, 7)))
         .isEqualTo(new CommitReconciler.CommitOutcome(0, List.of(sent, sameSlice)));
   }
 
   @Test
   void a_commit_says_of_each_journal_what_is_done_with_it() {
-    PendingBlock past = block(4, 9);
-    BlockJournalState.of(past).sequence =
-        0; // the journal's disk failed, and it went through from memory
-    assertThat(
-            JournaledBlockQueue.marks(List.of(block(0, 1), block(3, 2), block(3, 6), block(4, 7))))
+    JournalPosition bypassed = new JournalPosition(4, 0, 9); // the journal's disk has failed
+    PendingBlock past =
+        PendingBlock.recovered(
+            new SliceBlockId(9, 0, LENGTH), 9, List.of(extent(9)), LENGTH, NOW, NOW, bypassed);
+    assertThat(JournalPosition.ranges(List.of(block(0, 1), block(3, 2), block(3, 6), block(4, 7))))
         .containsExactly(staged(3, 2, 6), staged(4, 7, 7));
-    assertThat(JournaledBlockQueue.marks(List.of(past))).containsExactly(staged(4, 0, 9));
+    assertThat(JournalPosition.ranges(List.of(past))).containsExactly(staged(4, 0, 9));
   }
 
   private static StagedBlocks staged(long writer, long first, long last) {

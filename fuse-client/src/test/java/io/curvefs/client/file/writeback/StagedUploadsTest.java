@@ -189,6 +189,17 @@ class StagedUploadsTest {
 
   /** A block of {@link #INODE} that is safe in the journal, and not handed on. */
   private PendingBlock staged(long slice) {
+    PendingBlock block = journaled(slice);
+    adopt(state, List.of(block));
+    return block;
+  }
+
+  private static void adopt(UncommittedFileWrites file, List<PendingBlock> blocks) {
+    file.recover(blocks);
+    var unused = file.reconciled(List.of(), Map.of());
+  }
+
+  private PendingBlock journaled(long slice) {
     byte[] bytes = {1, 2, 3, (byte) slice};
     SliceBlockId id = new SliceBlockId(slice, 0, bytes.length);
     List<Extent> extents =
@@ -207,24 +218,18 @@ class StagedUploadsTest {
                 failure -> safe.complete(null))
             .orElseThrow();
     safe.join();
-    PendingBlock block =
-        JournaledBlockQueue.of(
-            new StagedBlock(
-                journal.writerId(),
-                sequence,
-                INODE,
-                id,
-                0,
-                extents,
-                bytes.length,
-                CLOCK.now(),
-                CLOCK.now(),
-                0));
-    synchronized (commits.state) {
-      commits.state.pending.add(block);
-      commits.staged.close();
-    }
-    return block;
+    return JournaledBlockUploader.recovered(
+        new StagedBlock(
+            journal.writerId(),
+            sequence,
+            INODE,
+            id,
+            0,
+            extents,
+            bytes.length,
+            CLOCK.now(),
+            CLOCK.now(),
+            0));
   }
 
   private static void fail(HeldPuts.Put put) {
@@ -243,12 +248,7 @@ class StagedUploadsTest {
       uploads.add(commits, staged(slice));
       underWay.put(slice, objects.await());
     }
-    PendingBlock renamed = JournaledBlockQueue.renamed(old, 100);
-    synchronized (commits.state) {
-      commits.staged.replace(Map.of(old, renamed));
-    }
-    journal.rename(BlockJournalState.of(renamed).sequence, renamed.id, renamed.extents);
-    uploads.add(commits, renamed);
+    commits.applyReconciliation(List.of(), Map.of(old, old.renamed(100)));
     again.run();
     underWay.values().forEach(put -> put.end().complete(null));
     assertThat(objects.await().key()).isEqualTo("100");
@@ -315,10 +315,8 @@ class StagedUploadsTest {
     JournaledBlockUploader other =
         new JournaledBlockUploader(store, INODE, null, otherState, uploads, inode -> {});
     uploads.add(commits, staged(101));
-    List<PendingBlock> awaited = List.of(staged(102), staged(103), staged(104));
-    synchronized (otherState) {
-      awaited.forEach(otherState.pending::add);
-    }
+    List<PendingBlock> awaited = List.of(journaled(102), journaled(103), journaled(104));
+    adopt(otherState, awaited);
     uploads.add(other, awaited.get(0));
     uploads.prioritize(other);
     uploads.add(other, awaited.get(1)); // it was on its way to the journal
@@ -336,11 +334,7 @@ class StagedUploadsTest {
     PendingBlock block = staged(1);
     uploads.add(commits, block);
     objects.await().end().complete(null);
-    synchronized (state) {
-      while (!block.uploaded) {
-        state.wait();
-      }
-    }
+    background.take(); // the commit that follows the upload
     assertThat(uploads.usage().failure()).contains("committing inode 5", "no such shard");
   }
 
@@ -352,7 +346,7 @@ class StagedUploadsTest {
     uploads.add(commits, block);
     timer.tasks.take();
     assertThat(uploads.usage().failure())
-        .contains("inode 5", "block " + block.id, "damaged", "-inum 5");
+        .contains("inode 5", "block " + block.id(), "damaged", "-inum 5");
     assertThat(objects.puts).isEmpty();
   }
 
@@ -360,7 +354,7 @@ class StagedUploadsTest {
   void what_the_journals_disk_has_changed_is_uploaded_from_the_cache() throws Exception {
     PendingBlock block = staged(1);
     segments.flip(1, segments.forcedBytes(1) - 1);
-    copies.put(block.id, new byte[] {1, 2, 3, 1});
+    copies.put(block.id(), new byte[] {1, 2, 3, 1});
     uploads.add(commits, block);
     assertThat(objects.await().key()).isEqualTo("1");
     assertThat(uploads.usage().damaged()).isEmpty();
@@ -378,14 +372,9 @@ class StagedUploadsTest {
       assertThat(uploads.usage().damaged()).as("the disk may do better").isEmpty();
       timer.tasks.take().run();
     }
-    synchronized (commits.state) {
-      while (!damaged.uploaded || !whole.uploaded) {
-        commits.state.wait();
-      }
-      assertThat(commits.bucket.isCommitDue() || commits.state.commitQueued)
-          .as("a commit")
-          .isTrue();
-    }
+    background.take(); // the check whether the file exists, after each failed read
+    background.take();
+    assertThat(background.poll(60, TimeUnit.SECONDS)).as("a commit").isNotNull();
     assertThat(uploads.usage().failure()).isNull();
     assertThat(uploads.usage().damaged()).hasSize(1);
     assertThat(uploads.usage().damaged().get(0)).contains("bytes 0 to 4 of inode 5", "-inum 5");
@@ -402,7 +391,7 @@ class StagedUploadsTest {
       timer.tasks.take().run();
     }
     timer.tasks.take();
-    assertThat(damaged.uploaded).isFalse();
+    assertThat(uploads.usage().damaged()).isEmpty();
     assertThat(uploads.usage().blocks()).isEqualTo(1);
     segments.fail(false);
   }
@@ -443,12 +432,11 @@ class StagedUploadsTest {
 
   @Test
   void what_is_uploaded_while_a_commit_is_in_doubt_is_committed_afterwards() throws Exception {
-    synchronized (commits.state) {
-      commits.commitInDoubt = true;
-    }
-    commits.uploadedFromJournal(staged(1), true);
+    PendingBlock block = journaled(1);
+    state.recover(List.of(block));
+    commits.uploadedFromJournal(block, true);
     assertThat(background).as("commits that were begun in doubt").isEmpty();
-    commits.applyReconciliation(Map.of(), 0);
+    commits.applyReconciliation(List.of(), Map.of());
     assertThat(background).as("commits that were begun").hasSize(1);
   }
 
@@ -461,21 +449,17 @@ class StagedUploadsTest {
   }
 
   @Test
-  void who_waits_for_its_turn_is_stuck_only_when_nothing_of_any_file_is_uploaded() {
+  void who_waits_for_its_turn_is_stuck_only_when_nothing_of_any_file_is_uploaded()
+      throws Exception {
     PendingBlock block = staged(1);
     long longAgo = System.nanoTime() - TimeUnit.HOURS.toNanos(1);
-    synchronized (commits.state) {
-      assertThat(commits.bucket.stallDeadline(longAgo) - System.nanoTime()).isPositive();
-      BlockJournalState.of(block).uploadFailed = true;
-      assertThat(commits.bucket.stallDeadline(longAgo)).as("has had its turn").isEqualTo(longAgo);
-      BlockJournalState.of(block).uploadFailed = false;
-      block.uploaded = true;
-      assertThat(commits.bucket.stallDeadline(longAgo)).as("uploaded").isEqualTo(longAgo);
-      block.uploaded = false;
-      commits.state.committing = true;
-      assertThat(commits.bucket.stallDeadline(longAgo))
-          .as("waits for a metaserver")
-          .isEqualTo(longAgo);
-    }
+    assertThat(state.extendedDeadline(longAgo) - System.nanoTime()).isPositive();
+    assertThat(state.beginTruncation()).containsExactly(block);
+    assertThat(state.extendedDeadline(longAgo)).as("waits for a metaserver").isEqualTo(longAgo);
+    state.endRequest();
+    state.uploadFromJournalEnded(block, false);
+    assertThat(state.extendedDeadline(longAgo)).as("has had its turn").isEqualTo(longAgo);
+    state.uploadFromJournalEnded(block, true);
+    assertThat(state.extendedDeadline(longAgo)).as("uploaded").isEqualTo(longAgo);
   }
 }

@@ -1,0 +1,30 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.proto.Timestamp;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * The write-back journal as one file sees it. {@link UncommittedFileWrites} calls it under its
+ * lock, so that the records have the order of the file's changes. No method may block.
+ */
+public interface FileJournal {
+  /**
+   * Starts to append a block, unless the journal refuses it. Another thread later reports {@link
+   * UncommittedFileWrites#appended} or {@link UncommittedFileWrites#appendFailed}.
+   */
+  JournalPosition append(PendingBlock block, List<ByteBuffer> content);
+
+  /** Returns the position of a block that is not appended. */
+  JournalPosition bypass();
+
+  /** Records the modification time of the file's blocks up to a sequence number. */
+  CompletableFuture<Void> appendMtime(long upTo, Timestamp mtime);
+
+  /** Records that this block replaces the one with the same position. */
+  void rename(PendingBlock block);
+
+  /** Returns when a block of any file was last uploaded from the journal. */
+  long lastUploadNanos();
+}

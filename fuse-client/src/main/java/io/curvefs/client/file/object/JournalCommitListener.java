@@ -1,0 +1,23 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.error.ErrorCodeException;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** Tells write-back the outcomes of one file's commits. Called without the file's lock. */
+public interface JournalCommitListener {
+  JournalCommitListener NONE = new JournalCommitListener() {};
+
+  default void onCommitted(List<PendingBlock> blocks) {}
+
+  /** The metaserver has declined the data of these journaled blocks, so they must be uploaded. */
+  default void onDeclined(List<PendingBlock> blocks) {}
+
+  /**
+   * A commit of journaled blocks has failed, and the file commits nothing until it is {@link
+   * UncommittedFileWrites#reconciled}.
+   *
+   * @param refused null after an internal error
+   */
+  default void onInDoubt(@Nullable ErrorCodeException refused) {}
+}

@@ -1,0 +1,39 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.proto.StagedBlocks;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+
+/**
+ * The position of a block in a write-back journal.
+ *
+ * @param writer the id of the journal's opening; 0 if there is none
+ * @param sequence the number of its record, durable or not; 0 if it bypasses the journal
+ * @param watermark once the block is committed, the file's records up to this number are committed
+ *     or obsolete. A block that bypasses the journal has one too, because after a disk failure the
+ *     next mount may find records that were never reported durable
+ */
+public record JournalPosition(long writer, long sequence, long watermark) {
+  static final JournalPosition NONE = new JournalPosition(0, 0, 0);
+
+  public static JournalPosition of(long writer, long sequence) {
+    return new JournalPosition(writer, sequence, sequence);
+  }
+
+  /** Returns the range of each journal that a commit of these blocks completes, oldest first. */
+  public static List<StagedBlocks> ranges(List<PendingBlock> blocks) {
+    Map<Long, StagedBlocks.Builder> byWriter = new LinkedHashMap<>();
+    for (PendingBlock block : blocks) {
+      JournalPosition at = block.position();
+      if (at.writer != 0 && at.watermark != 0) {
+        byWriter
+            .computeIfAbsent(
+                at.writer,
+                writer -> StagedBlocks.newBuilder().setWriter(writer).setFirst(at.sequence))
+            .setLast(at.watermark);
+      }
+    }
+    return byWriter.values().stream().map(StagedBlocks.Builder::build).toList();
+  }
+}

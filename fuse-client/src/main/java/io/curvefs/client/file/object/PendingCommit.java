@@ -1,0 +1,91 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.client.file.PageChanges;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.ChunkExtents;
+import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.InlineBlock;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.Timestamp;
+import java.util.List;
+import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One attempt to commit blocks, which are either all write-through or all journaled.
+ *
+ * @param attributes the attribute changes that are sent with it
+ * @param condition not null for the first attempt of a commit that requires this origin's version
+ */
+record PendingCommit(
+    List<PendingBlock> blocks,
+    CommitExtents.Builder request,
+    SetAttributes attributes,
+    PageChanges.@Nullable Origin condition) {
+
+  /**
+   * Builds the first attempt.
+   *
+   * @param blocks must not be empty
+   * @param changed the file's ctime, which applications have seen and which must not change
+   */
+  static PendingCommit of(
+      InodeId inode, List<PendingBlock> blocks, SetAttributes attributes, Timestamp changed) {
+    PendingBlock last = blocks.get(blocks.size() - 1);
+    boolean isLate =
+        !last.isWriteThrough() && attributes.equals(SetAttributes.getDefaultInstance());
+    CommitExtents.Builder request =
+        CommitExtents.newBuilder()
+            .setInode(inode.value())
+            .setLength(0)
+            .setMtime(last.mtime())
+            .setChanged(isLate ? last.changed() : changed)
+            .addAllStaged(JournalPosition.ranges(blocks));
+    TreeMap<Integer, ChunkExtents.Builder> byChunk = new TreeMap<>();
+    PageChanges.Origin condition = null;
+    for (PendingBlock block : blocks) {
+      condition = condition != null ? condition : block.origin();
+      if (block.extents().isEmpty()) {
+        continue;
+      }
+      byChunk
+          .computeIfAbsent(block.chunk(), index -> ChunkExtents.newBuilder().setIndex(index))
+          .addAllExtents(block.extents());
+      request.setLength(Math.max(request.getLength(), block.fileEnd()));
+      InlineBlock inline = block.inline();
+      if (inline != null) {
+        request.addInlineBlocks(inline);
+      }
+    }
+    byChunk.values().forEach(request::addChunks);
+    if (condition != null) {
+      // The metaserver applies a repeated commit only to the version that it names.
+      request.setRepeated(true).setKnownVersion(condition.version());
+    }
+    return new PendingCommit(blocks, request, attributes, condition);
+  }
+
+  /** Returns the next attempt, which is applied at most once, and never over newer data. */
+  PendingCommit repeated(SetAttributes newest) {
+    return new PendingCommit(blocks, request.setRepeated(true), newest, null);
+  }
+
+  boolean isWriteThrough() {
+    return blocks.get(0).isWriteThrough();
+  }
+
+  /** Returns whether its blocks were dropped since it was built. */
+  boolean isDropped() {
+    return !blocks.get(0).isPending();
+  }
+
+  /** Returns its inline blocks, except those that were dropped. */
+  List<PendingBlock> inlineBlocks() {
+    return blocks.stream().filter(block -> block.inline() != null && block.isPending()).toList();
+  }
+
+  /** Returns whether the uploads that replace its declined inline data are still incomplete. */
+  boolean awaitsUploads() {
+    return blocks.stream().anyMatch(block -> block.isPending() && !block.is(BlockState.READY));
+  }
+}
