@@ -27,6 +27,7 @@ record ObjectIntegrityReport(
     ObjectIntegrityCheck.BucketCheckResult findings,
     List<InodeWithPaths> files,
     SourceObjectCheckReport imports,
+    PendingFilesReport pending,
     boolean wereRead) {
   static ObjectIntegrityReport of(SessionlessFileSystemReader reader, boolean read)
       throws IOException {
@@ -47,6 +48,7 @@ record ObjectIntegrityReport(
                   ? checkSources(reads, read, bars)
                   : SourceObjectCheck.SourceCheckResult.NO_IMPORTS,
               bars::showTask),
+          PendingFilesReport.of(reads, bars::showTask),
           read);
     }
   }
@@ -59,7 +61,7 @@ record ObjectIntegrityReport(
   }
 
   boolean isConsistent() {
-    return findings.damaged() == 0 && imports.isConsistent();
+    return findings.damaged() == 0 && imports.isConsistent() && pending.lost().isEmpty();
   }
 
   private Map<Long, List<ObjectIntegrityCheck.DamagedObject>> byFile() {
@@ -92,6 +94,7 @@ record ObjectIntegrityReport(
                                         .toList()))
                     .toList());
     described.putAll(imports.toJson());
+    described.putAll(pending.toJson());
     return described;
   }
 
@@ -122,6 +125,7 @@ record ObjectIntegrityReport(
       System.out.printf("and %d more%n", findings.damaged() - findings.damages().size());
     }
     imports.printFindings();
+    pending.printFindings();
     System.out.printf(
         "%d files need %d objects of %s%s%n",
         findings.files(), findings.objects(), ByteSize.text(findings.bytes()), imports.totals());
@@ -145,6 +149,7 @@ record ObjectIntegrityReport(
               + " readable storage class, and remove the lifecycle rule that archived them");
     }
     imports.printFixes();
+    pending.printFix(fileSystem);
   }
 
   private static String problem(ObjectIntegrityCheck.DamagedObject damage) {

@@ -54,6 +54,12 @@ record RebuildReportFormatter(RebuildReport report) {
           "%sfiles and directories without a name, to be linked in %s: %d"
               .formatted(name, repairs.foundDirectory(), repairs.foundInodes()));
     }
+    if (repairs.unuploadedFiles() > 0) {
+      lines.add(
+          name
+              + "files that were not uploaded yet from write-back journals, and may be unreadable: "
+              + repairs.unuploadedFiles());
+    }
     if (repairs.isOnVolumes()) {
       lines.add(
           name
@@ -103,6 +109,7 @@ record RebuildReportFormatter(RebuildReport report) {
         .with("removed_names", repairs.removedNames())
         .with("removed_paths", repairs.removedPaths())
         .with("found_inodes", repairs.foundInodes())
+        .with("unuploaded_files", repairs.unuploadedFiles())
         .withIf(repairs.foundInodes() > 0, "found_directory", repairs.foundDirectory());
   }
 }

@@ -17,6 +17,7 @@ public record CheckedDump(
     DumpObjectReferences objects,
     boolean hasSnapshots,
     boolean hasImports,
+    UnuploadedFiles unuploaded,
     EntrySource source) {
   @FunctionalInterface
   public interface EntryConsumer {
@@ -104,12 +105,14 @@ public record CheckedDump(
   private static final class Survey implements EntryConsumer {
     private final DumpObjectReferences.ObjectCollector objects =
         new DumpObjectReferences.ObjectCollector();
+    private final UnuploadedFiles unuploaded = new UnuploadedFiles();
     private boolean hasSnapshots;
     private boolean hasImports;
 
     @Override
     public void accept(DumpEntry entry) {
       objects.add(entry);
+      unuploaded.add(entry);
       hasSnapshots |=
           entry instanceof DumpEntry.InodeEntry node && node.inode().getExtras().hasSnapshot();
       hasImports =
@@ -120,7 +123,13 @@ public record CheckedDump(
 
     CheckedDump end(DumpHeader header, DumpTotals totals, EntrySource source) {
       return new CheckedDump(
-          header, totals, objects.end(header.nextSession()), hasSnapshots, hasImports, source);
+          header,
+          totals,
+          objects.end(header.nextSession()),
+          hasSnapshots,
+          hasImports,
+          unuploaded,
+          source);
     }
   }
 }

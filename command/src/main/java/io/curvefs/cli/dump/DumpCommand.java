@@ -18,6 +18,8 @@ import io.curvefs.client.text.ByteSize;
 import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
+import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.proto.BackupHeader;
 import io.curvefs.proto.FileSystem;
@@ -79,7 +81,11 @@ public final class DumpCommand extends FileSystemArgumentCommand {
   private boolean json;
 
   private record DumpSummary(
-      DumpHeader header, DumpTotals totals, long trashedInodes, Duration writePause) {}
+      DumpHeader header,
+      DumpTotals totals,
+      long trashedInodes,
+      Duration writePause,
+      UnuploadedFiles unuploaded) {}
 
   @Override
   public Integer call() throws IOException {
@@ -163,14 +169,21 @@ public final class DumpCommand extends FileSystemArgumentCommand {
     DumpHeader header = header(snapshotHeader, rows);
     DumpInlineBlocks.upload(
         rows, new UncachedMetadataReader(new SessionlessFileSystemReader(client, name)));
-    DumpWriter writer = new DumpWriter(out, header);
+    NamespaceRows tree = rows.resolveTransactions();
+    boolean hasPendingMarks =
+        !tree.view().scan(RowKeys.pendingWrites(tree.fileSystem()), null, 1).isEmpty();
+    DumpWriter writer = new DumpWriter(out, header, hasPendingMarks);
+    UnuploadedFiles unuploaded = new UnuploadedFiles();
+    CheckedDump.EntryConsumer lines =
+        entry -> {
+          writer.add(entry);
+          unuploaded.add(entry);
+        };
     try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("dump", rows.inodes())) {
-      new TreeDumper(
-              rows.resolveTransactions(),
-              CheckedDump.counting(writer::add, inodes -> bar.show(inodes, "inodes")))
+      new TreeDumper(tree, CheckedDump.counting(lines, inodes -> bar.show(inodes, "inodes")))
           .write();
     }
-    return new DumpSummary(header, writer.end(), rows.trashedInodes(), held);
+    return new DumpSummary(header, writer.end(), rows.trashedInodes(), held, unuploaded);
   }
 
   private DumpHeader header(BackupHeader snapshotHeader, DumpSnapshotRowStore rows)
@@ -192,10 +205,11 @@ public final class DumpCommand extends FileSystemArgumentCommand {
               .with("released", header.release() != null)
               .with("trashed_inodes", dumped.trashedInodes)
               .with("held_seconds", dumped.writePause.toMillis() / 1000.0);
-      report.println(JsonOutput.text(described));
+      report.println(JsonOutput.text(dumped.unuploaded.addTo(described)));
       return;
     }
     report.println("dumped '" + name + "': " + text(dumped.totals));
+    dumped.unuploaded.print(report);
     if (dumped.trashedInodes > 0) {
       report.println("not in the dump: " + dumped.trashedInodes + " in the trash");
     }

@@ -32,8 +32,8 @@ public record DumpHeader(
     int nextSession,
     @Nullable String release,
     List<DumpedSource> sources) {
-  /** The latest version of the dump format, which adds sources that have moved. */
-  static final int VERSION_MAX = 5;
+  /** The latest version of the dump format, which adds files with pending marks. */
+  static final int VERSION_MAX = 6;
 
   public DumpHeader {
     sources = List.copyOf(sources);
@@ -71,10 +71,10 @@ public record DumpHeader(
     return sources.stream().filter(source -> source.needsKeys(store)).toList();
   }
 
-  /** Returns the earliest version that can hold the dump, so that older releases can load it. */
+  /** Returns the earliest version that can hold this header, so that older releases can load it. */
   int version() {
     if (sources.stream().map(DumpedSource::toSource).anyMatch(ImportSources::needsStoredId)) {
-      return VERSION_MAX;
+      return 5;
     }
     if (sources.stream().anyMatch(source -> source.bucket().hasOptions())) {
       return 4;

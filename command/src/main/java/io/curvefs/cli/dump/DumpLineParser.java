@@ -11,6 +11,7 @@ import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.SnapshotMark;
 import io.curvefs.proto.SourceLocation;
 import io.curvefs.proto.SourceUsers;
@@ -182,6 +183,9 @@ final class DumpLineParser {
             .setRdev(json.has("rdev") ? (int) number("rdev", UNSIGNED_MAX) : 0);
     if (type == FileType.REGULAR) {
       inode.setLength(number("length_bytes", ChunkLayout.FILE_BYTES_MAX));
+      if (json.has("pending")) {
+        inode.addPending(new DumpLineParser(json.path("pending")).pendingMark());
+      }
     }
     if (type == FileType.SYMLINK) {
       inode.setSymlinkTarget(bytes("target"));
@@ -214,6 +218,15 @@ final class DumpLineParser {
       extras.setSnapshot(new DumpLineParser(json.path("snapshot")).snapshotMark());
     }
     return extras.build();
+  }
+
+  private PendingWrite pendingMark() {
+    return PendingWrite.newBuilder()
+        .setSequence(1)
+        .setLength(number("length_bytes", ChunkLayout.FILE_BYTES_MAX))
+        .setHost(text("host"))
+        .setMountPoint(text("mount_point"))
+        .build();
   }
 
   private SnapshotMark snapshotMark() {

@@ -16,6 +16,7 @@ import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.HeldJournal;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.NewEntry;
@@ -181,11 +182,23 @@ public final class DumpTreeImporter {
   static void load(
       CheckedDump dump, MetaClient meta, boolean batchesSetChangeTimes, LongConsumer progress)
       throws IOException {
+    if (!dump.unuploaded().isEmpty()) {
+      enablePendingMarks(meta);
+    }
     try (LoadSteps steps = new LoadSteps(meta.scheduler())) {
       DumpTreeImporter load =
           new DumpTreeImporter(meta, dump.objects(), steps, batchesSetChangeTimes);
       dump.read(load::add, progress);
       load.end();
+    }
+  }
+
+  /** Older metaservers would drop the marks, and so turn their files into empty or partial ones. */
+  private static void enablePendingMarks(MetaClient meta) throws IOException {
+    meta.pendingWrites().hold(() -> HeldJournal.newBuilder().setAcceptsWrites(true).build());
+    if (!meta.pendingWrites().isEnabled()) {
+      throw new IOException(
+          "some files were not uploaded yet, which needs all metaservers to be up and to support format version 9");
     }
   }
 

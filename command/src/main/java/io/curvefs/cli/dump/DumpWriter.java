@@ -9,10 +9,12 @@ import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.ImportedObject;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.SnapshotInfo;
 import io.curvefs.proto.SnapshotMark;
 import io.curvefs.proto.SourceLocation;
 import io.curvefs.slice.ImportSources;
+import io.curvefs.slice.PendingWrites;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -40,10 +42,17 @@ public final class DumpWriter {
    * @param out the output, which the caller must close
    */
   public DumpWriter(OutputStream out, DumpHeader header) throws IOException {
+    this(out, header, false);
+  }
+
+  /**
+   * @param hasPendingMarks whether files have them; earlier releases would load those as complete
+   */
+  DumpWriter(OutputStream out, DumpHeader header, boolean hasPendingMarks) throws IOException {
     this.out = new BufferedOutputStream(out, BUFFER_BYTES);
     JsonLineBuilder line =
         new JsonLineBuilder("curvefs_dump")
-            .raw("version", header.version())
+            .raw("version", hasPendingMarks ? DumpHeader.VERSION_MAX : header.version())
             .text("name", header.name())
             .text("uuid", header.uuid())
             .text("cluster", header.cluster())
@@ -168,6 +177,15 @@ public final class DumpWriter {
     }
     if (inode.getType() == FileType.REGULAR) {
       line.raw("length_bytes", inode.getLength());
+    }
+    if (inode.getPendingCount() > 0) {
+      PendingWrite mark = PendingWrites.withLostMark(inode).getPending(0);
+      line.raw(
+          "pending",
+          new JsonLineBuilder()
+              .raw("length_bytes", mark.getLength())
+              .text("host", mark.getHost())
+              .text("mount_point", mark.getMountPoint()));
     }
     if (inode.getType() == FileType.SYMLINK) {
       line.bytes("target", inode.getSymlinkTarget());

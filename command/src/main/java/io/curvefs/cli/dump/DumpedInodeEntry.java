@@ -8,6 +8,7 @@ import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.SnapshotMark;
 import io.curvefs.proto.Xattr;
+import io.curvefs.slice.PendingWrites;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -36,7 +37,8 @@ final class DumpedInodeEntry {
             .setAtime(inode.getAtime())
             .setMtime(inode.getMtime())
             .setRdev(inode.getRdev())
-            .setSymlinkTarget(inode.getSymlinkTarget());
+            .setSymlinkTarget(inode.getSymlinkTarget())
+            .addAllPending(PendingWrites.withLostMark(inode).getPendingList());
     if (inode.hasExtras()) {
       kept.setExtras(extras(inode));
     }

@@ -18,7 +18,8 @@ record LoadReport(
     List<DumpedSource> withoutKeys,
     @Nullable ImportedFileReport imports) {
   JsonObject addTo(JsonObject report) {
-    return (imports == null ? report : imports.addTo(report))
+    return dump.unuploaded()
+        .addTo(imports == null ? report : imports.addTo(report))
         .with("objects", dump.objects().count())
         .with("missing_objects", dump.objects().missing())
         .with("archived_objects", dump.objects().archived())
@@ -49,6 +50,7 @@ record LoadReport(
               : ", and perhaps more");
       incompleteFiles.forEach(path -> System.out.println("  " + TerminalEscaper.escape(path)));
     }
+    dump.unuploaded().print(System.out);
     if (imports != null) {
       imports.print();
     }

@@ -115,16 +115,18 @@ public final class RestoreCommand implements Callable<Integer> {
 
   private void restore(Path directory) throws IOException {
     JsonObject result;
+    long unuploaded;
     long size = Files.size(file);
     try (InputStream in = new BufferedInputStream(Files.newInputStream(file), BUFFER_BYTES);
         TerminalProgressBar bar = TerminalProgressBar.ofBytes("restore", size)) {
       BackupReader backup = new BackupReader(in, file.toString());
-      DataDirectoryRestorer.write(
-          backup, directory, bytes -> bar.show(bytes, backup.rows() + " rows"));
+      unuploaded =
+          DataDirectoryRestorer.write(
+              backup, directory, bytes -> bar.show(bytes, backup.rows() + " rows"));
       result = describe(new JsonObject().with("data_dir", directory.toString()), backup);
     }
     if (json) {
-      JsonOutput.print(result);
+      JsonOutput.print(result.with("unuploaded_files", unuploaded));
     } else {
       System.out.printf(
           """
@@ -133,6 +135,11 @@ public final class RestoreCommand implements Callable<Integer> {
             curvefs metaserver --id N --listen HOST:PORT --data-dir %s [--peers ID=HOST:PORT,...]
           """,
           directory, result.get("cluster"), result.get("time"), directory);
+      if (unuploaded > 0) {
+        System.out.printf(
+            "%d files were not uploaded yet from write-back journals, and may be unreadable: 'curvefs fsck' will list them.%n",
+            unuploaded);
+      }
     }
   }
 }

@@ -20,6 +20,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeFacts;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.PendingWrites;
 import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeUri;
@@ -201,6 +202,10 @@ final class InodeReport {
     return Instant.ofEpochSecond(seconds, Math.floorMod(time.getNanos(), 1_000_000_000)).toString();
   }
 
+  private List<String> pendingMounts() {
+    return inode.getPendingList().stream().map(PendingWrites::location).toList();
+  }
+
   JsonObject toJson() {
     JsonObject described = new JsonObject().with("file_system", fileSystem.getName());
     described.putAll(named.toJson());
@@ -208,7 +213,8 @@ final class InodeReport {
     String place = isOnVolumes() ? "volume" : "object";
     return described
         .with("type", type())
-        .with("size_bytes", inode.getLength())
+        .with("size_bytes", PendingWrites.visibleLength(inode))
+        .withIf(inode.getPendingCount() > 0, "not_uploaded_from", pendingMounts())
         .with("allocated_bytes", inode.getAllocated())
         .with("mode", "%04o".formatted(inode.getMode()))
         .with("uid", Integer.toUnsignedLong(inode.getUid()))
@@ -271,9 +277,17 @@ final class InodeReport {
           "size",
           "%s (%d bytes), %s allocated"
               .formatted(
-                  ByteSize.text((double) inode.getLength()),
-                  inode.getLength(),
+                  ByteSize.text((double) PendingWrites.visibleLength(inode)),
+                  PendingWrites.visibleLength(inode),
                   ByteSize.text((double) inode.getAllocated())));
+    }
+    if (inode.getPendingCount() > 0) {
+      printLine(
+          "pending",
+          TerminalEscaper.escape(
+              "not uploaded yet from "
+                  + String.join(", ", pendingMounts())
+                  + "; see 'curvefs writeback status'"));
     }
     printLine(
         "access",

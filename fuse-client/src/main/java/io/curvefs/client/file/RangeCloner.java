@@ -54,7 +54,8 @@ public final class RangeCloner {
 
   /**
    * Clones the source's data from an offset onward into a file that ends at or before that offset.
-   * Neither file may have uncommitted data.
+   * Neither file may have uncommitted data, and the caller must have waited for their pending
+   * marks.
    *
    * @param mayShare tests the source's inode and chunks
    * @return the number of bytes cloned; 0 at the end of the source
@@ -97,7 +98,8 @@ public final class RangeCloner {
             namespace.setAttributes(
                 SetAttributes.newBuilder()
                     .setInode(copy.inode().value())
-                    .setLength(before.length())));
+                    .setLength(before.length())
+                    .setDespitePending(true)));
       }
     }
     require(unreferenced.isEmpty());
@@ -121,7 +123,11 @@ public final class RangeCloner {
     if (own.isEmpty()) {
       return chunks;
     }
-    namespace.share(ShareChunks.newBuilder().setInode(original.value()).addAllIndexes(own));
+    namespace.share(
+        ShareChunks.newBuilder()
+            .setInode(original.value())
+            .addAllIndexes(own)
+            .setDespitePending(true));
     chunks = namespace.meta().reads().chunks(original, first, CHUNKS_MAX);
     require(unshared(chunks).isEmpty());
     if (!smallSlices.containsAll(InlineBlockDrain.candidates(chunks.getChunksList()))) {

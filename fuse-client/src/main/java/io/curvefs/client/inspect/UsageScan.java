@@ -7,6 +7,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.UsageRecord;
+import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -76,7 +77,7 @@ public final class UsageScan implements ParallelTreeLister.TreeVisitor<ByteStrin
       UsageRecord.Builder sum = byOwner.computeIfAbsent(file.getUid(), uid -> record(path, uid));
       sum.setFiles(sum.getFiles() + 1);
       if (file.getType() == FileType.REGULAR) {
-        sum.setBytes(saturatedAdd(sum.getBytes(), file.getLength()));
+        sum.setBytes(saturatedAdd(sum.getBytes(), PendingWrites.visibleLength(file)));
         sum.setAllocatedBytes(sum.getAllocatedBytes() + file.getAllocated());
       }
     }

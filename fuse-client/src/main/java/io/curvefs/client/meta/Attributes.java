@@ -6,8 +6,10 @@ import io.curvefs.posix.UsageAccounting;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -25,6 +27,7 @@ import org.jspecify.annotations.Nullable;
  *     before metadata was restored from a backup
  * @param extras lacks the import record and the fields of the snapshot mark if the attributes come
  *     from the metadata cache
+ * @param pending the marks of data in write-back journals, which the length does not include
  */
 public record Attributes(
     InodeId id,
@@ -48,7 +51,8 @@ public record Attributes(
     long allocated,
     String poolSet,
     int generation,
-    InodeExtras extras) {
+    InodeExtras extras,
+    List<PendingWrite> pending) {
   private static final int STICKY = 01000;
 
   public static Attributes of(Inode inode) {
@@ -74,7 +78,8 @@ public record Attributes(
         inode.getAllocated(),
         inode.getPoolSet(),
         inode.getBorn(),
-        inode.getExtras());
+        inode.getExtras(),
+        inode.getPendingList());
   }
 
   /** Returns the bytes charged against quotas. */
@@ -135,6 +140,18 @@ public record Attributes(
         set);
   }
 
+  /** Returns a copy whose length includes pending data, which tar(1) must not take for a hole. */
+  public Attributes withPendingLength(long newLength) {
+    Timestamp mtime = Timestamp.newBuilder().setSeconds(mtimeSeconds).setNanos(mtimeNanos).build();
+    return with(
+        nlink,
+        newLength,
+        Math.max(allocated, newLength - extras.getUnwritten()),
+        mtime,
+        null,
+        SetAttributes.getDefaultInstance());
+  }
+
   /** Returns these attributes with the length and the data version of an earlier content. */
   public Attributes withContent(long earlierLength, long earlierDataVersion) {
     return new Attributes(
@@ -159,7 +176,8 @@ public record Attributes(
         allocated,
         poolSet,
         generation,
-        extras);
+        extras,
+        pending);
   }
 
   private Attributes with(
@@ -191,6 +209,7 @@ public record Attributes(
         newAllocated,
         poolSet,
         generation,
-        extras);
+        extras,
+        pending);
   }
 }

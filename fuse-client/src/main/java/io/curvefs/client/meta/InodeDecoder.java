@@ -7,8 +7,11 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.Timestamp;
 import java.io.IOException;
+import java.util.List;
+import java.util.stream.Stream;
 
 /**
  * Decodes attributes directly from a serialized {@link Inode}. A listing contains thousands of
@@ -35,6 +38,7 @@ public final class InodeDecoder {
   private String poolSet = "";
   private int born;
   private InodeExtras extras = InodeExtras.getDefaultInstance();
+  private List<PendingWrite> pending = List.of();
 
   private static final class DecodedTimestamp {
     long seconds;
@@ -82,6 +86,10 @@ public final class InodeDecoder {
       case Inode.POOL_SET_FIELD_NUMBER -> poolSet = in.readStringRequireUtf8();
       case Inode.BORN_FIELD_NUMBER -> born = in.readUInt32();
       case Inode.EXTRAS_FIELD_NUMBER -> extras = InodeExtras.parseFrom(in.readBytes());
+      case Inode.PENDING_FIELD_NUMBER ->
+          pending =
+              Stream.concat(pending.stream(), Stream.of(PendingWrite.parseFrom(in.readBytes())))
+                  .toList();
       default -> in.skipField(tag);
     }
   }
@@ -121,6 +129,7 @@ public final class InodeDecoder {
         allocated,
         poolSet,
         born,
-        extras);
+        extras,
+        pending);
   }
 }

@@ -56,6 +56,7 @@ final class MountMetricsRegistrar {
     counter("curvefs.buffer.waits", pool::waits);
     gauge("curvefs.write.buffer.bytes.used", writeBuffer::bytesUsed);
     gauge("curvefs.handles.open", vfs::openHandles);
+    gauge("curvefs.writeback.readers.waiting", vfs.pending()::waiting);
     gauge(DIRTY_FILES, vfs::dirtyFiles);
     counter("curvefs.access.log.lines", () -> accessLog == null ? 0 : accessLog.lines());
     counter("curvefs.access.log.dropped", () -> accessLog == null ? 0 : accessLog.dropped());

@@ -287,6 +287,12 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
       try {
         file.opened(opened);
         Attributes attributes = file.withUncommitted(opened::attributes);
+        if (opened.attributes().pending().stream()
+            .anyMatch(mark -> !namespace.meta().pendingWrites().holds(mark.getWriter()))) {
+          throw new ErrorCodeException(
+              ErrorCode.EAGAIN,
+              "another host has not uploaded the list yet: see 'curvefs writeback status'");
+        }
         ReadPatternTracker stream = file.stream(READ_BYTES);
         ByteBuffer buffer = ByteBuffer.allocateDirect(READ_BYTES);
         for (long at = 0; at < attributes.length(); at += buffer.position()) {

@@ -4,6 +4,9 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.MessageLite;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.meta.namespace.UploadWaiter;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -170,6 +173,19 @@ public final class TreeJobContext {
   /** Tells the command why the job is waiting; an empty reason ends the wait. */
   public void setWaiting(String reason) {
     waiting.set(reason);
+  }
+
+  /**
+   * Returns the listener for this job's wait for a file's upload. Call {@link #setWaiting} after
+   * it.
+   */
+  public UploadWaiter.Listener uploadListener(ByteString path) {
+    return upload -> {
+      checkCancelled();
+      setWaiting(
+          TerminalEscaper.escape(
+              (path.isEmpty() ? "the file" : FileNameCodec.of(path)) + " " + upload.describe()));
+    };
   }
 
   /** Adds to a counter that the command displays. */

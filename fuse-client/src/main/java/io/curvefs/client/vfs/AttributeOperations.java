@@ -10,6 +10,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.function.UnaryOperator;
 
 /** Implements getattr and setattr, in order with this mount's uncommitted writes. Thread-safe. */
 public final class AttributeOperations {
@@ -17,6 +18,7 @@ public final class AttributeOperations {
 
   private final NamespaceClient namespace;
   private final OpenFiles files;
+  private final PendingDataGate pending;
   private final QuotaEnforcer quotas;
   private final KernelCacheTracker kernelCache;
   private final StaleReadGuard staleReads;
@@ -31,6 +33,7 @@ public final class AttributeOperations {
       VfsOptions options) {
     this.namespace = namespace;
     this.files = files;
+    this.pending = files.pending();
     this.quotas = quotas;
     this.kernelCache = kernelCache;
     this.staleReads = staleReads;
@@ -39,22 +42,29 @@ public final class AttributeOperations {
 
   /** Returns the attributes as seen by this mount, including its own uncommitted writes. */
   public Attributes get(InodeId inode) throws ErrorCodeException {
+    return get(inode, pending::show);
+  }
+
+  /** Like {@link #get}, for a read that has reached the kernel's length of the file. */
+  public Attributes getForRead(InodeId inode) throws ErrorCodeException {
+    return get(inode, pending::showToReader);
+  }
+
+  private Attributes get(InodeId inode, UnaryOperator<Attributes> show) throws ErrorCodeException {
     FileIo open = files.find(inode);
     return open == null
-        ? fetchAndRecordAttributes(inode)
-        : open.withUncommitted(() -> record(staleReads.attributesOfOpenFile(inode)));
+        ? record(show.apply(fetch(inode)))
+        : open.withUncommitted(() -> record(show.apply(staleReads.attributesOfOpenFile(inode))));
   }
 
   /**
-   * Fetches attributes and records them as returned to the kernel. The root falls back to cached
-   * attributes: every control request (such as for statistics) and unmount first stats the root,
-   * and a metaserver outage must not block them.
+   * Fetches attributes. The root falls back to cached attributes: every control request (such as
+   * for statistics) and unmount first stats the root, and a metaserver outage must not block them.
    */
-  private Attributes fetchAndRecordAttributes(InodeId inode) throws ErrorCodeException {
-    return record(
-        inode.equals(options.root())
-            ? namespace.attributesOrLast(inode, ROOT_ATTRIBUTES_TIMEOUT)
-            : namespace.attributes(inode));
+  private Attributes fetch(InodeId inode) throws ErrorCodeException {
+    return inode.equals(options.root())
+        ? namespace.attributesOrLast(inode, ROOT_ATTRIBUTES_TIMEOUT)
+        : namespace.attributes(inode);
   }
 
   private Attributes record(Attributes current) {
@@ -82,6 +92,10 @@ public final class AttributeOperations {
           ? get(inode)
           : open.setAttributes(set, () -> namespace.setAttributesOnce(set));
     }
+    if (set.getLength() > 0) {
+      pending.awaitCurrent(inode);
+      set.setDespitePending(true);
+    }
     return files.withContent(
         inode,
         file -> {
@@ -103,6 +117,7 @@ public final class AttributeOperations {
     Attributes last = namespace.lastCached(inode);
     return last != null
         && last.length() == 0
+        && !pending.isPending(last)
         && !AttributesToCommit.revokesPermissions(set, get(inode));
   }
 

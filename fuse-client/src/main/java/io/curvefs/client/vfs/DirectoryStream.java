@@ -113,6 +113,10 @@ final class DirectoryStream {
     saved.restore(visited);
   }
 
+  InodeId directory() {
+    return directory;
+  }
+
   /** Saves every offset for a successor, rather than only those of the last read. */
   synchronized void saveAllOffsets() {
     visited.pages().forEach(saved::saveHashes);

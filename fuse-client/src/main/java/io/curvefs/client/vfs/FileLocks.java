@@ -120,9 +120,10 @@ public final class FileLocks implements AutoCloseable {
   /**
    * Completes a successful lock request, after invalidating any cached data older than the lock.
    *
-   * @param now the file's attributes when the lock was acquired; null if no lock was acquired
+   * @param committed the file's attributes when the lock was acquired; null if no lock was acquired
    */
-  void grant(LockWaiter waiter, @Nullable Attributes now) {
+  void grant(LockWaiter waiter, @Nullable Attributes committed) {
+    Attributes now = committed == null ? null : files.pending().show(committed);
     if (now != null) {
       files.onLocked(now.id());
     }

@@ -21,6 +21,7 @@ import java.util.function.Predicate;
 public final class HandleOperations {
   private final NamespaceClient namespace;
   private final OpenFiles files;
+  private final PendingDataGate pending;
   private final EntryOperations entries;
   private final FileLocks locks;
   private final KernelCacheTracker kernelCache;
@@ -37,6 +38,7 @@ public final class HandleOperations {
       VfsOptions options) {
     this.namespace = namespace;
     this.files = files;
+    this.pending = files.pending();
     this.entries = entries;
     this.locks = locks;
     this.kernelCache = kernelCache;
@@ -46,7 +48,9 @@ public final class HandleOperations {
 
   /**
    * Opens a file. Data that other mounts wrote and closed earlier is visible from now on
-   * (close-to-open).
+   * (close-to-open). An open for reading or appending waits for data in their write-back journals.
+   * Any other may be followed by a truncation, because the kernel does not pass O_TRUNC, so its
+   * reads and writes wait instead.
    *
    * @throws ErrorCodeException ESTALE if the kernel would append at a stale length, or may have
    *     cached a stale name; it then looks the path up again and retries
@@ -64,16 +68,36 @@ public final class HandleOperations {
       namespace.close(inode);
       throw new ErrorCodeException(ErrorCode.EROFS);
     }
+    if (access != OpenMode.WRITE) {
+      opened = awaitUploads(opened);
+    }
     if (access == OpenMode.APPEND && !kernelCache.hasLength(opened.attributes())) {
       namespace.close(inode);
       throw new ErrorCodeException(ErrorCode.ESTALE);
     }
-    Attributes reported = kernelCache.passthrough().apply(opened.attributes());
+    Attributes reported = kernelCache.passthrough().apply(pending.show(opened.attributes()));
     long handle =
         files.add(
             opened, reported, access == OpenMode.READ ? HandleOwner.READER : HandleOwner.WRITER);
     KernelCacheTracker.CacheValidity caches = kernelCache.recordOpen(reported);
     return new OpenResult(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
+  }
+
+  /** The file stays open meanwhile, so it may be removed or replaced. Closes it on failure. */
+  private OpenedInode awaitUploads(OpenedInode opened) throws ErrorCodeException {
+    InodeId inode = opened.attributes().id();
+    try {
+      return pending.awaitAll(opened.attributes())
+          ? new OpenedInode(
+              namespace.lastKnown(inode),
+              FileChunks.getDefaultInstance(),
+              opened.requestedAt(),
+              opened.isVerified())
+          : opened;
+    } catch (ErrorCodeException | RuntimeException e) {
+      namespace.close(inode);
+      throw e;
+    }
   }
 
   /**
@@ -125,7 +149,9 @@ public final class HandleOperations {
 
   /** Opens a file that a job in this process reads: no successor inherits the handle. */
   public long openInternal(InodeId inode) throws ErrorCodeException {
-    return files.add(namespace.open(inode), HandleOwner.INTERNAL);
+    OpenedInode opened = namespace.open(inode);
+    pending.show(opened.attributes());
+    return files.add(opened, HandleOwner.INTERNAL);
   }
 
   /** Opens a file that the kernel reads without an open request. */

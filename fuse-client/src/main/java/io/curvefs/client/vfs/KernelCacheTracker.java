@@ -228,6 +228,13 @@ public final class KernelCacheTracker implements FileDataListener {
     return cached == attributes.dataVersion() || cached == unconfirmed(attributes.dataVersion());
   }
 
+  /** Returns the version of the kernel's length; negative if it has pages of another version. */
+  long versionWithoutPages(InodeId inode) {
+    CachedVersions cached = versionsOf(inode);
+    long length = cached.length < NONE ? unconfirmed(cached.length) : cached.length;
+    return cached.pages == NONE || cached.pages == length ? length : NONE;
+  }
+
   /** Whether the kernel was last given a length or pages of a different data version. */
   boolean hasOtherVersion(Attributes attributes) {
     CachedVersions cached = versionsOf(attributes.id());

@@ -73,6 +73,7 @@ public final class NameResolver {
   private final DirectoryPrefetcher code;
   private final KernelNodes nodes;
   private final SnapshotCachePolicy snapshots;
+  private final PendingDataLog pendingLog;
   private final OpenRetryInodeHolds lookedUp;
   private final RetryingThreads retrying;
 
@@ -100,12 +101,14 @@ public final class NameResolver {
       AttributeSource source,
       DirectoryPrefetcher code,
       KernelNodes nodes,
-      SnapshotCachePolicy snapshots) {
+      SnapshotCachePolicy snapshots,
+      PendingDataLog pendingLog) {
     this.namespace = namespace;
     this.source = source;
     this.code = code;
     this.nodes = nodes;
     this.snapshots = snapshots;
+    this.pendingLog = pendingLog;
     this.lookedUp = new OpenRetryInodeHolds(namespace);
     this.retrying = new RetryingThreads(namespace.state());
     if (!retrying.isEmpty()) {
@@ -131,6 +134,7 @@ public final class NameResolver {
     Attributes found = resolve(parent, name);
     if (found.isRegular()) {
       code.onName(parent, name, found.id());
+      pendingLog.onName(parent, name, found);
     }
     return found;
   }

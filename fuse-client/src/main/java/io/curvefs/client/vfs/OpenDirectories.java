@@ -26,6 +26,7 @@ public final class OpenDirectories {
   private final NamespaceClient namespace;
   private final SiblingReadAhead siblings;
   private final OpenFiles files;
+  private final PendingDataGate pending;
   private final KernelCacheTracker kernelCache;
   private final ListingFilter filter;
   private final InodeId root;
@@ -43,6 +44,7 @@ public final class OpenDirectories {
     this.namespace = namespace;
     this.siblings = siblings;
     this.files = files;
+    this.pending = files.pending();
     this.kernelCache = kernelCache;
     this.filter = filter;
     this.root = root;
@@ -161,12 +163,18 @@ public final class OpenDirectories {
     // first, or the file could be closed with a new length in between
     FileIo open = files.find(inode);
     Attributes listed = stream.attributes(name, inode);
-    if (listed == null || open == null) {
-      return listed;
+    if (listed == null) {
+      return null;
+    }
+    pending.log().onName(stream.directory(), name, listed);
+    if (open == null) {
+      return pending.show(listed);
     }
     try {
       Attributes current =
-          kernelCache.passthrough().apply(open.withUncommitted(() -> namespace.attributes(inode)));
+          kernelCache
+              .passthrough()
+              .apply(open.withUncommitted(() -> pending.show(namespace.attributes(inode))));
       return kernelCache.lengths().isExtended(current) ? null : current; // left to a lookup
     } catch (ErrorCodeException e) {
       return null; // a later lookup reports the error

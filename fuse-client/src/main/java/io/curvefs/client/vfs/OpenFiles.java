@@ -52,6 +52,7 @@ final class OpenFiles {
   private final long readAheadBytesMax;
   private final HandleTable<FileHandle> handles;
   private final MountState state;
+  private final PendingDataGate pending;
 
   /** Files whose pages in the kernel may differ from their data because of a restart. */
   private final Set<InodeId> writtenBeforeRestart = new HashSet<>();
@@ -362,14 +363,20 @@ final class OpenFiles {
       NamespaceClient namespace,
       FileIoProvider data,
       KernelCacheTracker kernelCache,
+      PendingDataGate pending,
       long readAheadBytesMax) {
     this.kernelCache = kernelCache;
+    this.pending = pending;
     this.namespace = namespace;
     this.data = data;
     this.readAheadBytesMax = readAheadBytesMax;
     this.state = namespace.state();
     this.handles = new HandleTable<>(state);
     FileHandleRecord.inherit(state).forEach(this::inherit);
+  }
+
+  PendingDataGate pending() {
+    return pending;
   }
 
   /** Restores a handle without a request. The session already counts it as an open of its file. */

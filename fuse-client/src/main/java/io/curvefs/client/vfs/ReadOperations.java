@@ -21,6 +21,7 @@ public final class ReadOperations {
 
   private final NamespaceClient namespace;
   private final OpenFiles files;
+  private final PendingDataGate pending;
   private final ImplicitlyOpenedFiles unopened;
   private final SiblingReadAhead siblings;
   private final KernelCacheTracker kernelCache;
@@ -37,6 +38,7 @@ public final class ReadOperations {
       VfsOptions options) {
     this.namespace = namespace;
     this.files = files;
+    this.pending = files.pending();
     this.unopened = unopened;
     this.siblings = siblings;
     this.kernelCache = kernelCache;
@@ -57,6 +59,9 @@ public final class ReadOperations {
     }
     int start = dst.position();
     Attributes before = lastKnown(open);
+    if (awaitUploads(before)) {
+      before = lastKnown(open);
+    }
     int count;
     try {
       count = open.data.read(open.stream, offset, dst, before);
@@ -67,6 +72,14 @@ public final class ReadOperations {
     count = (int) Math.min(count, Math.max(0, lastKnown(open).length() - offset));
     dst.position(start + count);
     return count;
+  }
+
+  private boolean awaitUploads(Attributes known) throws ErrorCodeException {
+    try {
+      return pending.awaitRequired(known);
+    } catch (ErrorCodeException e) {
+      throw staleReads.onReadFailed(known.id(), e);
+    }
   }
 
   /** Fails if the handle must not read that version. A read may learn of one, so call it after. */
@@ -130,7 +143,9 @@ public final class ReadOperations {
     InodeId inode = open.data.inode();
     PagedBytesRange range;
     try {
-      range = open.data.borrow(open.stream, offset, length, namespace.lastKnown(inode));
+      Attributes known = namespace.lastKnown(inode);
+      range =
+          pending.isPending(known) ? null : open.data.borrow(open.stream, offset, length, known);
     } catch (ErrorCodeException e) {
       throw staleReads.onReadFailed(inode, e);
     }
@@ -156,7 +171,7 @@ public final class ReadOperations {
       if (!options.readOnly() && !known.isInSnapshot()) {
         return null; // a writer could not open the file while the kernel reads the copy
       }
-      CachedPlainFile copy = open.data.localCopy(known);
+      CachedPlainFile copy = pending.isPending(known) ? null : open.data.localCopy(known);
       return lastKnown(open).dataVersion() == open.version ? copy : null;
     } catch (ErrorCodeException e) {
       return null; // subsequent reads report the error
@@ -175,6 +190,9 @@ public final class ReadOperations {
     ImplicitlyOpenedFiles.ImplicitHandle use = unopened.begin(inode);
     try {
       Attributes before = lastCommitted(inode);
+      if (awaitUploads(before)) {
+        before = lastCommitted(inode);
+      }
       staleReads.checkUnopened(before);
       kernelCache.recordUnopenedRead(before);
       int count = read(use.handle(), offset, dst);

@@ -28,6 +28,7 @@ public final class SparseFileOperations {
 
   private final NamespaceClient namespace;
   private final OpenFiles files;
+  private final PendingDataGate pending;
   private final QuotaEnforcer quotas;
   private final KernelCacheTracker seen;
   private final VfsOptions options;
@@ -40,6 +41,7 @@ public final class SparseFileOperations {
       VfsOptions options) {
     this.namespace = namespace;
     this.files = files;
+    this.pending = files.pending();
     this.quotas = quotas;
     this.seen = seen;
     this.options = options;
@@ -89,6 +91,7 @@ public final class SparseFileOperations {
     if (offset > ChunkLayout.FILE_BYTES_MAX - length) {
       throw new ErrorCodeException(ErrorCode.EFBIG);
     }
+    pending.awaitCurrent(open.data.inode());
     return open;
   }
 
@@ -218,6 +221,7 @@ public final class SparseFileOperations {
     if (offset < 0 || offset >= ChunkLayout.FILE_BYTES_MAX) {
       throw new ErrorCodeException(ErrorCode.ENXIO);
     }
+    pending.awaitRequired(inode);
     return seek(inode, offset, toHole, files.mayBeMapped(inode));
   }
 

@@ -22,6 +22,7 @@ public final class StaleReadGuard {
 
   private final NamespaceClient namespace;
   private final OpenFiles files;
+  private final PendingDataGate pending;
   private final KernelCacheTracker kernelCache;
 
   /** Files whose data is gone, and whose cached names may therefore belong to other files now. */
@@ -31,6 +32,7 @@ public final class StaleReadGuard {
   StaleReadGuard(NamespaceClient namespace, OpenFiles files, KernelCacheTracker kernelCache) {
     this.namespace = namespace;
     this.files = files;
+    this.pending = files.pending();
     this.kernelCache = kernelCache;
   }
 
@@ -46,10 +48,21 @@ public final class StaleReadGuard {
    * next open requests them, which drops the pages and ends the error.
    */
   void checkUnopened(Attributes now) throws ErrorCodeException {
-    if (kernelCache.hasOtherVersion(now)) {
+    if (kernelCache.hasOtherVersion(now) && !continuesUpload(now)) {
       kernelCache.invalidateAttributes(now.id());
       throw changed(now.id());
     }
+  }
+
+  /** Whether the kernel has no pages, and only the pending length that the file still has. */
+  private boolean continuesUpload(Attributes now) {
+    if (!pending.wasShownAt(kernelCache.versionWithoutPages(now.id()), now)) {
+      return false;
+    }
+    if (!pending.isPending(now)) {
+      kernelCache.recordInvalidation(now);
+    }
+    return true;
   }
 
   /**

@@ -53,7 +53,8 @@ public final class Vfs {
       ControlXattrs control,
       VfsOptions options) {
     this.namespace = namespace;
-    this.files = new OpenFiles(namespace, data, kernelCache, options.readAheadBytesMax());
+    PendingDataGate pending = new PendingDataGate(namespace, options.root());
+    this.files = new OpenFiles(namespace, data, kernelCache, pending, options.readAheadBytesMax());
     SiblingReadAhead siblings = data.siblings();
     this.kernelCache = kernelCache;
     this.quotas = new QuotaEnforcer(namespace, files::find);
@@ -63,7 +64,8 @@ public final class Vfs {
     this.nodes = new KernelNodes(state(), options.root(), KernelNodes.NODES_MAX);
     this.snapshots = new SnapshotCachePolicy(namespace, options.root());
     this.paths =
-        new NameResolver(namespace, attributes::get, siblings.directories(), nodes, snapshots);
+        new NameResolver(
+            namespace, attributes::get, siblings.directories(), nodes, snapshots, pending.log());
     this.listingFilter = new ListingFilter(namespace, options.listsSnapshots());
     this.entries = new EntryOperations(namespace, paths, files, quotas, listingFilter, options);
     this.locks = new FileLocks(namespace, files, kernelCache, options.strictLocks());
@@ -170,6 +172,10 @@ public final class Vfs {
 
   public ReadOperations reads() {
     return reads;
+  }
+
+  public PendingDataGate pending() {
+    return files.pending();
   }
 
   public StaleReadGuard staleReads() {

@@ -1,6 +1,8 @@
 package io.curvefs.client.vfs;
 
+import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.client.state.RecordKind;
@@ -22,6 +24,7 @@ public final class WriteOperations {
 
   private final NamespaceClient namespace;
   private final OpenFiles files;
+  private final PendingDataGate pending;
   private final QuotaEnforcer quotas;
   private final FileLocks locks;
 
@@ -29,6 +32,7 @@ public final class WriteOperations {
       NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas, FileLocks locks) {
     this.namespace = namespace;
     this.files = files;
+    this.pending = files.pending();
     this.quotas = quotas;
     this.locks = locks;
   }
@@ -71,6 +75,7 @@ public final class WriteOperations {
 
   /** Writes all data, or fails if only part of it fits. */
   public void writeFully(long handle, long offset, ByteBuffer src) throws IOException {
+    pending.awaitRequired(files.get(handle).data.inode()); // or its upload would overwrite this
     toWrite(handle, offset + src.remaining()).write(offset, src);
   }
 
@@ -105,10 +110,18 @@ public final class WriteOperations {
 
   private long endOf(FileIo file, long offset) throws ErrorCodeException {
     InodeId inode = file.inode();
-    long end = file.withUncommitted(() -> namespace.attributesOrLast(inode)).length();
+    long end = lengthAfterUploads(file, () -> namespace.attributesOrLast(inode));
     return end >= offset
         ? end // a stale, shorter length would overwrite existing data
-        : file.withUncommitted(() -> namespace.freshAttributes(inode)).length();
+        : lengthAfterUploads(file, () -> namespace.freshAttributes(inode));
+  }
+
+  private long lengthAfterUploads(FileIo file, FileAttributeView.AttributeSource source)
+      throws ErrorCodeException {
+    Attributes known = file.withUncommitted(source);
+    return pending.awaitAll(known)
+        ? pending.show(file.withUncommitted(() -> namespace.lastKnown(file.inode()))).length()
+        : known.length();
   }
 
   /** Reports the file's length after an append, according to the kernel and in fact. */

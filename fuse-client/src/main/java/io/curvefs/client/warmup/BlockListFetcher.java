@@ -11,6 +11,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Fetches the block lists of files in batches: small files share a request, and a large file is
@@ -24,6 +25,7 @@ final class BlockListFetcher {
   private final WarmupShare share;
   private final int filesPerRequest;
   private final FileSink sink;
+  private final CancellationToken cancellation;
   private final List<TargetFile> waiting = new ArrayList<>();
 
   /** A file for a job to process. */
@@ -58,7 +60,13 @@ final class BlockListFetcher {
     FileBlockHandler begin(TargetFile target) throws InterruptedException;
   }
 
-  BlockListFetcher(WarmupNamespace tree, WarmupShare share, int filesPerRequest, FileSink sink) {
+  BlockListFetcher(
+      WarmupNamespace tree,
+      WarmupShare share,
+      int filesPerRequest,
+      FileSink sink,
+      CancellationToken cancellation) {
+    this.cancellation = cancellation;
     this.tree = tree;
     this.share = share;
     this.filesPerRequest = filesPerRequest;
@@ -97,19 +105,25 @@ final class BlockListFetcher {
     }
     sink.expect(expected);
     for (TargetFile target : targets) {
-      FileBlockHandler work = sink.begin(target);
-      FilePart first = parts.get(target.inode());
-      if (first == null) {
-        work.skipped(WarmupFailureReasons.VANISHED);
-      } else {
-        processAllParts(first, work);
-      }
+      processAllParts(target.inode(), parts.get(target.inode()), sink.begin(target));
     }
   }
 
-  private void processAllParts(FilePart first, FileBlockHandler work) throws InterruptedException {
+  private FilePart firstPartAfterUpload(InodeId file) throws ErrorCodeException {
+    tree.awaitUpload(
+        file,
+        upload -> {
+          if (cancellation.isCancelled()) {
+            throw new ErrorCodeException(ErrorCode.EINTR);
+          }
+        });
+    return tree.partFrom(file, 0, share);
+  }
+
+  private void processAllParts(InodeId file, @Nullable FilePart first, FileBlockHandler work)
+      throws InterruptedException {
     try {
-      FilePart part = first;
+      FilePart part = first != null ? first : firstPartAfterUpload(file);
       for (int attempt = 1; ; attempt++) {
         long version = part.dataVersion();
         work.part(part);
@@ -128,9 +142,12 @@ final class BlockListFetcher {
           return;
         }
         work.restart();
-        part = tree.partFrom(part.inode(), 0, share);
+        part = tree.partFrom(file, 0, share);
       }
     } catch (ErrorCodeException e) {
+      if (e.errorCode() == ErrorCode.EINTR) {
+        cancellation.throwIfCancelled();
+      }
       if (e.errorCode() == ErrorCode.ENOENT) {
         work.skipped(WarmupFailureReasons.VANISHED);
       } else {

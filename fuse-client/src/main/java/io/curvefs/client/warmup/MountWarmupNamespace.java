@@ -7,6 +7,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.namespace.NamespaceClient.PageWithAttributes;
+import io.curvefs.client.meta.namespace.UploadWaiter;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.util.Collection;
@@ -55,6 +56,11 @@ public final class MountWarmupNamespace implements WarmupNamespace {
   public List<FilePart> firstParts(Collection<InodeId> files, WarmupShare share)
       throws ErrorCodeException {
     return blocks.firstParts(files, share::has);
+  }
+
+  @Override
+  public void awaitUpload(InodeId file, UploadWaiter.Listener listener) throws ErrorCodeException {
+    namespace.uploads().await(file, namespace.freshAttributes(file).pending(), listener);
   }
 
   @Override

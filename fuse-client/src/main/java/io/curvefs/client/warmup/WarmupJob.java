@@ -464,7 +464,7 @@ final class WarmupJob {
   }
 
   private BlockListFetcher fetcher(int filesPerRequest, BlockListFetcher.FileSink sink) {
-    return new BlockListFetcher(context.tree, request.share(), filesPerRequest, sink);
+    return new BlockListFetcher(context.tree, request.share(), filesPerRequest, sink, cancellation);
   }
 
   private void pass(BlockListFetcher parts, WarmupResults into)
@@ -553,7 +553,9 @@ final class WarmupJob {
       if (request.share().bytesOf(attributes.id(), attributes.length()) < 0) {
         return;
       }
-      if (attributes.length() == 0 && request.kind() == WarmupJobKind.ADD) {
+      if (attributes.length() == 0
+          && attributes.pending().isEmpty()
+          && request.kind() == WarmupJobKind.ADD) {
         into.cached(); // an empty file has no blocks to fetch
       } else {
         parts.add(new BlockListFetcher.TargetFile(path, attributes.id(), attributes.length()));

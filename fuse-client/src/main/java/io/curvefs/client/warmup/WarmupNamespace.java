@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient.PageWithAttributes;
+import io.curvefs.client.meta.namespace.UploadWaiter;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.util.Collection;
@@ -11,7 +12,8 @@ import java.util.List;
 
 /**
  * A warmup job's view of the mounted file system. Metadata that it reads stays in the mount's cache
- * for the usual timeouts. Thread-safe; every call is bounded by the metadata operation timeout.
+ * for the usual timeouts. Thread-safe; unless stated, every call is bounded by the metadata
+ * operation timeout.
  */
 public interface WarmupNamespace {
   /** Returns the mount's root directory. */
@@ -32,9 +34,17 @@ public interface WarmupNamespace {
   }
 
   /**
-   * Returns the first part of each file that still exists, restricted to the chunks in the share.
+   * Returns the first part of each file that still exists and has no pending marks, restricted to
+   * the chunks in the share.
    */
   List<FilePart> firstParts(Collection<InodeId> files, WarmupShare share) throws ErrorCodeException;
+
+  /**
+   * Waits for a file's pending marks, without a time limit.
+   *
+   * @throws ErrorCodeException ENOENT if the file is gone; EHOSTDOWN if its data is lost
+   */
+  void awaitUpload(InodeId file, UploadWaiter.Listener listener) throws ErrorCodeException;
 
   /**
    * Returns the part of a large file that starts at a chunk; fails with ENOENT if the file is gone.

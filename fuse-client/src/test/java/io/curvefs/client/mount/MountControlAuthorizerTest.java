@@ -11,6 +11,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.InodeExtras;
+import java.util.List;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -46,7 +47,8 @@ class MountControlAuthorizerTest {
         0,
         "",
         0,
-        InodeExtras.getDefaultInstance());
+        InodeExtras.getDefaultInstance(),
+        List.of());
   }
 
   private record User(int uid, Set<Integer> groups) implements CallerCredentials {

@@ -6,6 +6,7 @@ import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient.EntryWithAttributes;
 import io.curvefs.client.meta.namespace.NamespaceClient.PageWithAttributes;
+import io.curvefs.client.meta.namespace.UploadWaiter;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -88,7 +89,8 @@ final class FakeTree implements WarmupNamespace {
         allocated,
         "",
         0,
-        InodeExtras.getDefaultInstance());
+        InodeExtras.getDefaultInstance(),
+        List.of());
   }
 
   private synchronized InodeId add(
@@ -230,6 +232,14 @@ final class FakeTree implements WarmupNamespace {
       }
     }
     return parts;
+  }
+
+  @Override
+  public synchronized void awaitUpload(InodeId file, UploadWaiter.Listener listener)
+      throws ErrorCodeException {
+    if (!inodes.containsKey(file.value())) {
+      throw new ErrorCodeException(ErrorCode.ENOENT);
+    }
   }
 
   @Override

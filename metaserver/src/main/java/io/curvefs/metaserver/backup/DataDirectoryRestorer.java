@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.backup;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.hold.RestoredHolds;
@@ -79,9 +80,11 @@ public final class DataDirectoryRestorer {
    * Creates a data directory from a backup. On failure the directory is left unchanged.
    *
    * @param progress receives the number of backup bytes read so far
+   * @return the number of files with pending marks
    * @throws IOException with a one-line message that names the problem and the fix
    */
-  public static void write(BackupReader backup, Path root, LongConsumer progress)
+  @CanIgnoreReturnValue
+  public static long write(BackupReader backup, Path root, LongConsumer progress)
       throws IOException {
     requireEmpty(root);
     Files.createDirectories(root, LocalFiles.OWNER_ONLY_DIRECTORY);
@@ -89,13 +92,14 @@ public final class DataDirectoryRestorer {
     boolean done = false;
     try {
       Files.createDirectory(partial, LocalFiles.OWNER_ONLY_DIRECTORY);
-      writeRows(backup, partial, progress);
+      long marked = writeRows(backup, partial, progress);
       Properties properties = new Properties();
       properties.setProperty(FORMAT, Integer.toString(BackupFormat.versionFor(backup.header())));
       properties.setProperty(CLUSTER, backup.header().getClusterUuid());
       properties.setProperty(TERM, Long.toString(backup.header().getTerm()));
       publish(partial, root, properties);
       done = true;
+      return marked;
     } finally {
       if (!done) {
         LocalFiles.deleteTree(partial);
@@ -185,8 +189,9 @@ public final class DataDirectoryRestorer {
     }
   }
 
-  private static void writeRows(BackupReader backup, Path directory, LongConsumer progress)
+  private static long writeRows(BackupReader backup, Path directory, LongConsumer progress)
       throws IOException {
+    long marked = 0;
     TreeMap<Integer, ReplicaRowStore> stores = new TreeMap<>();
     try (SharedRocksDbMemory resources = new SharedRocksDbMemory(MEMORY_BYTES, MEMORY_BYTES)) {
       try {
@@ -199,11 +204,18 @@ public final class DataDirectoryRestorer {
               Objects.requireNonNull(stores.get(rows.getGroup()), "checked by the reader"),
               rows,
               backup.header()::getTime);
+          if (rows.getGroup() != RaftGroupId.COORDINATOR.value()) {
+            marked +=
+                rows.getRowsList().stream()
+                    .filter(row -> RowKeys.isPendingWrite(row.getKey().byteAt(0)))
+                    .count();
+          }
           progress.accept(backup.position());
         }
         completeHolds(stores, backup.header()::getTime);
         stores.values().forEach(store -> markRolledBack(store, backup.header()::getTime));
         stores.values().forEach(ReplicaRowStore::flush);
+        return marked;
       } finally {
         stores.values().forEach(ReplicaRowStore::close);
       }

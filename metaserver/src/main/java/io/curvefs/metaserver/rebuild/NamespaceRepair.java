@@ -112,13 +112,16 @@ final class NamespaceRepair {
     used.forEach(group -> group.rows().forEachRow(RowKeys.dentries(id), this::sortByInode));
     used.forEach(this::matchInodes);
     breakCycles();
+    long[] marked = {0};
+    used.forEach(group -> group.rows().forEachRow(RowKeys.pendingWrites(id), row -> marked[0]++));
     return new FileSystemRepairs(
         fileSystem.getName(),
         fileSystem.hasVolumeStorage(),
         removedCount,
         removed.stream().map(this::path).toList(),
         foundCount,
-        foundCount == 0 ? "" : "/" + foundName.toStringUtf8());
+        foundCount == 0 ? "" : "/" + foundName.toStringUtf8(),
+        marked[0]);
   }
 
   private RebuiltGroup group(int group) {

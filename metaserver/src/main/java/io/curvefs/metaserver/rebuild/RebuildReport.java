@@ -35,6 +35,7 @@ public record RebuildReport(
    * @param removedPaths the paths of the first of them
    * @param foundInodes the number of files and directories that had no name
    * @param foundDirectory the path of the directory that now has those; empty if there are none
+   * @param unuploadedFiles the number of files with pending marks
    */
   public record FileSystemRepairs(
       String name,
@@ -42,5 +43,6 @@ public record RebuildReport(
       long removedNames,
       List<String> removedPaths,
       long foundInodes,
-      String foundDirectory) {}
+      String foundDirectory,
+      long unuploadedFiles) {}
 }

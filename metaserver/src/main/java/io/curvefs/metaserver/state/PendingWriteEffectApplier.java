@@ -40,7 +40,7 @@ record PendingWriteEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater 
     }
     replace(inode, marks);
     InodeRowUpdater.clearCapability(inode);
-    InodeRowUpdater.markModified(inode);
+    inodes.advanceDataVersion(inode); // other hosts' cached pages and lengths are now outdated
     inode.setMtime(mark.hasMtime() ? mark.getMtime() : inodes.time());
     inodes.writeChanged(
         inode,

@@ -201,6 +201,10 @@ public final class RowKeys {
     return table(PENDING_WRITE, fileSystem);
   }
 
+  public static boolean isPendingWrite(byte firstByte) {
+    return firstByte == PENDING_WRITE;
+  }
+
   public static long inodeOfPendingWrite(byte[] key) {
     return ByteBuffer.wrap(key).getLong(1 + 4 + 8);
   }

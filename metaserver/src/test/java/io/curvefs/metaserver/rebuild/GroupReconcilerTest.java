@@ -154,7 +154,7 @@ class GroupReconcilerTest {
     move(create(ROOT, 3, FileType.DIRECTORY), directory.child);
     for (int cut = first; cut <= history.size(); cut++) {
       survive(cut, cut, cut);
-      assertThat(reconcile()).isEqualTo(new FileSystemRepairs("fs", false, 0, List.of(), 0, ""));
+      assertThat(reconcile()).isEqualTo(new FileSystemRepairs("fs", false, 0, List.of(), 0, "", 0));
     }
   }
 

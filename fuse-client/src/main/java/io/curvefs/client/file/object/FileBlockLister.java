@@ -74,13 +74,16 @@ public final class FileBlockLister {
   }
 
   /**
-   * Returns the first part of each file that still exists, usually with one request per Raft group.
+   * Returns the first part of each file that still exists and has no pending marks, usually with
+   * one request per Raft group.
    */
   public List<FilePart> firstParts(Collection<InodeId> inodes, ChunkFilter filter)
       throws ErrorCodeException {
     List<FilePart> parts = new ArrayList<>();
     for (FileChunks file : namespace.files(inodes, FIRST_CHUNKS)) {
-      parts.add(part(file.getInode(), file.getChunksList(), 0, file.getChunksKnown(), filter));
+      if (file.getInode().getPendingCount() == 0) {
+        parts.add(part(file.getInode(), file.getChunksList(), 0, file.getChunksKnown(), filter));
+      }
     }
     return parts;
   }

@@ -163,7 +163,7 @@ final class FuseOperations {
     } else if (isForRead) {
       vfs.staleReads().beforeAttributes(FuseReplies.handle(fileInfo));
     }
-    Attributes found = attributesEvenIfRemoved(requests.inode(inode));
+    Attributes found = attributesEvenIfRemoved(requests.inode(inode), isForRead && !noOpen);
     if (noOpen && !isForRead) {
       vfs.staleReads().rejectIfRemoved(found);
     }
@@ -172,9 +172,10 @@ final class FuseOperations {
     replies.attributes(request, found);
   }
 
-  private Attributes attributesEvenIfRemoved(InodeId inode) throws ErrorCodeException {
+  private Attributes attributesEvenIfRemoved(InodeId inode, boolean isForRead)
+      throws ErrorCodeException {
     try {
-      return vfs.attributes().get(inode);
+      return isForRead ? vfs.attributes().getForRead(inode) : vfs.attributes().get(inode);
     } catch (ErrorCodeException e) {
       // Only ESTALE makes the kernel look up a name again that it has cached without a lease.
       boolean isFinal =

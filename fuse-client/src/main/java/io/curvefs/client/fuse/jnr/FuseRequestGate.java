@@ -78,6 +78,17 @@ final class FuseRequestGate {
     }
   }
 
+  /** Lets the gate close while the calling thread waits within a request. */
+  synchronized void beginIdle() {
+    parked++;
+  }
+
+  /** Ends {@link #beginIdle}. Blocks while the gate is closed. */
+  synchronized void endIdle() throws InterruptedException {
+    parked--;
+    park();
+  }
+
   private synchronized void awaitSignalsSent() {
     // They are sent under the lock.
   }

@@ -17,7 +17,7 @@ import org.slf4j.LoggerFactory;
 final class FuseRequestThreadPool {
   private static final Logger log = LoggerFactory.getLogger(FuseRequestThreadPool.class);
 
-  /** The pool grows to this size. */
+  /** The pool grows to this size, plus the threads that wait for another host's upload. */
   static final int THREADS_MAX = 2048;
 
   private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
@@ -28,6 +28,7 @@ final class FuseRequestThreadPool {
   private final Runnable tick;
   private final Duration drainTimeout;
   private final AtomicInteger busy = new AtomicInteger();
+  private final AtomicInteger idle = new AtomicInteger();
 
   /** The most threads that were busy at once since the last {@link #shrink}. */
   private volatile int peak;
@@ -120,11 +121,21 @@ final class FuseRequestThreadPool {
     }
   }
 
+  /** The calling thread starts a wait of unlimited duration, which must not hold up others. */
+  void beginIdle() {
+    idle.incrementAndGet();
+    grow();
+  }
+
+  void endIdle() {
+    idle.decrementAndGet();
+  }
+
   private void grow() {
     int number;
     synchronized (this) {
       surplus = 0;
-      if (busy.get() < size || size >= THREADS_MAX || unmounted) {
+      if (busy.get() < size || size - idle.get() >= THREADS_MAX || unmounted) {
         return;
       }
       number = countThread();

@@ -91,6 +91,9 @@ final class InFlightFuseRequests {
 
     private boolean isDeferred;
 
+    /** Whether it waits for another host's upload, and a successor could repeat it. */
+    private volatile boolean isIdle;
+
     /** Whether an earlier {@link #check} has seen it. */
     private boolean isSlow;
 
@@ -127,6 +130,23 @@ final class InFlightFuseRequests {
       return opcode == SETLK
           || opcode == SETLKW
           || (length > FuseRequestBuffer.SAVED_BYTES && opcode != WRITE);
+    }
+
+    /** A successor may lack the data of a write. */
+    boolean isRepeatable() {
+      return opcode != WRITE;
+    }
+
+    void setIdle(boolean idle) {
+      isIdle = idle;
+    }
+
+    boolean isAbandoned() {
+      return abandoned.contains(this);
+    }
+
+    private boolean waitsIndefinitely() {
+      return opcode == SETLKW || isIdle;
     }
 
     private void removeCopy() {
@@ -211,6 +231,11 @@ final class InFlightFuseRequests {
     }
   }
 
+  /** Returns the request that this thread is serving; null in any other thread. */
+  @Nullable InFlightRequest current() {
+    return CURRENT.get();
+  }
+
   /** The calling handler's lock request stays in flight until another thread ends it. */
   InFlightRequest defer() {
     InFlightRequest request = CURRENT.get();
@@ -218,9 +243,9 @@ final class InFlightFuseRequests {
     return request;
   }
 
-  /** Whether every request in flight is one that may wait for a lock indefinitely. */
+  /** Whether every request in flight is one that may wait indefinitely, for a lock or an upload. */
   boolean hasOnlyLockWaits() {
-    return requests.stream().allMatch(request -> request.opcode == SETLKW);
+    return requests.stream().allMatch(InFlightRequest::waitsIndefinitely);
   }
 
   /** Whether a resent request is in flight, other than one that may wait for a lock. */
@@ -229,10 +254,10 @@ final class InFlightFuseRequests {
         .anyMatch(request -> request.opcode != SETLKW && request.scope.isResent());
   }
 
-  /** Returns the ids of the blocking lock requests. */
+  /** Returns the ids of the requests that wait for a lock or an upload. */
   LongStream lockWaits() {
     return requests.stream()
-        .filter(request -> request.opcode == SETLKW)
+        .filter(InFlightRequest::waitsIndefinitely)
         .mapToLong(request -> request.unique);
   }
 
@@ -256,7 +281,7 @@ final class InFlightFuseRequests {
         abandonIfKilled(request);
       }
       request.isSlow = true;
-      if (request.opcode != SETLKW && now - request.began >= LOG_NANOS) {
+      if (!request.waitsIndefinitely() && now - request.began >= LOG_NANOS) {
         waiting++;
         oldest = oldest == null || request.began - oldest.began < 0 ? request : oldest;
       }

@@ -155,6 +155,7 @@ public final class JnrFuseMount {
             FatalSignalDetector::isKilled, kernel::interrupt, System::nanoTime, state);
     this.threads =
         new FuseRequestThreadPool(options.threads(), this::serve, inFlight::check, DRAIN_TIMEOUT);
+    vfs.pending().setRequests(mountPoint.toString(), new IdleRequests(inFlight, gate, threads));
     FuseRequestRunner requests = new FuseRequestRunner(vfs, replies, metrics);
     this.callbacks = new FuseCallbackTable(requests, trace);
     if (!options.localLocks()) {
@@ -234,7 +235,8 @@ public final class JnrFuseMount {
   }
 
   /**
-   * Stops reading requests, and waits until all are answered except those that wait for a lock.
+   * Stops reading requests, and waits until all are answered except those that wait for a lock or
+   * for an upload of another host.
    *
    * @return false after the timeout; requests are then served again
    */

@@ -9,8 +9,11 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.SnapshotMark;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Objects;
 
 /** The cached attributes of an inode, and the first chunks of the same version. */
@@ -101,12 +104,14 @@ final class CachedInode extends CachedValue {
         || !of.symlinkTarget().isEmpty()
         || of.parent() != 0
         || !of.poolSet().isEmpty()
-        || extras.getSerializedSize() > 0) {
+        || extras.getSerializedSize() > 0
+        || !of.pending().isEmpty()) {
       out.signed(of.rdev())
           .bytes(of.symlinkTarget().toByteArray())
           .unsigned(of.parent())
           .bytes(of.poolSet().getBytes(StandardCharsets.UTF_8))
           .bytes(extras.toByteArray());
+      of.pending().forEach(mark -> out.bytes(mark.toByteArray()));
     }
     return out.toBytes();
   }
@@ -157,7 +162,20 @@ final class CachedInode extends CachedValue {
         allocated,
         poolSet,
         generation,
-        extras);
+        extras,
+        in.hasMore() ? pending(in) : List.of());
+  }
+
+  private static List<PendingWrite> pending(RecordReader in) {
+    List<PendingWrite> marks = new ArrayList<>();
+    try {
+      while (in.hasMore()) {
+        marks.add(PendingWrite.parseFrom(in.bytes()));
+      }
+    } catch (InvalidProtocolBufferException e) {
+      throw new IllegalStateException("written by this process", e);
+    }
+    return List.copyOf(marks);
   }
 
   private static InodeExtras extras(byte[] encoded) {

@@ -72,6 +72,7 @@ public final class NamespaceClient implements FileAttributeCache {
   private final OwnChunkChanges ownChunks;
   private final NamespaceMutator mutator;
   private final LockClient locks;
+  private final UploadWaiter uploads;
   private final BatchClient batches;
   private final BatchRemover remover;
 
@@ -106,6 +107,7 @@ public final class NamespaceClient implements FileAttributeCache {
     this.files = new FileOpener(meta.reads(), meta.opens(), cache);
     this.ownChunks = new OwnChunkChanges(inodeCache);
     this.locks = new LockClient(meta, this);
+    this.uploads = new UploadWaiter(meta, this);
     this.mutator = new NamespaceMutator(meta, changes, cache, removed);
     this.batches = new BatchClient(meta, changes, mutator);
     this.remover = new BatchRemover(meta, batches, mutator);
@@ -124,6 +126,7 @@ public final class NamespaceClient implements FileAttributeCache {
     this.files = shared.files;
     this.ownChunks = shared.ownChunks;
     this.locks = shared.locks;
+    this.uploads = shared.uploads;
     this.mutator = new NamespaceMutator(meta, changes, cache, removed);
     this.batches = new BatchClient(meta, changes, mutator);
     this.remover = new BatchRemover(meta, batches, mutator);
@@ -429,6 +432,10 @@ public final class NamespaceClient implements FileAttributeCache {
   /** Opens a file with one request, bypassing the cache. */
   public OpenedInode open(InodeId inode) throws ErrorCodeException {
     return files.open(inode, FileOpener.OpenKind.UNLEASED);
+  }
+
+  public UploadWaiter uploads() {
+    return uploads;
   }
 
   public void close(InodeId inode) {

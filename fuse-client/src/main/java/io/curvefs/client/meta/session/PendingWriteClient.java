@@ -70,6 +70,11 @@ public final class PendingWriteClient {
     return isEnabled() && sessions.isJournalReported();
   }
 
+  /** Whether this mount's journal has the data of a writer. Never waits. */
+  public boolean holds(long writer) {
+    return sessions.journal().getWritersList().contains(writer);
+  }
+
   /** Starts a mark with the location of this mount. */
   public PendingWrite.Builder newMark() {
     return PendingWrite.newBuilder()

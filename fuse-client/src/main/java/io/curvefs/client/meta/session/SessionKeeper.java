@@ -445,6 +445,11 @@ public final class SessionKeeper implements AutoCloseable {
     sendHeartbeat(current(deadline).id, deadline);
   }
 
+  HeldJournal journal() {
+    Supplier<HeldJournal> held = journal;
+    return held == null ? HeldJournal.getDefaultInstance() : held.get();
+  }
+
   /** Whether the coordinator has acknowledged the journal of this worker. */
   boolean isJournalReported() {
     return isJournalReported;

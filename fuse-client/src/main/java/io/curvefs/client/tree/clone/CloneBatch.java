@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.bulk.BatchWriter;
 import io.curvefs.client.meta.bulk.ImportedDataReader;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
@@ -141,6 +142,19 @@ final class CloneBatch {
     List<PlannedCopy> copies = new ArrayList<>(pending.size());
     for (BatchEntry entry : pending) {
       InodeContents source = sources.get(entry.source.value());
+      if (source != null
+          && source.getInode().getPendingCount() > 0
+          && mayClone(source.getInode())) {
+        try {
+          source = mode.afterUpload(source, awaitUpload(entry, source));
+        } catch (ErrorCodeException e) {
+          if (e.errorCode() != ErrorCode.EHOSTDOWN) {
+            throw e;
+          }
+          skip(entry, ErrorCode.EHOSTDOWN, String.valueOf(e.getMessage()));
+          continue;
+        }
+      }
       if (source == null || source.getInode().getNlink() == 0) {
         skip(entry, ErrorCode.ENOENT, "");
       } else if (!mayClone(source.getInode())) {
@@ -153,6 +167,39 @@ final class CloneBatch {
       }
     }
     return copies;
+  }
+
+  /**
+   * Returns the live file once its marked data is committed, or null if it was deleted. It waits
+   * twice, because a file that was rewritten meanwhile has new marks, and no more, because a log
+   * always has.
+   */
+  private @Nullable InodeContents awaitUpload(BatchEntry entry, InodeContents marked)
+      throws ErrorCodeException {
+    NamespaceClient namespace = mode.mount().namespace();
+    InodeContents file = marked;
+    try {
+      for (int round = 0;
+          round < 2 && file != null && file.getInode().getPendingCount() > 0;
+          round++) {
+        namespace
+            .uploads()
+            .await(
+                entry.source,
+                file.getInode().getPendingList(),
+                job.uploadListener(directory.pathOf(entry.name)));
+        List<InodeContents> live = namespace.batches().contents(List.of(entry.source), true);
+        file = live.isEmpty() ? null : live.get(0);
+      }
+      return file;
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) {
+        throw e;
+      }
+      return null;
+    } finally {
+      job.setWaiting("");
+    }
   }
 
   /**

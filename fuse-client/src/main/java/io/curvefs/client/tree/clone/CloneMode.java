@@ -10,6 +10,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeContents;
 import java.io.IOException;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The steps in which cloning the live tree differs from building a snapshot. Thread-safe. A failed
@@ -28,6 +29,15 @@ public interface CloneMode {
 
   /** Ensures that the source includes what this mount has written to a file, or fails. */
   void requireFlushed(InodeId file) throws IOException;
+
+  /**
+   * Returns what to clone of a file that had pending marks.
+   *
+   * @param live the file after their upload; null if it was deleted
+   * @return null if the file is gone
+   */
+  @Nullable InodeContents afterUpload(InodeContents marked, @Nullable InodeContents live)
+      throws ErrorCodeException;
 
   CloneTemplate template(ByteString name, InodeContents original) throws ErrorCodeException;
 

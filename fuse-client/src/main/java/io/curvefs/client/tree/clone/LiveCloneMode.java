@@ -18,6 +18,7 @@ import io.curvefs.proto.ShareChunks;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Clones the live tree into ordinary inodes, with the attributes that the caller may set.
@@ -50,6 +51,11 @@ public record LiveCloneMode(
   @Override
   public void requireFlushed(InodeId file) throws IOException {
     mount.drain(file);
+  }
+
+  @Override
+  public @Nullable InodeContents afterUpload(InodeContents marked, @Nullable InodeContents live) {
+    return live;
   }
 
   @Override
@@ -97,13 +103,14 @@ public record LiveCloneMode(
         }
       }
       if (share.getIndexesCount() > 0) {
-        unshared.add(share.build());
+        unshared.add(share.setDespitePending(true).build());
       }
     }
     mount.namespace().batches().share(unshared);
   }
 
-  private void awaitUploads(List<InodeContents> originals) throws IOException {
+  /** Waits until the inline blocks of files are in the bucket. */
+  public void awaitUploads(List<InodeContents> originals) throws IOException {
     List<InodeId> files = new ArrayList<>();
     for (InodeContents original : originals) {
       if (original.getChunksOmitted()
@@ -121,13 +128,24 @@ public record LiveCloneMode(
   @Override
   public long cloneData(Inode original, InodeId copy) throws IOException {
     InodeId source = new InodeId(original.getId());
+    return cloneRanges(original, (offset, end) -> mount.cloneRange(source, copy, offset, end));
+  }
+
+  /** See {@link TreeServices#cloneRange}. */
+  @FunctionalInterface
+  public interface RangeCopy {
+    long copy(long offset, long end) throws IOException;
+  }
+
+  /** Clones a live file range by range, and returns the length of the copy. */
+  public long cloneRanges(Inode original, RangeCopy ranges) throws IOException {
     long end = original.getLength(); // a log may grow faster than it is cloned
     long length = 0;
     int attempts = 0;
     for (long cloned = -1; cloned != 0 && length < end; ) {
       job.checkCancelled();
       try {
-        cloned = mount.cloneRange(source, copy, length, end);
+        cloned = ranges.copy(length, end);
         length += cloned;
         attempts = 0;
       } catch (ErrorCodeException e) {

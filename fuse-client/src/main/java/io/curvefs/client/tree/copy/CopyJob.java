@@ -150,6 +150,23 @@ public final class CopyJob {
     }
   }
 
+  /** Returns false if the file's data is lost and the entry can replace it. */
+  private boolean awaitUpload(CopyEntry entry, Attributes existing) throws ErrorCodeException {
+    try {
+      copy.namespace
+          .uploads()
+          .await(existing.id(), existing.pending(), job.uploadListener(entry.getPath()));
+      return true;
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.EHOSTDOWN || entry.getUnchanged()) {
+        throw e;
+      }
+      return false;
+    } finally {
+      job.setWaiting("");
+    }
+  }
+
   /** Handles an entry that may be identical to the existing inode. Returns false for any other. */
   private boolean keepOrCompare(
       CopyDirectory parent, ByteString name, CopyEntry entry, Attributes existing)
@@ -163,6 +180,9 @@ public final class CopyJob {
     Inode permitted = ownership.of(source, parent.attributes());
     Inode wanted = CopyRules.hasSamePermissions(source, present) ? source : permitted;
     if (!CopyRules.isUnchanged(wanted, present)) {
+      return false;
+    }
+    if (!existing.pending().isEmpty() && !awaitUpload(entry, existing)) {
       return false;
     }
     // A file that needs an import source is not a copy. For an unchanged entry, the command

@@ -60,7 +60,8 @@ public record InodeComparison(MetadataReader reads, TreeJobContext job) {
       return a.getSymlinkTarget().equals(b.getSymlinkTarget()) && a.getRdev() == b.getRdev();
     }
     DataVersion version = DataVersion.of(a);
-    return a.getLength() == b.getLength()
+    return a.getPendingCount() + b.getPendingCount() == 0
+        && a.getLength() == b.getLength()
         && ((version.inode != 0 && version.equals(DataVersion.of(b))) || sameExtents(one, other));
   }
 

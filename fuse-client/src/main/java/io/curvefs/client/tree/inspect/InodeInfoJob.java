@@ -12,6 +12,7 @@ import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeFacts;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.Volume;
 import io.curvefs.slice.ImportSources;
 import io.curvefs.space.VolumeUri;
@@ -63,6 +64,13 @@ public record InodeInfoJob(MetaClient meta) implements TreeJob {
             .setMtime(inode.getMtime())
             .setCtime(inode.getCtime())
             .setSymlinkTarget(inode.getSymlinkTarget());
+    for (PendingWrite mark : inode.getPendingList()) {
+      shown
+          .addPendingBuilder()
+          .setLength(mark.getLength())
+          .setHost(mark.getHost())
+          .setMountPoint(mark.getMountPoint());
+    }
     if (isReadable) {
       shown.setEntries(inode.getEntries()).setPoolSet(inode.getPoolSet());
       if (inode.getExtras().hasImported()) {

@@ -12,6 +12,7 @@ import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.clone.CloneMode;
 import io.curvefs.client.tree.clone.CloneTemplate;
+import io.curvefs.client.tree.clone.LiveCloneMode;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -28,6 +29,7 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ShareChunks;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -38,6 +40,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Clones a view into immutable inodes that have all attributes of their sources.
@@ -69,6 +72,25 @@ record SnapshotCloneMode(
     if (failure != null) {
       throw new ErrorCodeException(ErrorCode.EIO, "cannot flush its latest writes: " + failure);
     }
+  }
+
+  /**
+   * No view has the marked data, so {@link #cloneData} takes it from the live file, which it
+   * recognizes by the marks. Another view would not help while programs keep writing.
+   */
+  @Override
+  public InodeContents afterUpload(InodeContents marked, @Nullable InodeContents live)
+      throws ErrorCodeException {
+    if (live == null
+        || live.getInode().getLength() < PendingWrites.visibleLength(marked.getInode())) {
+      throw changedDuringUpload();
+    }
+    InodeContents.Builder file = marked.toBuilder().clearChunks().setChunksOmitted(true);
+    file.getInodeBuilder()
+        .setLength(live.getInode().getLength())
+        .setMtime(live.getInode().getMtime())
+        .setDataVersion(live.getInode().getDataVersion());
+    return file.build();
   }
 
   @Override
@@ -121,6 +143,9 @@ record SnapshotCloneMode(
 
   @Override
   public long cloneData(Inode original, InodeId copy) throws IOException {
+    if (original.getPendingCount() > 0) {
+      return cloneLiveData(original, copy);
+    }
     long length = original.getLength();
     boolean isUnversioned = false;
     for (long begin = 0, end; begin < length; begin = end) {
@@ -144,6 +169,46 @@ record SnapshotCloneMode(
     return length;
   }
 
+  private long cloneLiveData(Inode original, InodeId copy) throws IOException {
+    InodeId file = new InodeId(original.getId());
+    LiveCloneMode live = new LiveCloneMode(mount, job, 0, false);
+    RangeCloner.Destination target =
+        new RangeCloner.Destination() {
+          @Override
+          public InodeId inode() {
+            return copy;
+          }
+
+          @Override
+          public void chargeGrowth(long end) {} // as for the other large files of a snapshot
+        };
+    List<InodeContents> whole =
+        List.of(InodeContents.newBuilder().setInode(original).setChunksOmitted(true).build());
+    try {
+      long length =
+          live.cloneRanges(
+              original,
+              (offset, end) -> {
+                live.awaitUploads(whole);
+                return new RangeCloner(destination)
+                    .copy(file, target, offset, end - offset, chunks -> true);
+              });
+      if (length == original.getLength()) {
+        return length;
+      }
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) {
+        throw e;
+      }
+    }
+    throw changedDuringUpload();
+  }
+
+  private static ErrorCodeException changedDuringUpload() {
+    return new ErrorCodeException(
+        ErrorCode.VIEW_LOST, "a file that was being uploaded was truncated or deleted");
+  }
+
   /** Also marks chunks that are shared in the view, because the live rows may be newer. */
   private void shareChunks(List<InodeContents> originals) throws IOException {
     uploadInlineBlocks(originals);
@@ -152,7 +217,7 @@ record SnapshotCloneMode(
       if (original.getChunksCount() > 0) {
         ShareChunks.Builder share = ShareChunks.newBuilder().setInode(original.getInode().getId());
         original.getChunksList().forEach(chunk -> share.addIndexes(chunk.getIndex()));
-        files.add(share.build());
+        files.add(share.setDespitePending(true).build());
       }
     }
     destination.batches().share(files);

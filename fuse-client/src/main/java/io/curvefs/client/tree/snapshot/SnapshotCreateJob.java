@@ -77,7 +77,8 @@ public final class SnapshotCreateJob implements TreeJob {
             ErrorCode.EAGAIN,
             "gave up after "
                 + ATTEMPTS_MAX
-                + " attempts, because metaservers were lost, replicas were moved or the directory was replaced:"
+                + " attempts, because metaservers were lost, replicas were moved, the directory was replaced"
+                + " or write-back files were truncated before their upload:"
                 + " check 'curvefs cluster', and try again");
       }
       job.count(SnapshotCounts.RESTARTS, 1);

@@ -425,7 +425,8 @@ class StagedUploadsTest {
               0,
               "",
               0,
-              InodeExtras.getDefaultInstance());
+              InodeExtras.getDefaultInstance(),
+              List.of());
         });
     assertThat(background).as("commits that were begun").hasSize(1);
   }

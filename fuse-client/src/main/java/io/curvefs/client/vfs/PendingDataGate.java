@@ -1,0 +1,213 @@
+package io.curvefs.client.vfs;
+
+import com.github.benmanes.caffeine.cache.Cache;
+import com.github.benmanes.caffeine.cache.Caffeine;
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.namespace.UploadWaiter;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.PendingWrite;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Shows the length of data that another mount's write-back journal has not uploaded yet, and makes
+ * the operations that depend on the data wait for it. This mount's own journal never causes a wait.
+ *
+ * <p>Invariant: once the kernel has a length that includes a mark, or an open or a lock has seen
+ * the mark, the mark is <i>required</i>, and no handle reads or writes the file before it has
+ * ended. Marks that only a wait has discovered are not required, so a writer that keeps calling
+ * fsync cannot starve a reader. Without a record of a file, all its known marks are required.
+ * Thread-safe.
+ */
+public final class PendingDataGate {
+  private static final int FILES_MAX = 10_000;
+
+  private final NamespaceClient namespace;
+  private final PendingDataLog log;
+  private final AtomicInteger waiting = new AtomicInteger();
+  private final Cache<InodeId, Required> required =
+      Caffeine.newBuilder().maximumSize(FILES_MAX).executor(Runnable::run).build();
+
+  private volatile Requests requests = wait -> wait.run(() -> {});
+
+  /**
+   * The marks of one version of a file.
+   *
+   * @param length the length that includes them
+   * @param marks empty once they have ended
+   */
+  private record Required(long version, long dataVersion, long length, List<PendingWrite> marks) {}
+
+  /** Runs the waits of the kernel's requests. */
+  @FunctionalInterface
+  public interface Requests {
+    /** The request has changed nothing so far, so a successor of this worker may repeat it. */
+    void runIdle(Wait wait) throws ErrorCodeException;
+  }
+
+  /** A wait of unlimited duration. */
+  @FunctionalInterface
+  public interface Wait {
+    void run(Cancellation cancellation) throws ErrorCodeException;
+  }
+
+  /** Throws if the caller has gone. */
+  @FunctionalInterface
+  public interface Cancellation {
+    void check() throws ErrorCodeException;
+  }
+
+  PendingDataGate(NamespaceClient namespace, InodeId root) {
+    this.namespace = namespace;
+    this.log = new PendingDataLog(namespace, root);
+  }
+
+  /** Connects the kernel's requests. Call it before they are served. */
+  public void setRequests(String mountPoint, Requests newRequests) {
+    log.setMountPoint(mountPoint);
+    requests = newRequests;
+  }
+
+  /** Returns the number of operations that are waiting. */
+  public int waiting() {
+    return waiting.get();
+  }
+
+  PendingDataLog log() {
+    return log;
+  }
+
+  private List<PendingWrite> foreignMarks(Attributes file) {
+    return file.pending().isEmpty()
+        ? List.of()
+        : file.pending().stream()
+            .filter(mark -> !namespace.meta().pendingWrites().holds(mark.getWriter()))
+            .toList();
+  }
+
+  /** Whether another mount has data of the file that these attributes lack. */
+  boolean isPending(Attributes file) {
+    return !foreignMarks(file).isEmpty();
+  }
+
+  private Required requirementOf(Attributes file) {
+    List<PendingWrite> marks = foreignMarks(file);
+    long length =
+        marks.stream().mapToLong(PendingWrite::getLength).reduce(file.length(), Math::max);
+    return new Required(file.version(), file.dataVersion(), length, marks);
+  }
+
+  /** Requires the marks of a file, and returns its attributes with their length. */
+  @CanIgnoreReturnValue
+  Attributes show(Attributes file) {
+    if (!isPending(file)) {
+      return file;
+    }
+    Required now = requirementOf(file);
+    required.asMap().merge(file.id(), now, (old, next) -> old.version < next.version ? next : old);
+    return file.withPendingLength(now.length);
+  }
+
+  /**
+   * Like {@link #show}, for a read that has reached the kernel's length. It requires no further
+   * marks, or the reader of a log would never reach the end.
+   */
+  Attributes showToReader(Attributes file) {
+    Required earlier = isPending(file) ? required.getIfPresent(file.id()) : null;
+    if (earlier == null || earlier.dataVersion >= file.dataVersion()) {
+      return show(file);
+    }
+    long length = Math.min(requirementOf(file).length, Math.max(file.length(), earlier.length));
+    // The earlier version makes the next open refresh the kernel's length.
+    return file.withPendingLength(length).withContent(length, file.dataVersion() - 1);
+  }
+
+  /** Whether the kernel got the file's present length as a pending length, at a data version. */
+  boolean wasShownAt(long dataVersion, Attributes file) {
+    Required shown = required.getIfPresent(file.id());
+    return shown != null
+        && shown.dataVersion == dataVersion
+        && shown.length == requirementOf(file).length;
+  }
+
+  /**
+   * Waits for the required marks of a file.
+   *
+   * @param known the last known attributes
+   * @return whether the last known attributes may have changed
+   * @throws ErrorCodeException EHOSTDOWN if the data is lost; EINTR if the caller was killed
+   */
+  @CanIgnoreReturnValue
+  boolean awaitRequired(Attributes known) throws ErrorCodeException {
+    if (!isPending(known)) {
+      return false;
+    }
+    Required awaited = Objects.requireNonNull(required.get(known.id(), id -> requirementOf(known)));
+    if (!awaited.marks.isEmpty()) {
+      await(known.id(), awaited.marks);
+      required
+          .asMap()
+          .replace(
+              known.id(),
+              awaited,
+              new Required(awaited.version, awaited.dataVersion, awaited.length, List.of()));
+    }
+    return true; // also if another thread has waited since the caller read the attributes
+  }
+
+  /** Like {@link #awaitRequired(Attributes)}. Costs no request in a file system without marks. */
+  void awaitRequired(InodeId inode) throws ErrorCodeException {
+    Attributes known = namespace.lastCached(inode);
+    if (known != null) {
+      awaitRequired(known);
+    } else if (namespace.meta().pendingWrites().isEnabled()) {
+      awaitRequired(namespace.attributes(inode));
+    }
+  }
+
+  /** Waits for all marks in these attributes; see {@link #awaitRequired(Attributes)}. */
+  @CanIgnoreReturnValue
+  boolean awaitAll(Attributes file) throws ErrorCodeException {
+    show(file);
+    return awaitRequired(file);
+  }
+
+  /** Waits for the marks that a file has now, before a change that must follow their data. */
+  void awaitCurrent(InodeId inode) throws ErrorCodeException {
+    if (namespace.meta().pendingWrites().isEnabled()) {
+      Attributes leased = namespace.leasedAttributes(inode);
+      awaitAll(leased != null ? leased : namespace.freshAttributes(inode));
+    } else {
+      awaitRequired(inode);
+    }
+  }
+
+  private void await(InodeId inode, List<PendingWrite> marks) throws ErrorCodeException {
+    waiting.incrementAndGet();
+    try {
+      requests.runIdle(
+          cancellation -> {
+            UploadWaiter.@Nullable Upload lost =
+                namespace
+                    .uploads()
+                    .awaitUnlessLost(
+                        inode,
+                        marks,
+                        upload -> {
+                          cancellation.check();
+                          log.onWaiting(inode, upload);
+                        });
+            if (lost != null) {
+              throw log.onLost(inode, lost);
+            }
+          });
+    } finally {
+      waiting.decrementAndGet();
+    }
+  }
+}
