@@ -7,6 +7,7 @@ import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAnyP
 import static com.tngtech.archunit.core.domain.properties.HasName.Predicates.nameMatching;
 import static com.tngtech.archunit.lang.conditions.ArchConditions.dependOnClassesThat;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.classes;
+import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.fields;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
 import static com.tngtech.archunit.library.dependencies.SlicesRuleDefinition.slices;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -25,8 +26,11 @@ import com.tngtech.archunit.lang.ArchRule;
 import com.tngtech.archunit.lang.ConditionEvents;
 import com.tngtech.archunit.lang.SimpleConditionEvent;
 import io.curvefs.client.process.CurvefsHome;
+import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.PrefixListing;
+import java.io.IOException;
+import java.nio.file.Files;
 import java.time.Clock;
 import java.util.Arrays;
 import java.util.Map;
@@ -452,7 +456,34 @@ class ArchitectureTest {
           .should()
           .dependOnClassesThat()
           .haveNameMatching(
-              ".*client.file.object.(UncommittedFileWrites|PendingBlock|SealedBlockQueue|BlockJournalState|BlockUploader|BlockSink|CommitPolicy|FileExtentCache|DirtyBlock|DirtyBlocks)");
+              ".*client.file.object.(UncommittedFileWrites|PendingBlock|JournalPosition|FileJournal|BlockUploader|BlockSink|JournalCommitListener|FileExtentCache|DirtyBlock)");
+
+  @ArchTest
+  static final ArchRule theWriteStateOfObjectFilesIsPrivate =
+      fields()
+          .that()
+          .areDeclaredInClassesThat()
+          .haveNameMatching(".*client.file.object.(UncommittedFileWrites|PendingBlock)")
+          .should()
+          .bePrivate();
+
+  /** Reads the sources, because ArchUnit does not see synchronized blocks. */
+  @ArchTest
+  static void noClassLocksTheWriteStateOfObjectFilesFromOutside(JavaClasses classes)
+      throws IOException {
+    JavaClass state = classes.get("io.curvefs.client.file.object.UncommittedFileWrites");
+    Set<String> users = new TreeSet<>();
+    state
+        .getDirectDependenciesToSelf()
+        .forEach(use -> users.add(use.getOriginClass().getName().replaceAll("\\$.*", "")));
+    assertThat(users).isNotEmpty();
+    for (String user : users) {
+      String source = "fuse-client/src/main/java/" + user.replace('.', '/') + ".java";
+      assertThat(Files.readAllLines(Checkout.HOME.resolve(source)))
+          .as(user)
+          .noneMatch(line -> line.matches(".*synchronized \\((?!this\\)).*"));
+    }
+  }
 
   @ArchTest
   static final ArchRule sharedMetadataTypesDoNotDependOnTheirUsers =

@@ -12,12 +12,6 @@ public interface UploadBacklog {
     return Optional.empty();
   }
 
-  /**
-   * Signals that a caller is waiting for the backlog ({@link #staged}) to drain, so files that stay
-   * open must not delay it.
-   */
-  default void expedite() {}
-
   /** Waits until nothing is {@link #staged}, and returns false on timeout. */
   default boolean awaitUploaded(Duration timeout) throws InterruptedException {
     return true;

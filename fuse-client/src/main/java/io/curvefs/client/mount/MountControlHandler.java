@@ -149,10 +149,8 @@ final class MountControlHandler implements ControlXattrs {
         }
         yield page.toByteString();
       }
-      case WRITEBACK -> {
-        backlog.expedite(); // umount polls until the backlog is empty; stats reads it once
-        yield ByteString.copyFromUtf8(backlog.staged().map(BacklogStatusFormat::of).orElse(""));
-      }
+      case WRITEBACK ->
+          ByteString.copyFromUtf8(backlog.staged().map(BacklogStatusFormat::of).orElse(""));
       default -> null;
     };
   }

@@ -70,9 +70,6 @@ final class JournalUploadQueue implements AutoCloseable {
   /** Interval at which a persistent failure is logged again. */
   private static final Duration LOG_INTERVAL = Duration.ofMinutes(1);
 
-  /** How long {@link #hurry} stays in effect. Waiters renew it about once a second. */
-  private static final Duration EXPEDITE_PERIOD = Duration.ofSeconds(10);
-
   /** Maximum delay of one close or fsync when uploads lag. */
   private static final Duration THROTTLE = Duration.ofSeconds(1);
 
@@ -143,8 +140,6 @@ final class JournalUploadQueue implements AutoCloseable {
   private long loggedNanos;
 
   private volatile long lastUploadNanos;
-
-  private volatile long hurriedUntil;
 
   /**
    * A block to upload.
@@ -227,7 +222,6 @@ final class JournalUploadQueue implements AutoCloseable {
     this.timer = timer;
     this.scheduler = scheduler;
     this.lastUploadNanos = scheduler.nanoTime();
-    this.hurriedUntil = lastUploadNanos;
     this.reconcileExecutor = scheduler.newElasticPool("writeback-settle", RECONCILE_THREADS);
     this.thread = new JournalThread(scheduler, "writeback-upload");
     thread.start(this::run);
@@ -235,14 +229,6 @@ final class JournalUploadQueue implements AutoCloseable {
 
   Journal journal() {
     return journal;
-  }
-
-  /**
-   * Commits files that are still open immediately for the next few seconds, because a caller is
-   * waiting for the journal to drain.
-   */
-  void hurry() {
-    hurriedUntil = scheduler.nanoTime() + EXPEDITE_PERIOD.toNanos();
   }
 
   void add(BlockOwner owner, PendingBlock block) {
@@ -536,20 +522,6 @@ final class JournalUploadQueue implements AutoCloseable {
     }
   }
 
-  /** Whether data written at the given time should become visible to other mounts soon. */
-  boolean isLate(Timestamp written) {
-    return hurriedUntil - scheduler.nanoTime() > 0
-        || age(written).compareTo(deadline.dividedBy(2)) > 0;
-  }
-
-  /**
-   * Returns the {@link Scheduler#nanoTime} at which data written at the given time exceeds the
-   * deadline.
-   */
-  long lateAt(Timestamp written) {
-    return scheduler.nanoTime() + deadline.minus(age(written)).toNanos();
-  }
-
   /**
    * Whether a block has waited for longer than the deadline, and no upload has succeeded in that
    * time.
@@ -579,7 +551,6 @@ final class JournalUploadQueue implements AutoCloseable {
   boolean awaitEmpty(Duration timeout) throws InterruptedException {
     long until = scheduler.nanoTime() + timeout.toNanos();
     while (journal.usage().blocks() > 0) {
-      hurry();
       long left = until - scheduler.nanoTime();
       if (left <= 0) {
         return false;

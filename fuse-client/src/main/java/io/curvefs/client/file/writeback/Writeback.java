@@ -137,11 +137,6 @@ public final class Writeback implements BlockSinkProvider {
   }
 
   @Override
-  public void expedite() {
-    uploads.hurry();
-  }
-
-  @Override
   public boolean awaitUploaded(Duration bound) throws InterruptedException {
     return uploads.awaitEmpty(bound);
   }

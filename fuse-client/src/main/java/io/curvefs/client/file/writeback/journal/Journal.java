@@ -294,11 +294,6 @@ public final class Journal implements AutoCloseable {
     return segments.isDeleted();
   }
 
-  /** Whether any of the journal's limits is more than half used. */
-  public boolean isHalfFull() {
-    return appender.isHalfFull();
-  }
-
   /**
    * Records the modification time that the inode's blocks so far give the file.
    *

@@ -195,15 +195,6 @@ final class JournalAppender {
     }
   }
 
-  /** Whether any of the journal's limits is more than half used. */
-  boolean isHalfFull() {
-    synchronized (state) {
-      return state.count() > BLOCKS_MAX / 2
-          || state.extents() > EXTENTS_MAX / 2
-          || segments.storedBytes() > limit.bytes() / 2;
-    }
-  }
-
   void add(QueuedRecord entry) {
     synchronized (state) {
       queue.add(entry);
