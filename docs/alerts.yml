@@ -62,6 +62,13 @@ groups:
           summary: 'File system {{ $labels.file_system }} has had no recorded backup for {{ $value | humanizeDuration }}'
           description: "'curvefs cluster' shows why automatic backups fail. If they are off, run 'curvefs fs set NAME --backup-interval 1h'. After an upgrade, manual backups count only once you have run 'curvefs backup --hold FILE', and only if this version takes them. Both commands rule out a downgrade."
 
+      - alert: CurveFSUploadOverdue
+        expr: max without (instance, server_id, version, pod) (curvefs_fs_pending_age_seconds) > 3600
+        labels: {severity: warning}
+        annotations:
+          summary: 'File system {{ $labels.file_system }} has had data only in a write-back journal for {{ $value | humanizeDuration }}'
+          description: "Its host may be lost, and removed files stay in the trash meanwhile. 'curvefs writeback status DIR' lists the files."
+
       - alert: CurveFSLaterHistory
         expr: max without (instance, server_id, version, pod) (curvefs_backup_later_history) > 0
         for: 2m

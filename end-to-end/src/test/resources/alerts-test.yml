@@ -48,6 +48,20 @@ tests:
               summary: "File system forgotten has had no recorded backup for 3d 0h 0m 0s"
               description: "'curvefs cluster' shows why automatic backups fail. If they are off, run 'curvefs fs set NAME --backup-interval 1h'. After an upgrade, manual backups count only once you have run 'curvefs backup --hold FILE', and only if this version takes them. Both commands rule out a downgrade."
 
+  - name: write-back data that is not uploaded
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_fs_pending_age_seconds{job="c",instance="s1",file_system="lost"}', values: '7200x10'}
+      - {series: 'curvefs_fs_pending_age_seconds{job="c",instance="s1",file_system="busy"}', values: '300x10'}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: CurveFSUploadOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: 'c', file_system: 'lost'}
+            exp_annotations:
+              summary: "File system lost has had data only in a write-back journal for 2h 0m 0s"
+              description: "Its host may be lost, and removed files stay in the trash meanwhile. 'curvefs writeback status DIR' lists the files."
+
   - name: a later history in the bucket
     interval: 1m
     input_series:

@@ -1,9 +1,11 @@
 package io.curvefs.slice;
 
+import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeOrBuilder;
 import io.curvefs.proto.JournalMark;
 import io.curvefs.proto.PendingWrite;
+import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
 
@@ -16,6 +18,19 @@ public final class PendingWrites {
   public static final int MAX = 4;
 
   private PendingWrites() {}
+
+  /** Returns how long at most a mark keeps removed files in the trash. */
+  public static Duration retention(FileSystem fileSystem) {
+    return fileSystem.hasWritebackRetentionSeconds()
+        ? Duration.ofSeconds(fileSystem.getWritebackRetentionSeconds())
+        : Duration.ofDays(1);
+  }
+
+  /** Whether removed files go to the trash, which marks need even with a retention period of 0. */
+  public static boolean usesTrash(FileSystem fileSystem) {
+    return fileSystem.getTrashSeconds() != 0
+        || fileSystem.getWriteBack() != FileSystem.WriteBack.UNUSED;
+  }
 
   /** Returns the length that {@code stat} shows. */
   public static long visibleLength(InodeOrBuilder inode) {

@@ -17,6 +17,7 @@ import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.TrashedBytes;
 import io.curvefs.slice.HoldStates;
+import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.time.temporal.ChronoUnit;
 import java.util.List;
@@ -63,7 +64,7 @@ final class FsInfoCommand extends FileSystemArgumentCommand {
    * information is still useful.
    */
   private void addUsage(JsonObject described, FileSystem fileSystem) {
-    if (fileSystem.getTrashSeconds() == 0 && !fileSystem.hasHolds()) {
+    if (!PendingWrites.usesTrash(fileSystem) && !fileSystem.hasHolds()) {
       return;
     }
     long inodes = 0;
@@ -84,7 +85,7 @@ final class FsInfoCommand extends FileSystemArgumentCommand {
           "curvefs: cannot determine the size of the trash and of held objects: " + e.getMessage());
       return;
     }
-    if (fileSystem.getTrashSeconds() != 0) {
+    if (PendingWrites.usesTrash(fileSystem)) {
       described.put("trash_inodes", inodes);
       described.put("trash_bytes", bytes);
     }

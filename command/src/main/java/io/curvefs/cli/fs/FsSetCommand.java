@@ -43,6 +43,14 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     private @Nullable String trash;
 
     @Option(
+        names = "--writeback-retention",
+        paramLabel = "TIME|off",
+        description =
+            "How long at most deleted files stay in the trash, even if it is off, because write-back"
+                + " data is not uploaded or is lost. Default: 1d.")
+    private @Nullable String writebackRetention;
+
+    @Option(
         names = "--backup-interval",
         paramLabel = "TIME|off",
         description =
@@ -106,6 +114,10 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     }
     if (setting.trash != null) {
       setTrash(setting.trash);
+    }
+    if (setting.writebackRetention != null) {
+      setWritebackRetention(
+          DurationFormat.secondsOrOff("--writeback-retention", setting.writebackRetention));
     }
     if (setting.smallWrites != null) {
       setSmallWrites(setting.smallWrites == OnOff.ON);
@@ -278,6 +290,26 @@ final class FsSetCommand extends FileSystemArgumentCommand {
             : "the newest backup of '"
                 + name
                 + "' holds its objects for up to "
+                + DurationFormat.text(seconds));
+  }
+
+  private void setWritebackRetention(int seconds) throws IOException {
+    SetTrashRequest.Builder request =
+        SetTrashRequest.newBuilder().setFileSystem(name).setSeconds(seconds);
+    try (AdminClient client = connect()) {
+      client.callCoordinatorIfSupported(
+          CoordinateRequest.newBuilder().setSetWritebackRetention(request),
+          "upgrade all of them first");
+      new SettingsWait(client).forServers(name);
+    }
+    System.out.println(
+        seconds == 0
+            ? "'"
+                + name
+                + "' keeps no deleted files for write-back: the loss of a host can leave a job without a checkpoint"
+            : "'"
+                + name
+                + "' keeps deleted files until earlier write-back data is uploaded, for up to "
                 + DurationFormat.text(seconds));
   }
 

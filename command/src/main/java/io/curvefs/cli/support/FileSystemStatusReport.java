@@ -6,6 +6,7 @@ import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.Volume;
 import io.curvefs.slice.HoldStates;
+import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
@@ -65,6 +66,7 @@ public final class FileSystemStatusReport {
       described.put(
           "upload_checksum", fileSystem.getObjectStore().getUploadChecksum() ? "crc32c" : "none");
       described.put("hold_limit_seconds", HoldStates.limit(fileSystem.getHolds()).toSeconds());
+      described.put("writeback_retention_seconds", PendingWrites.retention(fileSystem).toSeconds());
       described.put("read_only_keys", fileSystem.hasReadOnlyKeys());
       SmallWritesReport.addTo(described, status);
       BackupStatusReport.addTo(described, status);

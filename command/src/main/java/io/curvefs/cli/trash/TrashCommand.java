@@ -400,24 +400,47 @@ public final class TrashCommand {
         description = "Only entries deleted longer ago than this, such as 12h or 7d.")
     private @Nullable String olderThan;
 
+    @Option(
+        names = "--force",
+        description =
+            "Also entries that are kept because write-back data is not uploaded or is lost.")
+    private boolean force;
+
+    private TrashTotals kept = TrashTotals.NONE;
+
     @Override
     public Integer call() throws IOException {
       long age = olderThan == null ? 0 : 1000L * DurationFormat.seconds("--older-than", olderThan);
       try (MetaClient meta = connect(name, "curvefs trash empty")) {
         TrashPathFinder tree = tree(meta);
-        TrashPurger emptier =
-            new TrashPurger(
-                new TrashClient(meta),
-                olderThan == null ? Long.MAX_VALUE : Instant.now().toEpochMilli() - age);
+        TrashClient trash = new TrashClient(meta);
+        long until = olderThan == null ? Long.MAX_VALUE : Instant.now().toEpochMilli() - age;
+        long unprotected = force ? Long.MAX_VALUE : trash.unprotectedUntil();
+        TrashPurger emptier = new TrashPurger(trash, until);
+        TrashPathFinder.TrashEntryVisitor purgeOrKeep =
+            removed -> {
+              long time = removed.inode().getTrashed().getTime();
+              if (time <= unprotected) {
+                emptier.add(removed);
+              } else if (time <= until) {
+                kept = kept.plus(removed.inode());
+              }
+            };
         TrashPathFinder.SameNameVisitor purge =
             same -> {
               for (TrashEntry removed : same) {
-                tree.visitRecursively(removed, emptier::add);
+                tree.visitRecursively(removed, purgeOrKeep);
               }
             };
         purge.visit(tree.at(bytes(path)));
         tree.visitBelow(bytes(path), purge);
         System.out.println("permanently deleted: " + formatTotals(emptier.finish()));
+      }
+      if (!kept.equals(TrashTotals.NONE)) {
+        System.out.printf(
+            "kept: %s, which may be the last complete checkpoints, because write-back data is not"
+                + " uploaded or is lost; 'curvefs writeback status DIR' shows it, and --force deletes them%n",
+            formatTotals(kept));
       }
       return 0;
     }

@@ -13,6 +13,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.TrashListing;
+import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -41,7 +42,7 @@ public final class TrashPathFinder {
    */
   public TrashPathFinder(NamespaceClient namespace, TrashScope scope) throws ErrorCodeException {
     FileSystem latest = namespace.meta().latestFileSystem();
-    if (latest.getTrashSeconds() == 0) {
+    if (!PendingWrites.usesTrash(latest)) {
       throw new ErrorCodeException(
           ErrorCode.EOPNOTSUPP,
           "'%s' has no trash: 'curvefs fs set %s --trash 7d' enables it for future deletions"

@@ -138,6 +138,7 @@ final class AdminRequestLog {
           REMOVE_SITE,
           PUT_VOLUMES,
           SET_TRASH,
+          SET_WRITEBACK_RETENTION,
           SET_BACKUP_INTERVAL,
           BACK_UP_NOW,
           SET_SMALL_WRITES,

@@ -104,6 +104,9 @@ public final class BucketBackupRows {
     if (stored.getHolds().hasLimitSeconds()) {
       allowed.getHoldsBuilder().setLimitSeconds(stored.getHolds().getLimitSeconds());
     }
+    if (stored.hasWritebackRetentionSeconds()) {
+      allowed.setWritebackRetentionSeconds(stored.getWritebackRetentionSeconds());
+    }
     if (stored.hasReadOnlyKeys()) {
       allowed.setReadOnlyKeys(BucketKeys.getDefaultInstance());
     }

@@ -78,6 +78,7 @@ final class CoordinatorAccessPolicy {
           RENEW_HOLD,
           GET_HOLDS,
           SET_TRASH,
+          SET_WRITEBACK_RETENTION,
           SET_BACKUP_INTERVAL,
           BACK_UP_NOW,
           FIND_BACKUPS,

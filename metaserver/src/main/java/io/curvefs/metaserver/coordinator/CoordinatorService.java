@@ -200,6 +200,8 @@ public final class CoordinatorService {
               leaderTerm, request.getRenewHold().getFileSystem(), request.getRenewHold().getId());
       case GET_HOLDS -> coordinator.query(tables -> HoldService.get(tables, request.getGetHolds()));
       case SET_TRASH -> fileSystems.setTrash(leaderTerm, request.getSetTrash());
+      case SET_WRITEBACK_RETENTION ->
+          fileSystems.setWritebackRetention(leaderTerm, request.getSetWritebackRetention());
       case SET_BACKUP_INTERVAL -> backups.setInterval(leaderTerm, request.getSetBackupInterval());
       case BACK_UP_NOW ->
           coordinator.query(tables -> backups.backUpNow(tables, request.getBackUpNow()));

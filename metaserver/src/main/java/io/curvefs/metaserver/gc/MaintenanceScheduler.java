@@ -133,7 +133,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
     this.loans = loans;
     this.nanoTime = nanoTime;
     this.quarantineReleaser = new QuarantineReleaser(nanoTime);
-    this.trash = new TrashExpiry(scheduler, clockBounds, nanoTime);
+    this.trash = new TrashExpiry(scheduler, others, clockBounds, nanoTime);
     this.threads = threads;
   }
 
@@ -186,12 +186,13 @@ public final class MaintenanceScheduler implements AutoCloseable {
   private boolean expireTrash(MetadataRaftGroup group, LeaderState leadership, FileSystem row)
       throws ErrorCodeException {
     try (RunningWork.Work step =
-        running.begin(
-            () ->
-                fileSystems.get().getOrDefault(row.getId(), row).getTrashSeconds()
-                    == row.getTrashSeconds())) {
+        running.begin(() -> expiresAlike(fileSystems.get().getOrDefault(row.getId(), row), row))) {
       return step.isCurrent() && trash.expire(group, leadership, row);
     }
+  }
+
+  private static boolean expiresAlike(FileSystem one, FileSystem other) {
+    return one.getTrashSeconds() == other.getTrashSeconds() && UploadBarrier.areAlike(one, other);
   }
 
   private void recount(MetadataRaftGroup group, LeaderState leadership) {

@@ -12,6 +12,7 @@ import io.curvefs.metaserver.state.TrashRowReader;
 import io.curvefs.metaserver.state.VolumeFileSearch;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.EmptyTrash;
 import io.curvefs.proto.FileSystem;
@@ -21,6 +22,7 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Mutation;
 import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.slice.PendingWrites;
 import io.curvefs.space.VolumeLayout;
 import java.time.Duration;
 import java.util.Collections;
@@ -58,10 +60,15 @@ final class TrashExpiry {
    */
   private static final Duration PAUSE = Duration.ofSeconds(10);
 
+  private final Scheduler scheduler;
+  private final GroupLeaderClient groups;
   private final ClockJumpFilter clock;
   private final LongSupplier nanoTime;
   private final Map<SearchKey, SpaceSearch> searches = new HashMap<>();
+  private final Map<BarrierKey, UploadBarrier> barriers = new HashMap<>();
   private final QueueScanner queues;
+
+  private record BarrierKey(RaftGroupId group, int fileSystem) {}
 
   private record SearchKey(RaftGroupId group, int fileSystem, String poolSet) {}
 
@@ -74,28 +81,38 @@ final class TrashExpiry {
   private record SpaceSearch(
       long nanos, VolumePool pool, TrashRowReader.@Nullable TrashedInode last) {}
 
-  TrashExpiry(Scheduler scheduler, ClockJumpFilter clock, LongSupplier nanoTime) {
+  TrashExpiry(
+      Scheduler scheduler, GroupLeaderClient groups, ClockJumpFilter clock, LongSupplier nanoTime) {
+    this.scheduler = scheduler;
+    this.groups = groups;
     this.queues = new QueueScanner(scheduler);
     this.clock = clock;
     this.nanoTime = nanoTime;
   }
 
   /**
-   * Purges a batch of expired items of one file system in one group.
+   * Purges a batch of expired items of one file system in one group. The first item that must wait
+   * for uploads ends the batch.
    *
    * @return whether more work may remain
    */
   boolean expire(MetadataRaftGroup group, LeaderState leadership, FileSystem fileSystem)
       throws ErrorCodeException {
-    long until = clock.earliestMillis() - 1000L * fileSystem.getTrashSeconds();
+    long now = clock.earliestMillis();
+    long until = now - 1000L * fileSystem.getTrashSeconds();
+    long limit = now - PendingWrites.retention(fileSystem).toMillis();
     QueueScanner.QueuePage oldest =
         queues.next(
             group.id(), group.rows(), RowKeys.trashedTimes(fileSystem.getId()), INODES_PER_STEP);
-    EmptyTrash.Builder empty = EmptyTrash.newBuilder().setUntil(until);
+    EmptyTrash.Builder empty = EmptyTrash.newBuilder();
     for (RowView.Row row : oldest.rows()) {
-      if (RowKeys.timeOfTrashed(row.key()) <= until) {
-        add(empty, group, fileSystem, new InodeId(RowKeys.inodeOfTrashed(row.key())));
+      long removed = RowKeys.timeOfTrashed(row.key());
+      InodeId inode = new InodeId(RowKeys.inodeOfTrashed(row.key()));
+      if (removed > until || (removed > limit && awaitsUploads(group, fileSystem, inode))) {
+        break;
       }
+      add(empty, group, fileSystem, inode);
+      empty.setUntil(removed); // spares an item that is restored and removed again meanwhile
     }
     propose(group, leadership, fileSystem, empty);
     boolean more = empty.getInodesCount() == INODES_PER_STEP;
@@ -103,6 +120,22 @@ final class TrashExpiry {
       oldest.resumeAt(INODES_PER_STEP);
     }
     return more;
+  }
+
+  /** Whether the uploads that were pending at an item's removal may still be. */
+  private boolean awaitsUploads(MetadataRaftGroup group, FileSystem fileSystem, InodeId id) {
+    Inode item = new NamespaceRows(group.rows(), fileSystem.getId()).inode(id);
+    if (item == null || item.getTrashed().getIndex() == 0) {
+      return false;
+    }
+    UploadBarrier barrier =
+        barriers.compute(
+            new BarrierKey(group.id(), fileSystem.getId()),
+            (key, known) ->
+                known != null && known.isValidFor(fileSystem)
+                    ? known
+                    : new UploadBarrier(scheduler, groups, nanoTime, fileSystem));
+    return !barrier.hasPassed(item.getTrashed().getIndex(), group.rows());
   }
 
   /**

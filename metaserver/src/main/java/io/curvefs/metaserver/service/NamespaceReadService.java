@@ -13,6 +13,7 @@ import io.curvefs.metaserver.state.InlineBlockRows;
 import io.curvefs.metaserver.state.InodeContentsReader;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.PagedRowScanner;
+import io.curvefs.metaserver.state.PendingWriteRows;
 import io.curvefs.metaserver.state.QuotaRows;
 import io.curvefs.metaserver.state.RetainedObjects;
 import io.curvefs.metaserver.state.TransactionLocks;
@@ -27,6 +28,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.GetChunks;
 import io.curvefs.proto.GetFiles;
 import io.curvefs.proto.GetInlineBlock;
+import io.curvefs.proto.GetUsage;
 import io.curvefs.proto.GetXattr;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.InlineBlock;
@@ -35,6 +37,7 @@ import io.curvefs.proto.ListXattrs;
 import io.curvefs.proto.Lookup;
 import io.curvefs.proto.Open;
 import io.curvefs.proto.Partition;
+import io.curvefs.proto.PendingAge;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.rpc.Deadline;
@@ -129,6 +132,7 @@ record NamespaceReadService(
         || request.hasGetVersions()
         || request.hasGetContents()
         || request.hasListTrash()
+        || request.getGetUsage().getPending()
         || request.hasGetQuotas()
         || request.hasScanChunks()
         || request.hasFindNames()
@@ -229,7 +233,7 @@ record NamespaceReadService(
             ? ReadReply.getDefaultInstance()
             : ReadReply.newBuilder().setInlineBlock(block).build();
       }
-      case GET_USAGE -> usage(group, fileSystem);
+      case GET_USAGE -> usage(group, fileSystem, request.getGetUsage());
       case LIST_TRASH -> {
         try (RowSnapshot rows = group.raft().freezeRows()) {
           yield new TrashRowReader(rows, fileSystem).list(request.getListTrash(), ENTRIES_MAX);
@@ -392,8 +396,17 @@ record NamespaceReadService(
     return reply.setIdsLookedAt(lookedAt).build();
   }
 
-  private static ReadReply usage(MetadataRaftGroup group, int fileSystem) {
+  private static ReadReply usage(MetadataRaftGroup group, int fileSystem, GetUsage request) {
     ReadReply.Builder reply = ReadReply.newBuilder();
+    if (request.getPending()) {
+      long now = group.clockBounds().latestMillis();
+      try (RowSnapshot rows = group.raft().freezeRows()) {
+        PendingAge oldest = new PendingWriteRows(rows, fileSystem).oldest();
+        reply
+            .setNowMillis(now)
+            .setPendingMillis(oldest == null ? 0 : Math.max(1, now - oldest.getTime()));
+      }
+    }
     for (Row row : group.rows().scan(RowKeys.partitions(fileSystem), null, PARTITIONS_MAX)) {
       Partition partition = row.parse(Partition.parser());
       reply

@@ -8,7 +8,10 @@ import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.EnablePendingWrites;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeOrBuilder;
+import io.curvefs.proto.PendingAge;
+import io.curvefs.proto.PendingAges;
 import io.curvefs.slice.PendingWrites;
+import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
@@ -19,6 +22,9 @@ import org.jspecify.annotations.Nullable;
  */
 public record PendingWriteRows(RowView rows, int fileSystem) {
   private static final byte[] EMPTY_VALUE = new byte[0];
+
+  /** Bounds the work of one call of {@link #ages}. The next call continues. */
+  private static final int IGNORED_MAX = 10_000;
 
   /** Whether any group may have marks. It is true in all groups before the first mark is set. */
   public boolean isEnabled() {
@@ -37,6 +43,40 @@ public record PendingWriteRows(RowView rows, int fileSystem) {
         .map(row -> namespace.inode(new InodeId(RowKeys.inodeOfPendingWrite(row.key()))))
         .map(Objects::requireNonNull)
         .toList();
+  }
+
+  /** Returns the age of the oldest mark, or null if there is none. The view must be a snapshot. */
+  public @Nullable PendingAge oldest() {
+    List<Row> first = scan(null, 1);
+    return first.isEmpty() ? null : age(first.get(0));
+  }
+
+  /**
+   * Returns the range of the marks' ages. The view must be a snapshot.
+   *
+   * @param from a log index before which all marks are known to be ignored
+   * @param ignoredUntil the time up to which marks are ignored, as in {@code PendingAge.time}
+   */
+  public PendingAges ages(long from, long ignoredUntil) {
+    long applied =
+        ByteBuffer.wrap(Objects.requireNonNull(rows.get(RowKeys.appliedIndex()))).getLong();
+    PendingAges.Builder ages = PendingAges.newBuilder().setNewest(applied);
+    byte[] after = RowKeys.pendingWrite(fileSystem, from, 0);
+    for (int ignored = 0; ; ignored++) {
+      List<Row> next = scan(after, 1);
+      if (next.isEmpty()) {
+        return ages.setOldest(applied + 1).build();
+      }
+      PendingAge age = age(next.get(0));
+      if (age.getTime() > ignoredUntil || (ignored >= IGNORED_MAX && age.getIndex() > from)) {
+        return ages.setOldest(age.getIndex()).build();
+      }
+      after = next.get(0).key();
+    }
+  }
+
+  private PendingAge age(Row index) {
+    return PendingWrites.oldest(files(List.of(index)).get(0)).getAge();
   }
 
   /** Returns the key of a file that has marks. */

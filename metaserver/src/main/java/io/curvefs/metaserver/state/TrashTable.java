@@ -23,6 +23,9 @@ record TrashTable(WriteSet rows, int fileSystem, InodeRowUpdater inodes) {
 
   void add(Inode.Builder inode, Trashed trashed) throws StalePlanException {
     inode.setNlink(0).setTrashed(trashed);
+    if (new PendingWriteRows(rows, fileSystem).isEnabled()) {
+      inode.getTrashedBuilder().setIndex(inodes.logIndex());
+    }
     rows.put(nameKey(inode), EMPTY_VALUE);
     rows.put(timeKey(inode), EMPTY_VALUE);
     inodes.countTrashed(inode, 1, inode.getAllocated());

@@ -186,7 +186,7 @@ public class LocalPlanningContext implements MutationPlanningContext {
    */
   @Override
   public @Nullable Trashed trash(InodeId parent, ByteString name) throws ErrorCodeException {
-    if (isSnapshotJob || placement.trashSeconds(fileSystem) == 0) {
+    if (isSnapshotJob || (placement.trashSeconds(fileSystem) == 0 && !mayHavePendingWrites())) {
       return null;
     }
     VolumeStorage volumes = placement.volumes(fileSystem);

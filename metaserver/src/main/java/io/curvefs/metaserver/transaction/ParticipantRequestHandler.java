@@ -8,10 +8,13 @@ import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.state.PendingWriteRows;
 import io.curvefs.metaserver.state.SharedSliceIndex;
 import io.curvefs.metaserver.state.TransactionLocks;
 import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.supply.SpaceLender;
+import io.curvefs.proto.AskPendingAges;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Loan;
@@ -92,6 +95,11 @@ public final class ParticipantRequestHandler {
               .thenApplyAsync(
                   passed -> SharedSliceIndex.findReferenced(group.rows(), request.getAskShared()),
                   readers);
+      case ASK_PENDING_AGES ->
+          group
+              .raft()
+              .readBarrier()
+              .thenApplyAsync(passed -> pendingAges(group, request.getAskPendingAges()), readers);
       case ASK_LOAN -> loan(SpaceLender.lend(group, leadership, request.getAskLoan(), readers));
       case RENEW_LOANS -> loan(SpaceLender.renew(group, leadership, request.getRenewLoans()));
       case END_LOANS -> propose(group, leadership, entry.setEndLoans(request.getEndLoans()));
@@ -99,6 +107,16 @@ public final class ParticipantRequestHandler {
           RpcErrors.failedWith(
               ErrorCode.BAD_REQUEST, "this metaserver does not support the request");
     };
+  }
+
+  private static ParticipateReply pendingAges(MetadataRaftGroup group, AskPendingAges ask) {
+    long ignoredUntil = group.clockBounds().earliestMillis() - ask.getLimitMillis();
+    try (RowSnapshot rows = group.raft().freezeRows()) {
+      return ParticipateReply.newBuilder()
+          .setPendingAges(
+              new PendingWriteRows(rows, ask.getFileSystem()).ages(ask.getFrom(), ignoredUntil))
+          .build();
+    }
   }
 
   /** Delays a reply so that the coordinator's last sweep of the bucket follows every PUT. */

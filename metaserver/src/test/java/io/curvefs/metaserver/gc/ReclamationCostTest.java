@@ -23,6 +23,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -121,6 +122,7 @@ class ReclamationCostTest {
     TrashExpiry expiry =
         new TrashExpiry(
             Scheduler.SYSTEM,
+            (group, request, deadline) -> new CompletableFuture<>(),
             new ClockJumpFilter(WallClock.SYSTEM, System::nanoTime),
             System::nanoTime);
     assertOnePass(

@@ -30,6 +30,7 @@ import io.curvefs.space.VolumeSet;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.AfterEach;
@@ -57,7 +58,12 @@ class TrashExpiryTest {
   private long nanos;
   private final ClockJumpFilter clock =
       new ClockJumpFilter(() -> Timestamp.newBuilder().setSeconds(seconds).build(), () -> nanos);
-  private final TrashExpiry expiry = new TrashExpiry(Scheduler.SYSTEM, clock, () -> nanos);
+  private final TrashExpiry expiry =
+      new TrashExpiry(
+          Scheduler.SYSTEM,
+          (group, request, deadline) -> new CompletableFuture<>(),
+          clock,
+          () -> nanos);
 
   @BeforeEach
   void start() throws Exception {

@@ -146,6 +146,7 @@ final class MetricHelpTexts {
       curvefs.fs.used.inodes Inodes of a file system, including the trash.
       curvefs.fs.trash.bytes Data of the files in the trash.
       curvefs.fs.trash.inodes Inodes in the trash.
+      curvefs.fs.pending.age.seconds Age of the oldest data that is only in a write-back journal.
       curvefs.fs.held.bytes Deleted data of a file system that is held for backups.
       curvefs.fs.quotas Directories with a quota, including those that have no series.
       curvefs.quota.used.bytes Bytes counted against the quota of a directory.

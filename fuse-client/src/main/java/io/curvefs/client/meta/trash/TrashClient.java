@@ -7,12 +7,15 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.EmptyTrash;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.GetUsage;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ListTrash;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Restore;
+import io.curvefs.slice.PendingWrites;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -24,6 +27,9 @@ import java.util.concurrent.CompletableFuture;
 public final class TrashClient {
   /** The maximum number of inodes in one mutation. */
   public static final int INODES_MAX = 500;
+
+  /** How far the clocks of two metaservers may differ. */
+  private static final long CLOCK_SKEW_MILLIS = 60_000;
 
   private final MetaClient meta;
 
@@ -105,6 +111,29 @@ public final class TrashClient {
     meta.mutations()
         .change(
             new InodeId(inodes.get(0).getId()), MutateRequest.newBuilder().setEmptyTrash(empty));
+  }
+
+  /**
+   * Returns the time up to which removed entries cannot be the only complete predecessors of
+   * write-back data, as in {@code Trashed.time}.
+   */
+  public long unprotectedUntil() throws ErrorCodeException {
+    FileSystem fileSystem = meta.latestFileSystem();
+    long limit = PendingWrites.retention(fileSystem).toMillis();
+    long until = Long.MAX_VALUE;
+    if (fileSystem.getWriteBack() != FileSystem.WriteBack.UNUSED && limit > 0) {
+      for (RaftGroupId group : meta.groups()) {
+        ReadReply usage =
+            meta.reads()
+                .read(
+                    group,
+                    ReadRequest.newBuilder().setGetUsage(GetUsage.newBuilder().setPending(true)),
+                    0);
+        long age = usage.getPendingMillis() == 0 ? 0 : usage.getPendingMillis() + CLOCK_SKEW_MILLIS;
+        until = Math.min(until, usage.getNowMillis() - Math.min(age, limit));
+      }
+    }
+    return until;
   }
 
   /** Returns the Raft group that stores an inode. */

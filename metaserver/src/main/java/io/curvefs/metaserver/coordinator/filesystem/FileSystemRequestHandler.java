@@ -229,6 +229,24 @@ public final class FileSystemRequestHandler {
         });
   }
 
+  public CompletableFuture<CoordinateReply> setWritebackRetention(
+      LeaderTerm leaderTerm, SetTrashRequest request) throws ErrorCodeException {
+    validateTrashSeconds(request.getSeconds());
+    String name = request.getFileSystem();
+    SetTrash.Builder set = SetTrash.newBuilder().setSeconds(request.getSeconds());
+    return coordinator.read(
+        tables -> {
+          set.setFileSystem(tables.requireFileSystem(name).getId());
+          return coordinator.change(
+              leaderTerm,
+              FormatVersionGate.VERSION_9.raising(
+                  CoordinatorChange.newBuilder().setSetWritebackRetention(set),
+                  tables,
+                  "the write-back retention can be set"),
+              outcome -> coordinator.tables().noSuchFileSystem(name));
+        });
+  }
+
   /** Validates a trash retention period, which may be at most ten years. */
   private static void validateTrashSeconds(int seconds) throws ErrorCodeException {
     if (seconds < 0 || seconds > TRASH_SECONDS_MAX) {

@@ -82,6 +82,8 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       case PUT_VOLUMES -> VolumeEntryApplier.put(change.getPutVolumes(), tables, rows);
       case CHANGE_HOLDS -> outcome(HoldTable.apply(change.getChangeHolds(), entry::getTime, rows));
       case SET_TRASH -> setTrash(change.getSetTrash(), tables, rows);
+      case SET_WRITEBACK_RETENTION ->
+          setWritebackRetention(change.getSetWritebackRetention(), tables, rows);
       case ADVANCE_WRITE_BACK -> advanceWriteBack(change.getAdvanceWriteBack(), tables, rows);
       case SET_SMALL_WRITES -> SmallWritesChanges.set(change.getSetSmallWrites(), tables, rows);
       case ADVANCE_SMALL_WRITES ->
@@ -227,6 +229,16 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       put(rows, fileSystem.toBuilder().setWriteBack(advance.getState()));
       nextEpoch(tables, rows);
     }
+    return done(fileSystem.getId());
+  }
+
+  private static CoordinatorOutcome setWritebackRetention(
+      SetTrash set, CoordinatorTables tables, WriteSet rows) {
+    FileSystem fileSystem = tables.fileSystem(set.getFileSystem());
+    if (fileSystem == null) {
+      return outcome(CoordinatorOutcome.Kind.NOT_FOUND);
+    }
+    put(rows, fileSystem.toBuilder().setWritebackRetentionSeconds(set.getSeconds()));
     return done(fileSystem.getId());
   }
 

@@ -64,6 +64,9 @@ public record UsageCollector(Scheduler scheduler, GroupReader groups) {
                   group.getTrashedBytesList().stream().mapToLong(TrashedBytes::getBytes).sum()));
       values.put(new Series("curvefs.fs.trash.inodes", tags), sum(ReadReply::getTrashedInodes));
       values.put(new Series("curvefs.fs.held.bytes", tags), sum(ReadReply::getHeldBytes));
+      values.put(
+          new Series("curvefs.fs.pending.age.seconds", tags),
+          groups.stream().mapToLong(ReadReply::getPendingMillis).max().orElse(0) / 1000);
       values.put(new Series("curvefs.fs.quotas", tags), quotas);
     }
   }
@@ -100,7 +103,7 @@ public record UsageCollector(Scheduler scheduler, GroupReader groups) {
       List<ReadReply> usage =
           readAll(
               fileSystem,
-              ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance()),
+              ReadRequest.newBuilder().setGetUsage(GetUsage.newBuilder().setPending(true)),
               failed);
       List<ReadReply> shares =
           readAll(

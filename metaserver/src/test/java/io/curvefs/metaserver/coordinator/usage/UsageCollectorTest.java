@@ -56,7 +56,8 @@ class UsageCollectorTest {
             .setUsedBytes(100)
             .setUsedInodes(5)
             .setTrashedInodes(1)
-            .setHeldBytes(7);
+            .setHeldBytes(7)
+            .setPendingMillis(90_000);
     share.addTrashedBytesBuilder().setBytes(20);
     share.addQuotasBuilder().setDirectory(9).setBytes(30).setInodes(2);
     replies.put(1, share.build());
@@ -65,17 +66,18 @@ class UsageCollectorTest {
 
     assertThat(collect(fileSystem("a", 1, 2, 1)))
         .isEqualTo(
-            Map.of(
-                "curvefs.fs.used.bytes{file_system=a}", 200.0,
-                "curvefs.fs.used.inodes{file_system=a}", 10.0,
-                "curvefs.fs.trash.bytes{file_system=a}", 40.0,
-                "curvefs.fs.trash.inodes{file_system=a}", 2.0,
-                "curvefs.fs.held.bytes{file_system=a}", 14.0,
-                "curvefs.fs.quotas{file_system=a}", 1.0,
-                "curvefs.quota.used.bytes{file_system=a,inode=9}", 60.0,
-                "curvefs.quota.used.inodes{file_system=a,inode=9}", 3.0,
-                "curvefs.quota.limit.bytes{file_system=a,inode=9}", 1000.0,
-                "curvefs.quota.limit.inodes{file_system=a,inode=9}", 0.0));
+            Map.ofEntries(
+                Map.entry("curvefs.fs.pending.age.seconds{file_system=a}", 90.0),
+                Map.entry("curvefs.fs.used.bytes{file_system=a}", 200.0),
+                Map.entry("curvefs.fs.used.inodes{file_system=a}", 10.0),
+                Map.entry("curvefs.fs.trash.bytes{file_system=a}", 40.0),
+                Map.entry("curvefs.fs.trash.inodes{file_system=a}", 2.0),
+                Map.entry("curvefs.fs.held.bytes{file_system=a}", 14.0),
+                Map.entry("curvefs.fs.quotas{file_system=a}", 1.0),
+                Map.entry("curvefs.quota.used.bytes{file_system=a,inode=9}", 60.0),
+                Map.entry("curvefs.quota.used.inodes{file_system=a,inode=9}", 3.0),
+                Map.entry("curvefs.quota.limit.bytes{file_system=a,inode=9}", 1000.0),
+                Map.entry("curvefs.quota.limit.inodes{file_system=a,inode=9}", 0.0)));
   }
 
   @Test
@@ -83,10 +85,10 @@ class UsageCollectorTest {
     FileSystem[] all = {fileSystem("a", 1, 2), fileSystem("b", 2), fileSystem("c", 1)};
     replies.put(1, ReadReply.getDefaultInstance());
     replies.put(2, ReadReply.getDefaultInstance());
-    assertThat(collect(all)).hasSize(18);
+    assertThat(collect(all)).hasSize(21);
 
     replies.remove(2);
-    assertThat(collect(all).keySet()).hasSize(6).allMatch(name -> name.endsWith("=c}"));
+    assertThat(collect(all).keySet()).hasSize(7).allMatch(name -> name.endsWith("=c}"));
     assertThat(failures).isEqualTo(1);
   }
 
@@ -102,7 +104,7 @@ class UsageCollectorTest {
     }
     replies.put(1, many.build());
     assertThat(collect(fileSystem("a", 1)))
-        .hasSize(6 + 4 * UsageCollector.QUOTAS_MAX)
+        .hasSize(7 + 4 * UsageCollector.QUOTAS_MAX)
         .containsEntry("curvefs.fs.quotas{file_system=a}", 1001.0)
         .doesNotContainKey("curvefs.quota.used.bytes{file_system=a,inode=1001}");
   }
@@ -114,6 +116,6 @@ class UsageCollectorTest {
         IntStream.rangeClosed(0, UsageCollector.FILE_SYSTEMS_MAX)
             .mapToObj(number -> fileSystem("fs" + number, 1))
             .toArray(FileSystem[]::new);
-    assertThat(collect(many)).hasSize(6 * UsageCollector.FILE_SYSTEMS_MAX);
+    assertThat(collect(many)).hasSize(7 * UsageCollector.FILE_SYSTEMS_MAX);
   }
 }
