@@ -105,7 +105,7 @@ record CsiVolumeAccess(boolean readOnly, List<String> options) {
     all.addAll(options);
     if (readOnly) {
       // one storage class may serve both writers and readers
-      all.removeAll(List.of("rw", "writeback"));
+      all.removeAll(List.of("rw", "writeback", "allow_writeback"));
       all.add("ro");
     }
     return all;

@@ -420,7 +420,10 @@ final class Rules {
                 ? "raise upload_limit."
                 : run.isOn("writeback")
                     ? "put writeback_dir on a faster disk and raise writeback_size."
-                    : "mount with -o writeback if this host may hold the only copy until it is uploaded."));
+                    : "run 'curvefs writeback enable DIR' if this host may hold the only copy until it is uploaded"
+                        + (run.isOn("allow_writeback")
+                            ? "."
+                            : "; the mount needs -o allow_writeback.")));
   }
 
   private Finding cachedReads() {

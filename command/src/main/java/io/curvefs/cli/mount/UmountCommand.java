@@ -45,8 +45,7 @@ public final class UmountCommand implements Callable<Integer> {
   @Option(
       names = "--no-wait",
       description =
-          "Do not wait for the write-back journal (-o writeback); the next mount on this"
-              + " host uploads it.")
+          "Do not wait for the write-back journal; the next mount on this" + " host uploads it.")
   private boolean noWait;
 
   @Option(
@@ -342,7 +341,7 @@ public final class UmountCommand implements Callable<Integer> {
       return;
     }
     String left =
-        ("%s bytes remain in %s; other hosts see them once the next mount of this file"
+        ("%s bytes remain in %s; other hosts cannot read their files until the next mount of this file"
                 + " system on this host has uploaded them")
             .formatted(bytes, journal);
     if (!noWait) {

@@ -16,7 +16,13 @@ import picocli.CommandLine.Command;
       "These commands take a path in a mount, run with your permissions and need no token."
     },
     synopsisSubcommandLabel = "COMMAND",
-    subcommands = {})
+    subcommands = {
+      WritebackChoiceCommand.Enable.class,
+      WritebackChoiceCommand.Disable.class,
+      WritebackStatusCommand.class,
+      WritebackWaitCommand.class,
+      WritebackDiscardCommand.class,
+    })
 public final class WritebackCommand {
   private WritebackCommand() {}
 

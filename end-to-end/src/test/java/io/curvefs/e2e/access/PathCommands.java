@@ -53,6 +53,12 @@ final class PathCommands {
           row("info {file}", "stat {file}"),
           row("info {inner} --json", "stat {inner}"),
           row("quota get {directory}", "stat -f {directory}"),
+          row("writeback enable {directory}", "chmod u+r {directory}"),
+          row("writeback disable {tree}", "chmod u+r {tree}"),
+          row("writeback status {tree}", "du {tree}"),
+          row("writeback wait {tree}", "du {tree}"),
+          row("writeback wait {inner}", "stat {inner}").on(MIXED),
+          row("writeback discard {tree}", "du {tree} && ! findmnt -O ro -T {tree}").on(MIXED),
           row("export {tree} {objects}/exports/{cell}/" + TARGET, READ_TREE),
           // These two report on a whole mount. The path selects that mount, and is not looked up.
           row("stats --once {inner}", "stat -f {mount}").on(MIXED),

@@ -4,8 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.Covers;
 import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.OrdinaryUser;
 import io.curvefs.e2e.fixture.Shell;
 import java.io.IOException;
 import java.io.RandomAccessFile;
@@ -19,6 +21,7 @@ import java.util.TreeMap;
 import java.util.function.BiConsumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
@@ -26,6 +29,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInfo;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
 
 /** {@code -o writeback}: what close and fsync have acknowledged, with the object store away. */
 @Timeout(300)
@@ -146,6 +150,62 @@ class WritebackTest {
     mount.unmount();
     written.put("old", "as it is now".getBytes());
     check(in(other), written);
+  }
+
+  @Test
+  @Covers({
+    "writeback enable",
+    "writeback disable",
+    "writeback status",
+    "writeback wait",
+    "writeback discard"
+  })
+  void a_user_chooses_write_back_for_a_directory_and_follows_its_uploads(@TempDir Path homes)
+      throws Exception {
+    Mount mount = cluster.mount(FILE_SYSTEM, "allow_writeback", "s3_timeout=3");
+    Shell.run("chmod", "711", homes, cluster.directory()).ok();
+    Shell.run("chmod", "777", in(other)).ok();
+    try (OrdinaryUser writer = new OrdinaryUser(61001, 61001, homes.resolve("w"), cluster, mount);
+        OrdinaryUser reader = new OrdinaryUser(61001, 61001, homes.resolve("r"), cluster, other)) {
+      Path here = in(mount).resolve("run");
+      Path there = in(other).resolve("run");
+      writer.sh("mkdir -p %1$s/step && echo old > %1$s/step/log".formatted(here)).ok();
+      assertThat(writeback(reader, "enable", in(other)).out()).contains("owner or root");
+      assertThat(writeback(reader, "enable", there).ok().out()).contains("-o allow_writeback");
+      assertThat(writeback(writer, "status", here.resolve("step"), "--json").ok().out())
+          .contains("\"applies\" : true", "\"files\" : 0");
+      writer.sh("cp -a %1$s %1$s-copy".formatted(here)).ok();
+      assertThat(writeback(writer, "status", here + "-copy").ok().out()).contains("is disabled");
+
+      cluster.s3().kill();
+      try {
+        writer.sh("cd %s/step && echo new >> log && echo data > shard".formatted(here)).ok();
+        assertThat(writeback(reader, "status", there).ok().out())
+            .contains("uploading", there + "/step/log", there + "/step/shard", "2 files");
+        Shell.Result late = writeback(reader, "wait", there, "--timeout", "1");
+        assertThat(late.exit()).as(late.out()).isEqualTo(4);
+        assertThat(writeback(reader, "discard", there.resolve("step/log")).out())
+            .contains("still uploading");
+        writer.changeMounts("umount " + mount.root());
+        InProcessCommand.curvefs("umount", "--no-wait", mount.root()).ok();
+      } finally {
+        cluster.startS3();
+      }
+      Shell.Result lost = writeback(reader, "wait", there);
+      assertThat(lost.exit()).as(lost.out()).isEqualTo(3);
+      assertThat(lost.out()).contains("shard is lost", "curvefs writeback restore");
+      assertThat(writeback(reader, "discard", there).ok().out())
+          .contains("keeps 4 of 8 bytes", "now empty");
+      writeback(reader, "wait", there).ok();
+      assertThat(Files.readString(there.resolve("step/log"))).isEqualTo("old\n");
+      assertThat(writeback(reader, "disable", there).ok().out()).contains("is disabled");
+    }
+  }
+
+  private static Shell.Result writeback(OrdinaryUser user, Object... arguments) {
+    return user.run(
+        Stream.concat(Stream.of("curvefs", "writeback"), Stream.of(arguments).map(String::valueOf))
+            .toList());
   }
 
   @Test

@@ -11,6 +11,7 @@ import io.curvefs.proto.SetAttributes;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Optional;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** Reads, writes and flushes the data of one file. Shared by all its handles. Thread-safe. */
@@ -134,6 +135,14 @@ public interface FileIo extends FileAttributeView {
 
   /** Returns whether there is written data that other mounts cannot see yet. */
   boolean isDirty();
+
+  /** Sets whether later writes skip the mount's write-back journal. By default they do not. */
+  default void setBypassesJournal(boolean bypasses) {}
+
+  /** Returns a test of whether any of the data that is in the journal now is still uncommitted. */
+  default BooleanSupplier journaled() {
+    return () -> false;
+  }
 
   /** How often dirty data of this file was dropped. */
   long failures();

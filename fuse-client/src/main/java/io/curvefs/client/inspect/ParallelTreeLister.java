@@ -53,6 +53,9 @@ public final class ParallelTreeLister<T> {
       return true;
     }
 
+    /** Receives the entries of a page, just before {@link #files} receives their inodes. */
+    default void listed(List<DirectoryEntry> entries) {}
+
     /**
      * Receives a batch of non-directory inodes. A hard-linked inode is reported only for the first
      * link seen.
@@ -136,6 +139,7 @@ public final class ParallelTreeLister<T> {
     walker.listed(asked.page, DirectoryPager.resumeAfter(reply), subdirectories);
     files.addAll(reads.inodes(elsewhere));
     files.removeIf(file -> file.getNlink() > 1 && !linked.add(file.getId()));
+    visitor.listed(reply.getEntriesList());
     visitor.files(handle, files);
     return reply.getEntriesCount();
   }

@@ -8,10 +8,12 @@ import io.curvefs.client.quota.BatchQuotaEnforcer;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.InlineBlock;
+import io.curvefs.proto.Inode;
 import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * What tree jobs need from the process that runs them: its session and quota usage and, in a mount,
@@ -55,6 +57,11 @@ public interface TreeServices {
    * @return the error message of each file that could not be written
    */
   Map<InodeId, String> drainAll() throws IOException;
+
+  /** Returns what this process's write-back journal holds of a file, or null if nothing. */
+  default @Nullable JournaledData journaledData(Inode file) throws IOException {
+    return null;
+  }
 
   void invalidateKernelEntry(InodeId parent, ByteString name);
 

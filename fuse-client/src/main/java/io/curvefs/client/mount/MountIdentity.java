@@ -3,6 +3,7 @@ package io.curvefs.client.mount;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.WritebackMode;
 import java.io.IOException;
 import java.util.Map;
 import java.util.Objects;
@@ -43,7 +44,8 @@ record MountIdentity(
     fixed.put("passthrough", onOrOff(options.passthrough()));
     fixed.put("noleases", onOrOff(!options.meta().leases())); // it is stored with the session
     fixed.put("norestart", onOrOff(!options.restarts()));
-    fixed.put("writeback", onOrOff(writeback));
+    boolean isOptIn = options.writeback().mode() == WritebackMode.WRITEBACK_OPT_IN;
+    fixed.put("writeback", isOptIn ? "allow_writeback" : onOrOff(writeback));
     fixed.put("writeback_dir", writeback ? FileNameCodec.of(options.writeback().directory()) : "");
     fixed.put(FLAGS, String.join(",", new TreeSet<>(options.passed())));
     if (options.idmap()) {

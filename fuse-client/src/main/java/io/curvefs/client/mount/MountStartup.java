@@ -323,7 +323,8 @@ public final class MountStartup {
             options.readOnly(),
             budget.streamBytes(),
             options.listsSnapshots(),
-            options.strictLocks());
+            options.strictLocks(),
+            options.writeback().mode());
     Vfs vfs = new Vfs(namespace, data, layer.seen(), control, vfsOptions);
     controlled.set(vfs);
     resources.add(vfs.reads()::closeUnopened);

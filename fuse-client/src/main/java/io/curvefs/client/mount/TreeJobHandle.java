@@ -42,6 +42,15 @@ public final class TreeJobHandle implements AutoCloseable {
   private final boolean isReadOnly;
   private volatile boolean done;
 
+  /** The mount has no room for a job, or has lost it in a restart. A new job may succeed. */
+  public static final class RetryableException extends IOException {
+    private static final long serialVersionUID = 1;
+
+    private RetryableException(String message) {
+      super(message);
+    }
+  }
+
   private TreeJobHandle(ControlChannel directory, String id, boolean isReadOnly)
       throws IOException {
     this.id = id;
@@ -224,10 +233,14 @@ public final class TreeJobHandle implements AutoCloseable {
   private static IOException failure(Path path, int errno) {
     String name = FileNameCodec.of(path);
     if (errno == ErrorCode.EBADF.code()) {
-      return new IOException(
+      return new RetryableException(
           "the job in the mount of "
               + name
               + " has ended; if the mount was restarted, run the command again");
+    }
+    if (errno == Errno.EBUSY) {
+      return new RetryableException(
+          "the mount of " + name + " is running too many tree commands: try again later");
     }
     if (errno == MountControlAuthorizer.UNKNOWN_CALLER.code()) {
       return new IOException(
@@ -244,8 +257,6 @@ public final class TreeJobHandle implements AutoCloseable {
                   + " runs an older version: run 'curvefs upgrade' on it, or remount it";
           case MountControlClient.NOT_CONNECTED, CONNECTION_ABORTED ->
               "the mount process of " + name + " has ended: unmount it and mount it again";
-          case Errno.EBUSY ->
-              "the mount of " + name + " is running too many tree commands: try again later";
           default -> name + ": " + reason(errno);
         });
   }

@@ -9,6 +9,7 @@ import io.curvefs.client.file.volume.VolumeFileIoProvider;
 import io.curvefs.client.file.volume.VolumeMeters;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.mount.options.MountOptions;
+import io.curvefs.client.mount.options.WritebackOptions;
 import io.curvefs.client.state.MountState;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.WallClock;
@@ -46,7 +47,9 @@ final class VolumeDataPath implements DataPath {
     }
     if (options.writeback().enabled()) {
       throw new IOException(
-          "option writeback requires S3 storage: the volumes of file system '"
+          "option "
+              + WritebackOptions.optionOf(options.writeback().mode())
+              + " requires S3 storage: the volumes of file system '"
               + namespace.meta().fileSystem().getName()
               + "' are written directly; mount without it");
     }

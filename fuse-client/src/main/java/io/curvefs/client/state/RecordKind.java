@@ -33,7 +33,7 @@ public enum RecordKind {
   /**
    * An open file: inode, handle, the inode's generation, and 1 or 0 each for whether it is open for
    * writing, has written, and has lost data. Then the length that the kernel may have because of
-   * lost data, or 0.
+   * lost data, or 0, and 1 if its writes bypass the write-back journal.
    */
   FILE_HANDLE(10),
 

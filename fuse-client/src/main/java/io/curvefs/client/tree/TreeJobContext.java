@@ -14,6 +14,7 @@ import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
 import java.io.InputStream;
+import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
@@ -255,6 +256,17 @@ public final class TreeJobContext {
     if (isCancelled()) {
       throw new ErrorCodeException(ErrorCode.EINTR);
     }
+  }
+
+  /** Sleeps, and then ends the calling task if the job is to stop. */
+  public void pause(Duration time) throws ErrorCodeException {
+    try {
+      TimeUnit.NANOSECONDS.sleep(time.toNanos());
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new ErrorCodeException(ErrorCode.EINTR);
+    }
+    checkCancelled();
   }
 
   public boolean isCancelled() {

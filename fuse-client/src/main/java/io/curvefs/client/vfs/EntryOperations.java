@@ -24,6 +24,7 @@ public final class EntryOperations {
   private final OpenFiles files;
   private final QuotaEnforcer quotas;
   private final HiddenEntryRemover hidden;
+  private final WritebackSelector writeback;
   private final VfsOptions options;
 
   EntryOperations(
@@ -32,12 +33,14 @@ public final class EntryOperations {
       OpenFiles files,
       QuotaEnforcer quotas,
       ListingFilter filter,
+      WritebackSelector writeback,
       VfsOptions options) {
     this.namespace = namespace;
     this.paths = paths;
     this.files = files;
     this.quotas = quotas;
     this.hidden = new HiddenEntryRemover(namespace, filter);
+    this.writeback = writeback;
     this.options = options;
   }
 
@@ -133,6 +136,7 @@ public final class EntryOperations {
     }
     if (!parent.equals(newParent)) {
       quotas.chargeMove(parent, name, newParent);
+      writeback.beforeMove(parent, name);
     }
   }
 }

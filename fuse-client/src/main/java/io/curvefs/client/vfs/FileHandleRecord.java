@@ -21,6 +21,7 @@ record FileHandleRecord(StateRecord record) {
   private static final int HAS_WRITTEN = 4;
   private static final int HAS_LOST_DATA = 5;
   private static final int STALE_LENGTH = 6;
+  private static final int BYPASSES_JOURNAL = 7;
 
   static FileHandleRecord add(
       MountState state, InodeId inode, long handle, int generation, boolean writable) {
@@ -96,6 +97,14 @@ record FileHandleRecord(StateRecord record) {
 
   void setStaleLength(long length) {
     record.set(STALE_LENGTH, length);
+  }
+
+  boolean bypassesJournal() {
+    return record.get(BYPASSES_JOURNAL) != 0;
+  }
+
+  void markBypassesJournal() {
+    record.set(BYPASSES_JOURNAL, 1);
   }
 
   void remove() {

@@ -26,6 +26,7 @@ public final class HandleOperations {
   private final FileLocks locks;
   private final KernelCacheTracker kernelCache;
   private final StaleReadGuard staleReads;
+  private final WritebackSelector writeback;
   private final VfsOptions options;
 
   HandleOperations(
@@ -35,6 +36,7 @@ public final class HandleOperations {
       FileLocks locks,
       KernelCacheTracker kernelCache,
       StaleReadGuard staleReads,
+      WritebackSelector writeback,
       VfsOptions options) {
     this.namespace = namespace;
     this.files = files;
@@ -43,6 +45,7 @@ public final class HandleOperations {
     this.locks = locks;
     this.kernelCache = kernelCache;
     this.staleReads = staleReads;
+    this.writeback = writeback;
     this.options = options;
   }
 
@@ -62,6 +65,7 @@ public final class HandleOperations {
     } else {
       options.requireWritable();
     }
+    boolean bypassesJournal = access != OpenMode.READ && writeback.bypassesJournal(inode);
     OpenedInode opened =
         access == OpenMode.READ ? namespace.openCached(inode) : namespace.openForWriting(inode);
     if (access != OpenMode.READ && opened.attributes().isInSnapshot()) {
@@ -79,6 +83,9 @@ public final class HandleOperations {
     long handle =
         files.add(
             opened, reported, access == OpenMode.READ ? HandleOwner.READER : HandleOwner.WRITER);
+    if (access != OpenMode.READ) {
+      files.get(handle).setBypassesJournal(bypassesJournal);
+    }
     KernelCacheTracker.CacheValidity caches = kernelCache.recordOpen(reported);
     return new OpenResult(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
   }
@@ -178,6 +185,7 @@ public final class HandleOperations {
   private OpenResult createOpen(
       CallerIdentity caller, InodeId parent, ByteString name, int mode, HandleOwner owner)
       throws ErrorCodeException {
+    boolean bypassesJournal = writeback.newFileBypassesJournal(parent);
     Attributes attributes =
         namespace
             .mutator()
@@ -186,6 +194,7 @@ public final class HandleOperations {
     long handle =
         files.add(
             new OpenedInode(attributes, empty, namespace.meta().scheduler().bootNanos()), owner);
+    files.get(handle).setBypassesJournal(bypassesJournal);
     kernelCache.recordAttributes(attributes);
     kernelCache.recordOpen(attributes);
     return new OpenResult(handle, true, false);

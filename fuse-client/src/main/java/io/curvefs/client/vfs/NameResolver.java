@@ -74,6 +74,7 @@ public final class NameResolver {
   private final KernelNodes nodes;
   private final SnapshotCachePolicy snapshots;
   private final PendingDataLog pendingLog;
+  private final WritebackSelector writeback;
   private final OpenRetryInodeHolds lookedUp;
   private final RetryingThreads retrying;
 
@@ -102,13 +103,15 @@ public final class NameResolver {
       DirectoryPrefetcher code,
       KernelNodes nodes,
       SnapshotCachePolicy snapshots,
-      PendingDataLog pendingLog) {
+      PendingDataLog pendingLog,
+      WritebackSelector writeback) {
     this.namespace = namespace;
     this.source = source;
     this.code = code;
     this.nodes = nodes;
     this.snapshots = snapshots;
     this.pendingLog = pendingLog;
+    this.writeback = writeback;
     this.lookedUp = new OpenRetryInodeHolds(namespace);
     this.retrying = new RetryingThreads(namespace.state());
     if (!retrying.isEmpty()) {
@@ -163,6 +166,7 @@ public final class NameResolver {
       try {
         Attributes found = namespace.attributes(child);
         lookedUp.hold(found);
+        writeback.onLookup(parent, found);
         if (!found.isRegular() && areNamesCurrent()) {
           namespace.keepAfterRemoval(found);
         }
@@ -227,6 +231,7 @@ public final class NameResolver {
     boolean isQuiet = leased != null && age(leased, now) > QUIET_SECONDS;
     boolean isImmutable = !noOpen && leased != null && snapshots.isComplete(leased);
     return (name, child) -> {
+      writeback.onLookup(parent, child);
       if (isImmutable && snapshots.mayKeepName(child)) {
         return SnapshotCachePolicy.TIMEOUT;
       }

@@ -192,6 +192,14 @@ final class OpenFiles {
       return saved != null && saved.isWritable();
     }
 
+    /** Applies to all handles of the file, until it is opened for writing again. */
+    void setBypassesJournal(boolean bypasses) {
+      data.setBypassesJournal(bypasses);
+      if (bypasses && saved != null) {
+        saved.markBypassesJournal();
+      }
+    }
+
     boolean isUnverified() {
       return file.unverified.contains(this);
     }
@@ -384,6 +392,9 @@ final class OpenFiles {
     SharedFileState shared = acquire(saved.inode(), saved.generation(), saved.isWritable());
     shared.data.inherited(saved.generation());
     shared.staleLength.inherit(saved);
+    if (saved.bypassesJournal()) {
+      shared.data.setBypassesJournal(true);
+    }
     FileHandle handle = new FileHandle(shared, shared.data.stream(readAheadBytesMax), saved);
     if (saved.hasWritten()) {
       shared.writers.add(handle);

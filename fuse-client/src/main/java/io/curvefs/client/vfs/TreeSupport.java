@@ -1,9 +1,12 @@
 package io.curvefs.client.vfs;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.JournaledData;
 import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -13,12 +16,14 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.InlineBlock;
+import io.curvefs.proto.Inode;
 import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -122,6 +127,18 @@ public final class TreeSupport implements TreeServices {
   public void drain(InodeId file) throws IOException {
     files.syncPages(file);
     files.drain(file);
+  }
+
+  @Override
+  public @Nullable JournaledData journaledData(Inode file) throws IOException {
+    FileIo data = files.find(new InodeId(file.getId()));
+    if (data == null) {
+      return null;
+    }
+    BooleanSupplier isPending = data.journaled();
+    return isPending.getAsBoolean()
+        ? new JournaledData(data.withUncommitted(() -> Attributes.of(file)).length(), isPending)
+        : null;
   }
 
   @Override

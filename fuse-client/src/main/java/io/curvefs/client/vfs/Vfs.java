@@ -9,6 +9,7 @@ import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.WritebackMode;
 import java.io.IOException;
 import java.util.function.Consumer;
 
@@ -63,14 +64,23 @@ public final class Vfs {
         new AttributeOperations(namespace, files, quotas, kernelCache, staleReads, options);
     this.nodes = new KernelNodes(state(), options.root(), KernelNodes.NODES_MAX);
     this.snapshots = new SnapshotCachePolicy(namespace, options.root());
+    WritebackSelector writeback = new WritebackSelector(namespace, options.writeback());
     this.paths =
         new NameResolver(
-            namespace, attributes::get, siblings.directories(), nodes, snapshots, pending.log());
+            namespace,
+            attributes::get,
+            siblings.directories(),
+            nodes,
+            snapshots,
+            pending.log(),
+            writeback);
     this.listingFilter = new ListingFilter(namespace, options.listsSnapshots());
-    this.entries = new EntryOperations(namespace, paths, files, quotas, listingFilter, options);
+    this.entries =
+        new EntryOperations(namespace, paths, files, quotas, listingFilter, writeback, options);
     this.locks = new FileLocks(namespace, files, kernelCache, options.strictLocks());
     this.handles =
-        new HandleOperations(namespace, files, entries, locks, kernelCache, staleReads, options);
+        new HandleOperations(
+            namespace, files, entries, locks, kernelCache, staleReads, writeback, options);
     ImplicitlyOpenedFiles unopened = new ImplicitlyOpenedFiles(files, handles::openImplicitly);
     this.reads =
         new ReadOperations(namespace, files, unopened, siblings, kernelCache, staleReads, options);
@@ -144,6 +154,10 @@ public final class Vfs {
 
   public InodeId root() {
     return options.root();
+  }
+
+  public WritebackMode writebackMode() {
+    return options.writeback();
   }
 
   public KernelNodes nodes() {

@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.WritebackMode;
 
 /**
  * Options for how a file system is presented.
@@ -13,16 +14,18 @@ import io.curvefs.id.InodeId;
  * @param listsSnapshots whether listings include snapshot directories
  * @param strictLocks whether every close must release fcntl(2) locks; see {@link
  *     FileLocks#needsClose}
+ * @param writeback which files use the journal of the data path
  */
 public record VfsOptions(
     InodeId root,
     boolean readOnly,
     long readAheadBytesMax,
     boolean listsSnapshots,
-    boolean strictLocks) {
+    boolean strictLocks,
+    WritebackMode writeback) {
   /** Creates options that have the defaults of a mount. */
   public VfsOptions(InodeId root, boolean readOnly, long readAheadBytesMax) {
-    this(root, readOnly, readAheadBytesMax, false, false);
+    this(root, readOnly, readAheadBytesMax, false, false, WritebackMode.WRITEBACK_NONE);
   }
 
   void requireWritable() throws ErrorCodeException {

@@ -240,7 +240,7 @@ public final class LocalMount implements AutoCloseable {
             namespace, data, seen, new NoControl(), new VfsOptions(InodeId.ROOT, false, 32 << 20));
   }
 
-  private static final class NoControl implements ControlXattrs {
+  public static final class NoControl implements ControlXattrs {
     @Override
     public ByteString get(CallerCredentials asker, InodeId inode, String name) {
       return null;

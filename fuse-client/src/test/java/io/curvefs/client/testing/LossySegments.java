@@ -30,6 +30,7 @@ public final class LossySegments implements JournalSegmentStore {
   private final Map<String, Content> kept = new TreeMap<>();
   private final Map<String, String> notes = new TreeMap<>();
   private long bytesRead;
+  private long bytesWritten;
   private long availableBytes;
 
   private static final class Content {
@@ -162,6 +163,11 @@ public final class LossySegments implements JournalSegmentStore {
     return bytesRead;
   }
 
+  /** Appended to all segments so far. */
+  public synchronized long bytesWritten() {
+    return bytesWritten;
+  }
+
   private synchronized void requirePower() throws IOException {
     if (off) {
       throw new IOException("the power is off");
@@ -288,6 +294,7 @@ public final class LossySegments implements JournalSegmentStore {
         awaitNotHanging();
         requirePower();
         for (ByteBuffer buffer : buffers) {
+          bytesWritten += buffer.remaining();
           int at = content.bytes.length;
           content.bytes = Arrays.copyOf(content.bytes, at + buffer.remaining());
           buffer.get(content.bytes, at, buffer.remaining());

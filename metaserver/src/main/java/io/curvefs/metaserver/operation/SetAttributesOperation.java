@@ -50,6 +50,9 @@ final class SetAttributesOperation {
       bounded.setExtentsMax(PendingTruncations.EXTENTS_PER_STEP);
     }
     OperationChecks.requireValidJournalBlocks(set.getStagedList());
+    if (set.hasWriteback() && inode.getType() != FileType.DIRECTORY) {
+      throw new ErrorCodeException(ErrorCode.ENOTDIR);
+    }
     if (set.hasPoolSet()) {
       checkPoolSet(set.getPoolSet(), inode, context);
     }
@@ -67,7 +70,10 @@ final class SetAttributesOperation {
     }
     SetAttributes set = request.getAttributes();
     InodeId id = OperationChecks.id(set.getInode());
-    if (!id.equals(commit.replyInode()) || set.hasLength() || set.hasPoolSet()) {
+    if (!id.equals(commit.replyInode())
+        || set.hasLength()
+        || set.hasPoolSet()
+        || set.hasWriteback()) {
       throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST, "these attributes do not go with a commit");
     }

@@ -56,6 +56,11 @@ record FileEffectApplier(
     if (set.hasSnapshotInfo()) {
       inode.getExtrasBuilder().getSnapshotBuilder().setInfo(set.getSnapshotInfo());
     }
+    if (set.getWriteback().hasWriteback()) {
+      inode.getExtrasBuilder().setWriteback(set.getWriteback().getWriteback());
+    } else if (set.hasWriteback()) {
+      inode.getExtrasBuilder().clearWriteback();
+    }
     if (set.hasPoolSet()) {
       inode.setPoolSet(set.getPoolSet());
     }

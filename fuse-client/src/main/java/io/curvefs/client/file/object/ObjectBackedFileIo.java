@@ -25,6 +25,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -231,6 +232,16 @@ public final class ObjectBackedFileIo implements FileIo {
   @Override
   public void changed() {
     chunks.invalidate();
+  }
+
+  @Override
+  public void setBypassesJournal(boolean bypasses) {
+    written.setBypassesJournal(bypasses);
+  }
+
+  @Override
+  public BooleanSupplier journaled() {
+    return written.journaled();
   }
 
   @Override

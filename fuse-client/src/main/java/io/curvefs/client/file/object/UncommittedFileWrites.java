@@ -26,6 +26,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -57,6 +58,9 @@ public final class UncommittedFileWrites {
   /** Null unless the file uses write-back. */
   @GuardedBy("this")
   private @Nullable FileJournal journal;
+
+  @GuardedBy("this")
+  private boolean bypassesJournal;
 
   /** Whether a commit or another request is in flight. One at a time keeps them in order. */
   @GuardedBy("this")
@@ -195,6 +199,27 @@ public final class UncommittedFileWrites {
     journal = fileJournal;
   }
 
+  synchronized void setBypassesJournal(boolean bypasses) {
+    bypassesJournal = bypasses;
+  }
+
+  /** Whether the file now behaves as on a mount without a journal. */
+  public synchronized boolean isWriteThrough() {
+    PendingBlock first = pending.first();
+    return journal == null || (bypassesJournal && (first == null || first.isWriteThrough()));
+  }
+
+  /** See {@link FileIo#journaled}. */
+  synchronized BooleanSupplier journaled() {
+    long last = pending.lastSequence();
+    return () -> hasJournaledUpTo(last);
+  }
+
+  private synchronized boolean hasJournaledUpTo(long sequence) {
+    PendingBlock first = pending.first();
+    return first != null && !first.isWriteThrough() && first.sequence() <= sequence;
+  }
+
   // ---- writing ----
 
   /**
@@ -247,9 +272,11 @@ public final class UncommittedFileWrites {
     if (active.isEmpty()) { // an explicitly set mtime applies to all data written so far
       block.setMtime(mtime);
     }
-    if (journal != null) {
+    if (journal != null && !isWriteThrough()) {
       block.offeredToJournal(
-          pending.hasWriteThrough() ? journal.bypass() : journal.append(block, block.content()),
+          bypassesJournal || pending.hasWriteThrough()
+              ? journal.bypass()
+              : journal.append(block, block.content()),
           store.buffer());
     }
     if (block.inline() != null || block.fileEnd() == writtenEnd) {
@@ -270,7 +297,7 @@ public final class UncommittedFileWrites {
   /** See {@link FileIo#attachToCommit}. */
   synchronized boolean attachToCommit(SetAttributes set) {
     // Journaled blocks may be committed late, so nothing is attached to them.
-    PendingBlock last = journal != null ? null : pending.lastUnsent();
+    PendingBlock last = isWriteThrough() ? pending.lastUnsent() : null;
     if (requestInFlight || (active.isEmpty() && last == null)) {
       return false;
     }

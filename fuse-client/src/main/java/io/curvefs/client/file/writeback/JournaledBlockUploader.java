@@ -154,11 +154,17 @@ final class JournaledBlockUploader
 
   @Override
   public void throttle() {
-    uploads.throttle();
+    if (!state.isWriteThrough()) {
+      uploads.throttle();
+    }
   }
 
   @Override
   public void awaitDurable() throws IOException {
+    if (state.isWriteThrough()) {
+      bucket.awaitDurable();
+      return;
+    }
     changes.sendAttributes(); // overlaps with the journal write
     if (!state.awaitJournaled() || !journal.isCrashSafe(inode)) {
       awaitCommitted();
@@ -263,7 +269,7 @@ final class JournaledBlockUploader
   @Override
   public Optional<Attributes> change(
       SetAttributes.Builder set, FileAttributeView.AttributeSource action) throws IOException {
-    return changes.change(set, action);
+    return state.isWriteThrough() ? Optional.empty() : changes.change(set, action);
   }
 
   @Override

@@ -1,5 +1,6 @@
 package io.curvefs.client.mount.options;
 
+import io.curvefs.proto.WritebackMode;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
@@ -36,7 +37,9 @@ public final class EffectiveSettings {
     add.accept(MountOptionCatalog.READ_ONLY, options.readOnly());
     add.accept(MountOptionCatalog.NO_OPEN, options.noOpen());
     add.accept(MountOptionCatalog.PASSTHROUGH, options.passthrough());
-    add.accept(MountOptionCatalog.WRITEBACK, options.writeback().enabled());
+    WritebackMode writeback = options.writeback().mode();
+    add.accept(MountOptionCatalog.WRITEBACK, writeback == WritebackMode.WRITEBACK_ALL);
+    add.accept(MountOptionCatalog.ALLOW_WRITEBACK, writeback == WritebackMode.WRITEBACK_OPT_IN);
     add.accept(MountOptionCatalog.NO_MEMCACHED, !options.memcached());
     add.accept(MountOptionCatalog.NO_LEASES, !options.meta().leases());
     return values;

@@ -243,6 +243,10 @@ final class MountOptionCatalog {
           "writeback",
           "close and fsync return once the data is in a local journal; until it is"
               + " uploaded, this host has the only copy");
+  static final MountOptionDefinition<Boolean> ALLOW_WRITEBACK =
+      WRITING.toggle(
+          "allow_writeback",
+          "like writeback, but only in directories for which a user has run 'curvefs writeback enable'");
   static final MountOptionDefinition<Path> WRITEBACK_DIR =
       WRITING.add(
           "writeback_dir",

@@ -2,6 +2,7 @@ package io.curvefs.client.mount.options;
 
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.objectstore.s3.SourcePolicy;
+import io.curvefs.proto.WritebackMode;
 import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.rpc.HostPort;
 import java.nio.file.Path;
@@ -87,7 +88,9 @@ public record MountOptions(
       throw new IllegalArgumentException("option s3_timeout must be more than 0 seconds");
     }
     if (readOnly && writeback.enabled()) {
-      throw new IllegalArgumentException("options ro and writeback are mutually exclusive");
+      throw new IllegalArgumentException(
+          "options ro and %s are mutually exclusive"
+              .formatted(WritebackOptions.optionOf(writeback.mode())));
     }
     if (noOpen && !readOnly) {
       throw new IllegalArgumentException("option no_open needs option ro");
@@ -197,8 +200,11 @@ public record MountOptions(
 
   /** {@code rw} does not override these, because mount(8) passes it whenever it sees no ro. */
   private static void addImmutableDefaults(Map<String, String> given) {
-    if (isOn(MountOptionCatalog.WRITEBACK, given)) {
-      throw new IllegalArgumentException("options immutable and writeback are mutually exclusive");
+    WritebackMode writeback = WritebackOptions.modeIn(given);
+    if (writeback != WritebackMode.WRITEBACK_NONE) {
+      throw new IllegalArgumentException(
+          "options immutable and %s are mutually exclusive"
+              .formatted(WritebackOptions.optionOf(writeback)));
     }
     given.putIfAbsent(MountOptionCatalog.READ_ONLY.name(), "");
     for (MountOptionDefinition<Duration> timeout :

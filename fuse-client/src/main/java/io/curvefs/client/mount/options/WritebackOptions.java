@@ -1,6 +1,7 @@
 package io.curvefs.client.mount.options;
 
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.proto.WritebackMode;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
@@ -8,8 +9,8 @@ import java.util.Map;
 /**
  * The options for write-back, which keeps written data on this host until it is uploaded.
  *
- * @param enabled whether close and fsync return once the data is in the journal; if false, only
- *     data left by an earlier mount is uploaded
+ * @param mode the files whose close and fsync return once the data is in the journal; data left by
+ *     an earlier mount is uploaded in every mode
  * @param directory the parent directory of the journals, one per file system
  * @param bytesMax the journal's size limit on disk; see {@link #followsDisk}
  * @param deadline how long uploads may make no progress before writers are throttled
@@ -17,7 +18,7 @@ import java.util.Map;
  *     JournalRegistry}
  */
 public record WritebackOptions(
-    boolean enabled, Path directory, long bytesMax, Duration deadline, Path register) {
+    WritebackMode mode, Path directory, long bytesMax, Duration deadline, Path register) {
   public WritebackOptions {
     if (bytesMax != MountOptions.AUTO
         && bytesMax < MountOptionCatalog.WRITEBACK_SIZE.minimumValue()) {
@@ -36,7 +37,7 @@ public record WritebackOptions(
    */
   static WritebackOptions from(Map<String, String> given, Path cacheDirectory, Path state) {
     return new WritebackOptions(
-        MountOptions.isOn(MountOptionCatalog.WRITEBACK, given),
+        modeIn(given),
         MountOptionCatalog.WRITEBACK_DIR.valueIn(
             given, FileNameCodec.of(cacheDirectory.resolve("writeback"))),
         MountOptionCatalog.WRITEBACK_SIZE.isSetIn(given)
@@ -49,6 +50,27 @@ public record WritebackOptions(
   /** Whether no size is given, so that the limit follows the free space of the disk. */
   public boolean followsDisk() {
     return bytesMax == MountOptions.AUTO;
+  }
+
+  static WritebackMode modeIn(Map<String, String> given) {
+    boolean isAllowed = MountOptions.isOn(MountOptionCatalog.ALLOW_WRITEBACK, given);
+    if (MountOptions.isOn(MountOptionCatalog.WRITEBACK, given)) {
+      return WritebackMode.WRITEBACK_ALL;
+    }
+    return isAllowed ? WritebackMode.WRITEBACK_OPT_IN : WritebackMode.WRITEBACK_NONE;
+  }
+
+  /** Whether the mount has a journal for new data. */
+  public boolean enabled() {
+    return mode != WritebackMode.WRITEBACK_NONE;
+  }
+
+  /** The name of the option that selects an {@linkplain #enabled enabled} mode. */
+  public static String optionOf(WritebackMode mode) {
+    return (mode == WritebackMode.WRITEBACK_OPT_IN
+            ? MountOptionCatalog.ALLOW_WRITEBACK
+            : MountOptionCatalog.WRITEBACK)
+        .name();
   }
 
   public Path journalDirectory(String fileSystemUuid) {

@@ -31,6 +31,8 @@ import io.curvefs.client.tree.snapshot.SnapshotLayout;
 import io.curvefs.client.tree.snapshot.SnapshotSearchJob;
 import io.curvefs.client.tree.trash.TrashListJob;
 import io.curvefs.client.tree.trash.TrashRestoreJob;
+import io.curvefs.client.tree.writeback.ChooseWritebackJob;
+import io.curvefs.client.tree.writeback.UploadsJob;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.client.vfs.Vfs;
@@ -267,6 +269,14 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       case SUMMARIZE -> new SummaryJob(mount.namespace().meta());
       case DESCRIBE_INODE -> new InodeInfoJob(mount.namespace().meta());
       case FIND_QUOTA -> new QuotaLookupJob(mount.namespace().meta());
+      case CHOOSE_WRITEBACK ->
+          new ChooseWritebackJob(
+              mount, vfs.writebackMode(), request.getChooseWriteback().getEnabled());
+      case FIND_UPLOADS ->
+          request.getFindUploads().getWait()
+              ? job -> new UploadsJob(mount, job).await()
+              : job -> new UploadsJob(mount, job).list(vfs.writebackMode());
+      case DISCARD_UPLOADS -> job -> new UploadsJob(mount, job).discard();
       case KIND_NOT_SET -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     };
   }
@@ -400,6 +410,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
         || request.hasListTrash()
         || request.hasSummarize()
         || request.hasDescribeInode()
+        || request.hasFindUploads()
         || request.hasFindQuota();
   }
 

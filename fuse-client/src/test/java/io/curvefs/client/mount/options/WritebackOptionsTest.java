@@ -3,6 +3,7 @@ package io.curvefs.client.mount.options;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.proto.WritebackMode;
 import java.nio.file.Path;
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
@@ -19,7 +20,7 @@ class WritebackOptionsTest {
     assertThat(parse(""))
         .isEqualTo(
             new WritebackOptions(
-                false,
+                WritebackMode.WRITEBACK_NONE,
                 Path.of("/home/me/.cache/curvefs/writeback"),
                 MountOptions.AUTO,
                 Duration.ofSeconds(30),
@@ -32,7 +33,22 @@ class WritebackOptionsTest {
     assertThat(parse("writeback,cache_dir=/a:/b,writeback_dir=/c"))
         .isEqualTo(
             new WritebackOptions(
-                true, Path.of("/c"), MountOptions.AUTO, Duration.ofSeconds(30), REGISTER));
+                WritebackMode.WRITEBACK_ALL,
+                Path.of("/c"),
+                MountOptions.AUTO,
+                Duration.ofSeconds(30),
+                REGISTER));
+  }
+
+  @Test
+  void allow_writeback_provides_a_journal_for_chosen_directories() {
+    assertThat(parse("allow_writeback").enabled()).isTrue();
+    assertThat(parse("allow_writeback").mode()).isEqualTo(WritebackMode.WRITEBACK_OPT_IN);
+    assertThat(parse("writeback,allow_writeback").mode()).isEqualTo(WritebackMode.WRITEBACK_ALL);
+    assertThatThrownBy(() -> parse("ro,allow_writeback"))
+        .hasMessageContaining("ro and allow_writeback");
+    assertThatThrownBy(() -> parse("immutable,allow_writeback"))
+        .hasMessageContaining("immutable and allow_writeback");
   }
 
   @Test

@@ -1,0 +1,151 @@
+package io.curvefs.cli.writeback;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.cli.tree.JobResults;
+import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.ShellQuoter;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.tree.writeback.UploadsJob;
+import io.curvefs.proto.CoveredPaths;
+import io.curvefs.proto.PendingFile;
+import io.curvefs.proto.TreeRequest;
+import io.curvefs.proto.TreeStatus;
+import io.curvefs.proto.WritebackMode;
+import io.curvefs.proto.WritebackResult;
+import io.curvefs.proto.WritebackSetting;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.Map;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** Runs the job of a {@code writeback} command, and formats what it reports. Not thread-safe. */
+final class WritebackJob {
+  private final String argument;
+  private final Path path;
+  private final ProgressLine progress = new ProgressLine();
+  private @Nullable WritebackSetting setting;
+  private long unreadableDirectories;
+
+  WritebackJob(String argument) throws IOException {
+    this.argument = argument;
+    this.path = WritebackCommand.inMount(argument);
+  }
+
+  void run(TreeRequest.Builder request, Consumer<PendingFile> files) throws IOException {
+    run(request, files, this::showSearch);
+  }
+
+  /**
+   * Follows the job to its end.
+   *
+   * @param counts may throw to cancel the job
+   */
+  void run(
+      TreeRequest.Builder request, Consumer<PendingFile> files, Consumer<Map<String, Long>> counts)
+      throws IOException {
+    unreadableDirectories = 0;
+    try (progress;
+        TreeJobHandle job = TreeJobHandle.start(path, request.setThreads(1).build())) {
+      if (!request.hasChooseWriteback()) {
+        sendMountPoints(job);
+      }
+      TreeStatus last =
+          TreeJobRunner.await(
+              job,
+              new JobResults<>(WritebackResult.parser(), result -> receive(result, files), counts));
+      if (last.hasFailure()) {
+        throw new IOException(
+            TreeJobRunner.describe(FileNameCodec.path(argument), last.getFailure()));
+      }
+    }
+  }
+
+  private void sendMountPoints(TreeJobHandle job) throws IOException {
+    CoveredPaths.Builder covered = CoveredPaths.newBuilder();
+    MountTable.below(path)
+        .forEach(point -> covered.addPaths(ByteString.copyFrom(FileNameCodec.bytes(point))));
+    byte[] input = covered.build().toByteArray();
+    job.send(input, 0, input.length);
+    job.endInput();
+  }
+
+  private void receive(WritebackResult result, Consumer<PendingFile> files) {
+    if (result.hasSetting()) {
+      setting = result.getSetting();
+    } else if (result.hasFile()) {
+      files.accept(result.getFile());
+    } else if (result.hasUnreadableDirectory()) {
+      unreadableDirectories++;
+      warn(
+          "cannot read directory "
+              + pathOf(result.getUnreadableDirectory())
+              + ": permission denied");
+    }
+  }
+
+  private void showSearch(Map<String, Long> counts) {
+    if (counts.containsKey(UploadsJob.FILES_CHECKED)) {
+      progress.show("checked " + counts.get(UploadsJob.FILES_CHECKED) + " files");
+    }
+  }
+
+  ProgressLine progress() {
+    return progress;
+  }
+
+  void warn(String message) {
+    progress.clear();
+    System.err.println("curvefs: " + TerminalEscaper.escape(message));
+  }
+
+  /** Null for a file. */
+  @Nullable WritebackSetting setting() {
+    return setting;
+  }
+
+  long unreadableDirectories() {
+    return unreadableDirectories;
+  }
+
+  /** Returns a path of a result as it follows from the command's argument. */
+  String pathOf(ByteString relative) {
+    return relative.isEmpty()
+        ? argument
+        : argument + (argument.endsWith("/") ? "" : "/") + FileNameCodec.of(relative);
+  }
+
+  static String hostsOf(PendingFile file) {
+    return file.getHostsCount() == 0 ? "an unknown host" : String.join(", ", file.getHostsList());
+  }
+
+  /** Whether files that this mount opens in a directory with this setting use write-back. */
+  static boolean applies(WritebackSetting setting) {
+    return setting.getMode() == WritebackMode.WRITEBACK_ALL
+        || (setting.getMode() == WritebackMode.WRITEBACK_OPT_IN && setting.getEnabled());
+  }
+
+  /** Says whether write-back applies on this mount, and why if the setting differs. */
+  String describe(WritebackSetting setting) {
+    String text =
+        "write-back is " + (setting.getEnabled() ? "enabled" : "disabled") + " for " + argument;
+    if (setting.getEnabled() && !applies(setting)) {
+      text +=
+          ", but this mount has no journal and will not use it: ask your admin to mount with -o allow_writeback";
+    } else if (!setting.getEnabled() && applies(setting)) {
+      text += ", but this mount uses it for all files, because it has the option writeback";
+    }
+    return TerminalEscaper.escape(text);
+  }
+
+  String adviceAfterLoss() {
+    String quoted = ShellQuoter.quote(argument);
+    return ("lost files heal if their host mounts again with its journal. Otherwise, 'curvefs writeback"
+            + " restore DIR' brings back what they replaced, and then 'curvefs writeback discard %s' gives them up")
+        .formatted(quoted);
+  }
+}

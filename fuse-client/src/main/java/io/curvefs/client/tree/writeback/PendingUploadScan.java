@@ -1,0 +1,148 @@
+package io.curvefs.client.tree.writeback;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.inspect.MetadataConnection;
+import io.curvefs.client.inspect.ParallelTreeLister;
+import io.curvefs.client.inspect.TaskProgressListener;
+import io.curvefs.client.inspect.UncachedInodeReader;
+import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.JournaledData;
+import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.session.RpcFutures;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.proto.AwaitUploads;
+import io.curvefs.proto.CoveredPaths;
+import io.curvefs.proto.DirectoryEntry;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.WritebackResult;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+
+/**
+ * Finds the files with pending uploads that find(1) would show to a job's caller, and reports the
+ * directories that it could not read. Not thread-safe.
+ */
+final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteString> {
+  private static final int FILES_PER_REQUEST = 1024;
+  private static final ByteString SLASH = ByteString.copyFromUtf8("/");
+
+  private final TreeServices mount;
+  private final TreeJobContext job;
+  private final UncachedInodeReader reads;
+  private final Set<ByteString> covered;
+  private UncachedInodeReader.ResultVisitor<PendingUpload> found = upload -> {};
+
+  /** The entries of the page whose files are visited next. */
+  private List<DirectoryEntry> page = List.of();
+
+  /** Reads the job's input. */
+  PendingUploadScan(TreeServices mount, TreeJobContext job) throws IOException {
+    this.mount = mount;
+    this.job = job;
+    this.reads = new UncachedInodeReader(MetadataConnection.of(mount.namespace().meta()));
+    this.covered = Set.copyOf(CoveredPaths.parseFrom(job.input()).getPathsList());
+  }
+
+  void run(UncachedInodeReader.ResultVisitor<PendingUpload> visitor) throws IOException {
+    found = visitor;
+    Inode top = reads.inode(job.directory());
+    if (top.getType() == FileType.DIRECTORY) {
+      new ParallelTreeLister<>(reads, this, TaskProgressListener.NONE)
+          .walk(job.directory(), ByteString.EMPTY);
+    } else {
+      files(ByteString.EMPTY, List.of(top));
+    }
+  }
+
+  @Override
+  public ByteString directory(ByteString parent, ByteString name) {
+    return parent.isEmpty() ? name : parent.concat(SLASH).concat(name);
+  }
+
+  @Override
+  public boolean enter(ByteString path, Inode directory) throws IOException {
+    job.checkCancelled();
+    if (covered.contains(path) || directory.getExtras().hasSnapshot()) {
+      return false;
+    }
+    int access = JobCaller.READ | (directory.getEntries() > 0 ? JobCaller.SEARCH : 0);
+    boolean isReadable = job.caller().may(directory, access);
+    if (!isReadable) {
+      job.sendResult(WritebackResult.newBuilder().setUnreadableDirectory(path).build());
+    }
+    return isReadable;
+  }
+
+  @Override
+  public void listed(List<DirectoryEntry> entries) {
+    page = entries;
+  }
+
+  @Override
+  public void files(ByteString parent, List<Inode> files) throws IOException {
+    job.checkCancelled();
+    job.count(UploadsJob.FILES_CHECKED, files.size());
+    Map<Long, ByteString> names = new HashMap<>();
+    page.forEach(entry -> names.putIfAbsent(entry.getDentry().getChild(), entry.getName()));
+    List<PendingUpload> pending = new ArrayList<>();
+    for (Inode file : files) {
+      JournaledData own = mount.journaledData(file);
+      if (file.getPendingCount() > 0 || own != null) {
+        ByteString path = directory(parent, names.getOrDefault(file.getId(), ByteString.EMPTY));
+        if (!covered.contains(path)) {
+          pending.add(new PendingUpload(path, file, file.getPendingList(), List.of(), own));
+        }
+      }
+    }
+    for (PendingUpload upload : refresh(pending)) {
+      found.visit(upload);
+    }
+  }
+
+  /** Returns those that are still pending, in their current state. */
+  List<PendingUpload> refresh(List<PendingUpload> uploads) throws IOException {
+    MetaClient meta = mount.namespace().meta();
+    Map<RaftGroupId, List<AwaitUploads.File>> byGroup = new HashMap<>();
+    for (PendingUpload upload : uploads) {
+      if (!upload.marks().isEmpty()) {
+        long id = upload.inode().getId();
+        byGroup
+            .computeIfAbsent(meta.groupOf(new InodeId(id)), group -> new ArrayList<>())
+            .add(AwaitUploads.File.newBuilder().setInode(id).addAllMarks(upload.awaited()).build());
+      }
+    }
+    Map<Long, Inode> inodes = new HashMap<>();
+    Set<Long> lost = new HashSet<>();
+    for (Map.Entry<RaftGroupId, List<AwaitUploads.File>> group : byGroup.entrySet()) {
+      List<AwaitUploads.File> files = group.getValue();
+      for (int at = 0; at < files.size(); at += FILES_PER_REQUEST) {
+        List<AwaitUploads.File> part =
+            files.subList(at, Math.min(files.size(), at + FILES_PER_REQUEST));
+        ReadReply reply =
+            RpcFutures.await(
+                meta.scheduler(), meta.pendingWrites().await(group.getKey(), part, Duration.ZERO));
+        reply.getInodesList().forEach(inode -> inodes.put(inode.getId(), inode));
+        lost.addAll(reply.getLostWritersList());
+      }
+    }
+    return uploads.stream()
+        .map(
+            each ->
+                each.marks().isEmpty()
+                    ? each
+                    : each.updated(inodes.get(each.inode().getId()), lost))
+        .filter(PendingUpload::isPending)
+        .toList();
+  }
+}

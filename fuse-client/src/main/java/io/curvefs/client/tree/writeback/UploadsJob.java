@@ -1,0 +1,141 @@
+package io.curvefs.client.tree.writeback;
+
+import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.meta.WritebackInheritance;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.PendingFile;
+import io.curvefs.proto.PendingWrite;
+import io.curvefs.proto.WritebackMode;
+import io.curvefs.proto.WritebackResult;
+import io.curvefs.proto.WritebackSetting;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+
+/** Lists, awaits or discards the pending uploads at or below a job's inode. Not thread-safe. */
+public final class UploadsJob {
+  public static final String FILES_CHECKED = "checked";
+
+  /** While a job waits: the files that it has not seen uploaded, and the sum of their lengths. */
+  public static final String FILES_LEFT = "files";
+
+  public static final String BYTES_LEFT = "bytes";
+
+  /** With the pauses, this bounds the load of a waiting job, however many files it awaits. */
+  static final int FILES_PER_POLL = 32;
+
+  private static final Duration PAUSE_MIN = Duration.ofMillis(20);
+  private static final Duration PAUSE_MAX = Duration.ofSeconds(1);
+
+  /** With this many, a job waits for them before it continues to search. */
+  private static final int AWAITED_MAX = 20_000;
+
+  private final TreeServices mount;
+  private final TreeJobContext job;
+  private final Deque<PendingUpload> awaited = new ArrayDeque<>();
+  private boolean foundLost;
+
+  public UploadsJob(TreeServices mount, TreeJobContext job) {
+    this.mount = mount;
+    this.job = job;
+  }
+
+  /** Reports the setting of a directory, and all pending files. */
+  public void list(WritebackMode mode) throws IOException {
+    PendingUploadScan scan = new PendingUploadScan(mount, job);
+    NamespaceClient namespace = mount.namespace();
+    if (namespace.freshAttributes(job.directory()).isDirectory()) {
+      boolean enabled = WritebackInheritance.isEnabled(job.directory(), namespace::freshAttributes);
+      job.sendResult(
+          WritebackResult.newBuilder()
+              .setSetting(WritebackSetting.newBuilder().setEnabled(enabled).setMode(mode))
+              .build());
+    }
+    scan.run(upload -> send(describe(upload)));
+  }
+
+  /** Returns when the data that was pending is committed, or after reporting lost files. */
+  public void await() throws IOException {
+    PendingUploadScan scan = new PendingUploadScan(mount, job);
+    scan.run(
+        upload -> {
+          addAwaited(upload);
+          if (awaited.size() >= AWAITED_MAX) {
+            drain(scan);
+          }
+        });
+    drain(scan);
+  }
+
+  private void addAwaited(PendingUpload upload) throws IOException {
+    if (upload.isLost()) {
+      foundLost = true;
+      send(describe(upload));
+    } else if (!foundLost) {
+      awaited.add(upload);
+      count(upload, 1);
+    }
+  }
+
+  private void count(PendingUpload upload, int sign) {
+    job.count(FILES_LEFT, sign);
+    job.count(BYTES_LEFT, sign * upload.length());
+  }
+
+  /** Polls the files in turn, and pauses unless most of a poll's files are done. */
+  private void drain(PendingUploadScan scan) throws IOException {
+    Duration pause = PAUSE_MIN;
+    while (!awaited.isEmpty() && !foundLost) {
+      job.checkCancelled();
+      List<PendingUpload> polled = new ArrayList<>();
+      while (polled.size() < FILES_PER_POLL && !awaited.isEmpty()) {
+        polled.add(awaited.remove());
+      }
+      List<PendingUpload> left = scan.refresh(polled);
+      for (PendingUpload upload : left) {
+        addAwaited(upload);
+      }
+      polled.forEach(upload -> count(upload, -1));
+      if (left.size() * 2 > polled.size() && !foundLost) {
+        job.pause(pause);
+        pause = pause.multipliedBy(2).compareTo(PAUSE_MAX) < 0 ? pause.multipliedBy(2) : PAUSE_MAX;
+      }
+    }
+  }
+
+  /** Ends the lost marks of the files that the caller may write, and reports all pending files. */
+  public void discard() throws IOException {
+    new PendingUploadScan(mount, job).run(upload -> send(discard(upload)));
+  }
+
+  private PendingFile.Builder discard(PendingUpload upload) throws IOException {
+    PendingFile.Builder file = describe(upload);
+    if (!job.caller().may(upload.inode(), JobCaller.WRITE)) {
+      return file.setErrno(ErrorCode.EACCES.code());
+    }
+    if (!upload.isLost()) {
+      return file.setErrno(ErrorCode.EBUSY.code());
+    }
+    InodeId inode = new InodeId(upload.inode().getId());
+    mount
+        .namespace()
+        .discardPending(inode, upload.lost().stream().map(PendingWrite::getWriter).toList());
+    mount.invalidateKernelAttributes(inode);
+    return file;
+  }
+
+  private PendingFile.Builder describe(PendingUpload upload) {
+    return upload.describe(mount.namespace().meta().pendingWrites().newMark().getHost());
+  }
+
+  private void send(PendingFile.Builder file) throws IOException {
+    job.sendResult(WritebackResult.newBuilder().setFile(file).build());
+  }
+}
