@@ -95,6 +95,7 @@ public final class BucketBackupRows {
             .addAllPartitionGroups(stored.getPartitionGroupsList())
             .setCacheCluster(stored.getCacheCluster())
             .setTrashSeconds(stored.getTrashSeconds())
+            .setWriteBack(stored.getWriteBack())
             .setBackupIntervalSeconds(stored.getBackupIntervalSeconds());
     stored.getSourcesList().forEach(source -> allowed.addSources(allowed(source)));
     stored.getSitesList().forEach(site -> allowed.addSites(allowed(site)));

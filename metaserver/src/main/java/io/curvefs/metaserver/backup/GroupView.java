@@ -212,6 +212,7 @@ final class GroupView {
       }
     }
     MovedSourceGuard.check(read, reply.getRowsList());
+    PendingWriteGuard.check(read, reply.getRowsList());
     return reply.setLast(room > 0).build();
   }
 

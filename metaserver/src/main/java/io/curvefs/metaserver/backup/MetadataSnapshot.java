@@ -356,7 +356,8 @@ public final class MetadataSnapshot implements AutoCloseable {
           BackupRead.newBuilder()
               .setAfter(part.after)
               .addAllPrefixes(prefixes)
-              .setKnowsMovedSources(true);
+              .setKnowsMovedSources(true)
+              .setKnowsPending(true);
       BackupReply reply = call(part, request(part.group).setRead(read));
       rows.take(
           part.group,

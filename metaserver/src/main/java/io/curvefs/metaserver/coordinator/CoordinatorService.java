@@ -25,6 +25,7 @@ import io.curvefs.metaserver.coordinator.membership.ServerJoinLeaveHandler;
 import io.curvefs.metaserver.coordinator.session.SessionExpiryJob;
 import io.curvefs.metaserver.coordinator.session.SessionRequestHandler;
 import io.curvefs.metaserver.coordinator.session.SettingsRequestHandler;
+import io.curvefs.metaserver.coordinator.session.WriteBackEnabler;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
 import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
 import io.curvefs.metaserver.coordinator.table.ServerFeatureGate;
@@ -89,6 +90,7 @@ public final class CoordinatorService {
       CoordinatorJobRunner jobs,
       SessionExpiryJob expiry,
       SmallWritesJob smallWrites,
+      WriteBackEnabler writeBack,
       BalanceStepExecutor balance,
       BucketBackupJob backups,
       ReplicaMover moves,
@@ -101,7 +103,8 @@ public final class CoordinatorService {
     this.fileSystems = new FileSystemRequestHandler(coordinator, jobs);
     this.buckets = new BucketRequestHandler(coordinator, jobs);
     this.smallWrites = new SmallWritesRequestHandler(coordinator, smallWrites);
-    this.sessions = new SessionRequestHandler(coordinator, expiry, this.smallWrites, tokens);
+    this.sessions =
+        new SessionRequestHandler(coordinator, expiry, this.smallWrites, writeBack, tokens);
     this.balance = balance;
     this.backups = backups;
     this.moves = moves;
@@ -323,6 +326,7 @@ public final class CoordinatorService {
         .addAllFileSystemsInUse(live.stream().map(Session::getFileSystem).distinct().toList())
         .addAllFileSystemTable(tables.fileSystems())
         .addAllLoads(leaderTerm.reports().loads())
+        .setJournals(leaderTerm.leases().journals(live))
         .setEras(tables.haveEras())
         .setLeases(tables.serversWithout(ServerFeatures.LEASES).isEmpty())
         .addAllSessionsWithoutLeases(

@@ -48,7 +48,7 @@ public final class InodeVersionReader {
   /**
    * The versions of a range. An inode that was created later may be missing.
    *
-   * @param linked the offsets of the inodes that have a name; the others are never leased
+   * @param linked the offsets of the inodes that {@linkplain #isLeasable can be leased}
    */
   private record Snapshot(long readTimestamp, BitSet linked, RangeVersions versions) {
     int bytes() {
@@ -118,13 +118,19 @@ public final class InodeVersionReader {
     byte[] key = RowKeys.inode(range.fileSystem, range.first);
     for (RowView.Row row : rows.scan(Arrays.copyOf(key, key.length - 1), null, InodeRanges.SIZE)) {
       ByteString inode = UnsafeByteOperations.unsafeWrap(row.value());
-      if (ProtobufFieldReader.of(inode, Inode.NLINK_FIELD_NUMBER) > 0) {
+      if (isLeasable(inode)) {
         int offset = (int) (RowKeys.inodeOf(row.key()) - range.first);
         linked.set(offset);
         versions[offset] = ProtobufFieldReader.of(inode, Inode.VERSION_FIELD_NUMBER);
       }
     }
     return new Snapshot(readTimestamp, linked, runsOf(versions));
+  }
+
+  /** Whether a stored inode has a name and no pending mark. */
+  public static boolean isLeasable(ByteString inode) {
+    return ProtobufFieldReader.of(inode, Inode.NLINK_FIELD_NUMBER) > 0
+        && ProtobufFieldReader.of(inode, Inode.PENDING_FIELD_NUMBER) == 0;
   }
 
   private static RangeVersions runsOf(long[] versions) {

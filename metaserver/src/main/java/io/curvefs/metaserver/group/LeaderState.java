@@ -58,6 +58,7 @@ public final class LeaderState {
   private final LockDelegationRecalls delegations;
   private final InodeLeaseTable leases;
   private final MappedFileRecalls mappedFiles;
+  private final UploadWaiters uploadWaiters = new UploadWaiters();
   private final InodeVersionReader versions;
   private final KernelNameDeadlines kernelNames;
 
@@ -199,6 +200,10 @@ public final class LeaderState {
 
   public MappedFileRecalls mappedFiles() {
     return mappedFiles;
+  }
+
+  public UploadWaiters uploadWaiters() {
+    return uploadWaiters;
   }
 
   public KernelNameDeadlines kernelNames() {

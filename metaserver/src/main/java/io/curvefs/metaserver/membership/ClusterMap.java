@@ -43,6 +43,7 @@ public final class ClusterMap implements PartitionPlacement {
   private final RandomGenerator random;
   private volatile CoordinateReply latest = CoordinateReply.getDefaultInstance();
   private volatile Map<Integer, FileSystem> fileSystems = Map.of();
+  private volatile HeldJournals journals = HeldJournals.of(CoordinateReply.getDefaultInstance());
 
   /** When the coordinator last reported that leases may exist, or null if it never has. */
   private volatile @Nullable Long leasesSeen;
@@ -64,7 +65,12 @@ public final class ClusterMap implements PartitionPlacement {
     if (reply.getLeases()) {
       leasesSeen = clock.nanoTime();
     }
+    journals = HeldJournals.of(reply);
     latest = reply;
+  }
+
+  HeldJournals journals() {
+    return journals;
   }
 
   public List<HostPort> members(RaftGroupId group) {

@@ -13,6 +13,7 @@ import io.curvefs.metaserver.service.SessionLivenessQuery;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.ServerBeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Session;
@@ -286,6 +287,13 @@ public final class HeartbeatSender implements SessionLivenessQuery {
         : sessionList
             .get()
             .thenApply(reply -> reply.getLiveSessionsList().contains(session.value()));
+  }
+
+  @Override
+  public CompletableFuture<Set<Long>> lostWriters(int fileSystem, List<PendingWrite> marks) {
+    return map.journals().lostWriters(fileSystem, marks).isEmpty()
+        ? CompletableFuture.completedFuture(Set.of())
+        : refresh().thenApply(refreshed -> map.journals().lostWriters(fileSystem, marks));
   }
 
   @Override

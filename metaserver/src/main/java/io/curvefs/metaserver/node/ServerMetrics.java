@@ -97,7 +97,9 @@ public final class ServerMetrics implements AutoCloseable {
       return;
     }
     if (request instanceof ReadRequest read
-        && (read.getGetLocks().hasWanted() || read.hasDrainInlineBlocks())) {
+        && (read.getGetLocks().hasWanted()
+            || read.hasDrainInlineBlocks()
+            || read.hasAwaitUploads())) {
       return;
     }
     requests
@@ -179,6 +181,7 @@ public final class ServerMetrics implements AutoCloseable {
     gauge("curvefs.group.bytes", group.id(), () -> load.get().getBytes());
     gauge("curvefs.group.garbage.rows", group.id(), rows(group, RowKeys.garbage()));
     gauge("curvefs.group.orphans", group.id(), rows(group, RowKeys.orphans()));
+    gauge("curvefs.group.pending.files", group.id(), rows(group, RowKeys.pendingWrites()));
     gauge(
         "curvefs.group.held.bytes",
         group.id(),

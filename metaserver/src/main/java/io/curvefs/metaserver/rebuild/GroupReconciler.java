@@ -186,7 +186,10 @@ record GroupReconciler(WriteSet coordinator, Map<Integer, RebuiltGroup> groups, 
       for (int index = 0; index < count; index++) {
         if (fileSystem.getPartitionGroups(index) == group.id()) {
           CreatePartition.Builder create =
-              CreatePartition.newBuilder().setFileSystem(fileSystem.getId()).setPartition(index);
+              CreatePartition.newBuilder()
+                  .setFileSystem(fileSystem.getId())
+                  .setPartition(index)
+                  .setPendingWrites(fileSystem.getWriteBack() != FileSystem.WriteBack.UNUSED);
           group.apply(LogEntry.newBuilder().setCreatePartition(create));
         }
       }

@@ -16,6 +16,7 @@ import io.curvefs.metaserver.coordinator.membership.ReplicaMover;
 import io.curvefs.metaserver.coordinator.membership.ServerDrainer;
 import io.curvefs.metaserver.coordinator.membership.ServerLivenessMonitor;
 import io.curvefs.metaserver.coordinator.session.SessionExpiryJob;
+import io.curvefs.metaserver.coordinator.session.WriteBackEnabler;
 import io.curvefs.metaserver.coordinator.usage.UsageCollector;
 import io.curvefs.metaserver.coordinator.usage.UsageMetricsJob;
 import io.curvefs.metaserver.node.ServerMetrics;
@@ -121,6 +122,7 @@ final class CoordinatorJobs {
             jobs,
             sessions,
             smallWrites,
+            new WriteBackEnabler(coordinator, groupPort),
             balance,
             bucketBackups,
             moves,

@@ -319,6 +319,7 @@ record MutationService(
         case APPLIED, REPEATED -> {
           if (outcome.hasInode()) {
             openIfRequested(leadership, outcome.getInode());
+            leadership.uploadWaiters().onChanged(fileSystem, outcome.getInode());
           }
           touchIfCommitted(leadership);
           yield CompletableFuture.completedFuture(
@@ -444,6 +445,9 @@ record MutationService(
       leaseInfo.changed().forEach(inode -> reply.addChanged(inode.value()));
       leaseInfo.notLeased().forEach(inode -> reply.addNotLeased(inode.value()));
       reply.setLease(leaseInfo.lease());
+      if (outcome.getInode().getPendingCount() > 0) {
+        reply.addNotLeased(outcome.getInode().getId()); // as in ReadLeaseGranter
+      }
     }
     if (outcome.hasInode()) {
       reply.setInode(outcome.getInode());

@@ -62,6 +62,7 @@ record NamespaceReadService(
     DirectoryPageReader pages,
     SessionAdmission admission,
     SpaceQueryService space,
+    PendingWriteService pendingWrites,
     Executor readers,
     ScheduledExecutorService timer) {
   /** Maximum number of directory entries per response. */
@@ -95,6 +96,9 @@ record NamespaceReadService(
     if (request.hasOpen()) {
       group.foreground().record();
       return open(group, leadership, request, deadline);
+    }
+    if (request.hasAwaitUploads() || request.hasListPending()) {
+      return pendingWrites.handle(group, leadership, request);
     }
     if (request.hasGetSpace() || request.hasCheckSpace() || request.hasGetDiscards()) {
       return space.handle(group, leadership, request);
@@ -214,7 +218,9 @@ record NamespaceReadService(
       case GET_FILES -> files(namespace, request.getGetFiles());
       case GET_CONTENTS -> {
         try (RowSnapshot rows = group.raft().freezeRowsForLookups()) {
-          yield new InodeContentsReader(rows, fileSystem).read(request.getGetContents());
+          ReadReply reply =
+              new InodeContentsReader(rows, fileSystem).read(request.getGetContents());
+          yield reply == null ? null : PendingWriteService.checkContents(request, reply);
         }
       }
       case GET_XATTR -> xattr(namespace, request.getGetXattr());
@@ -454,7 +460,8 @@ record NamespaceReadService(
             admitted ->
                 SnapshotOpenCheck.check(group, leadership, admission.liveSessions(), request))
         .thenCompose(allowed -> MappedFileService.beforeOpen(leadership, request))
-        .thenCompose(flushed -> attemptOpen(group, leadership, session, request, deadline));
+        .thenCompose(flushed -> pendingWrites.beforeOpen(group, leadership, request))
+        .thenCompose(uploaded -> attemptOpen(group, leadership, session, request, deadline));
   }
 
   private CompletableFuture<ReadReply> attemptOpen(

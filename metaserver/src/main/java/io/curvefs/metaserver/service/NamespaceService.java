@@ -55,6 +55,7 @@ public final class NamespaceService {
             new DirectoryPageReader(transactions.scheduler()),
             admission,
             new SpaceQueryService(readers, checkers),
+            new PendingWriteService(liveSessions, readers, timer),
             readers,
             timer);
     this.mutations =

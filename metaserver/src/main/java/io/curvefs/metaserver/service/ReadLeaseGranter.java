@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.service;
 
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.group.InodeVersionReader;
 import io.curvefs.metaserver.session.InodeLeaseTable;
-import io.curvefs.metaserver.state.ProtobufFieldReader;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.Inode;
@@ -30,20 +30,21 @@ final class ReadLeaseGranter {
       return reply;
     }
     List<InodeId> leasable = new ArrayList<>();
-    // never leased: they are removed without a recall once they are closed
-    List<InodeId> unlinked = new ArrayList<>();
+    // Never leased: an unlinked file is removed without a recall once it is closed, and a file with
+    // a pending mark must not be opened from a cache.
+    List<InodeId> excluded = new ArrayList<>();
     if (request.hasLookup()) {
       leasable.add(new InodeId(request.getLookup().getParent()));
     }
-    reply.getInodesList().forEach(inode -> classify(inode, leasable, unlinked));
+    reply.getInodesList().forEach(inode -> classify(inode, leasable, excluded));
     for (DirectoryEntry entry : reply.getEntriesList()) {
       if (!entry.getInode().isEmpty()) {
-        boolean isNamed = ProtobufFieldReader.of(entry.getInode(), Inode.NLINK_FIELD_NUMBER) > 0;
-        (isNamed ? leasable : unlinked).add(new InodeId(entry.getDentry().getChild()));
+        (InodeVersionReader.isLeasable(entry.getInode()) ? leasable : excluded)
+            .add(new InodeId(entry.getDentry().getChild()));
       }
     }
     for (FileChunks file : reply.getFilesList()) {
-      classify(file.getInode(), leasable, unlinked);
+      classify(file.getInode(), leasable, excluded);
     }
     int fileSystem = request.getTarget().getFileSystem();
     List<InodeId> notLeased = leases.lease(request.getLease(), readTimestamp, fileSystem, leasable);
@@ -52,7 +53,7 @@ final class ReadLeaseGranter {
     }
     ReadReply.Builder leased = reply.toBuilder().setLease(request.getLease());
     notLeased.forEach(inode -> leased.addNotLeased(inode.value()));
-    unlinked.forEach(inode -> leased.addNotLeased(inode.value()));
+    excluded.forEach(inode -> leased.addNotLeased(inode.value()));
     return leased.build();
   }
 
@@ -68,7 +69,8 @@ final class ReadLeaseGranter {
             .isEmpty();
   }
 
-  private static void classify(Inode inode, List<InodeId> leasable, List<InodeId> unlinked) {
-    (inode.getNlink() > 0 ? leasable : unlinked).add(new InodeId(inode.getId()));
+  private static void classify(Inode inode, List<InodeId> leasable, List<InodeId> excluded) {
+    (inode.getNlink() > 0 && inode.getPendingCount() == 0 ? leasable : excluded)
+        .add(new InodeId(inode.getId()));
   }
 }

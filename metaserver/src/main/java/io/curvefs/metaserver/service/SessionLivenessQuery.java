@@ -1,6 +1,9 @@
 package io.curvefs.metaserver.service;
 
 import io.curvefs.id.SessionId;
+import io.curvefs.proto.PendingWrite;
+import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
 /** Queries the coordinator about session liveness. */
@@ -15,5 +18,13 @@ public interface SessionLivenessQuery {
   /** Returns whether the session is known to be that of a read-only mount. */
   default CompletableFuture<Boolean> isReadOnly(SessionId session) {
     return CompletableFuture.completedFuture(false);
+  }
+
+  /**
+   * Returns the writers of the marks whose journal no live session holds. As with {@link #isLive},
+   * only a query that was sent after the call can make a writer lost.
+   */
+  default CompletableFuture<Set<Long>> lostWriters(int fileSystem, List<PendingWrite> marks) {
+    return CompletableFuture.completedFuture(Set.of());
   }
 }

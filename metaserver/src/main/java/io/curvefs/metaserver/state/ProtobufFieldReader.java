@@ -12,7 +12,7 @@ public final class ProtobufFieldReader {
   /**
    * Returns the field's value, or 0 if it is absent.
    *
-   * @param field the number of an unsigned integer field
+   * @param field the number of an unsigned integer field, or of a message, whose value is its size
    */
   public static long of(ByteString message, int field) {
     return of(message.newCodedInput(), field);

@@ -196,6 +196,10 @@ public final class RowKeys {
     return key(PENDING_WRITE, fileSystem, age, 8).putLong(inode).array();
   }
 
+  public static byte[] pendingWrites() {
+    return new byte[] {PENDING_WRITE};
+  }
+
   /** Prefix of the files with pending marks of one file system, the oldest first. */
   public static byte[] pendingWrites(int fileSystem) {
     return table(PENDING_WRITE, fileSystem);

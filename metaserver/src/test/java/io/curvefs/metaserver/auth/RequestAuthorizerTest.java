@@ -414,6 +414,8 @@ class RequestAuthorizerTest {
             "READ get_contents",
             "READ get_inline_block",
             "READ drain_inline_blocks",
+            "READ await_uploads",
+            "READ list_pending",
             "MUTATE set_lock",
             "MUTATE reclaim_locks",
             "KEEP_OPEN",

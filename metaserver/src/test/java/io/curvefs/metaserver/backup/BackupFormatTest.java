@@ -78,6 +78,12 @@ class BackupFormatTest {
   }
 
   @Test
+  void a_cluster_of_format_nine_has_backups_of_version_six() {
+    assertThat(BackupFormat.versionFor(HEADER.toBuilder().setFormatVersion(9).build()))
+        .isEqualTo(6);
+  }
+
+  @Test
   void a_cluster_of_format_eight_has_backups_of_version_five() {
     assertThat(BackupFormat.versionFor(HEADER.toBuilder().setFormatVersion(8).build()))
         .isEqualTo(5);
@@ -131,9 +137,9 @@ class BackupFormatTest {
   @Test
   void one_of_a_newer_format_is_refused_by_its_number() throws IOException {
     byte[] newer = backup();
-    newer[BackupFormat.FILE_HEADER_BYTES - 1] = 6;
+    newer[BackupFormat.FILE_HEADER_BYTES - 1] = 7;
     assertThatThrownBy(() -> read(newer))
-        .hasMessageContaining("night.backup is a backup in format 6")
+        .hasMessageContaining("night.backup is a backup in format 7")
         .hasMessageContaining("newer one");
   }
 }

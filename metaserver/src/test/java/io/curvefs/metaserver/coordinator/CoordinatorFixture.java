@@ -14,6 +14,7 @@ import io.curvefs.metaserver.coordinator.membership.GroupAdminClient;
 import io.curvefs.metaserver.coordinator.membership.ReplicaMover;
 import io.curvefs.metaserver.coordinator.membership.ServerDrainer;
 import io.curvefs.metaserver.coordinator.session.SessionExpiryJob;
+import io.curvefs.metaserver.coordinator.session.WriteBackEnabler;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.BackUpNowRequest;
 import io.curvefs.proto.BucketKeys;
@@ -250,6 +251,7 @@ public abstract class CoordinatorFixture {
             fileSystems,
             sessions,
             smallWrites,
+            new WriteBackEnabler(coordinator, this::ask),
             balance,
             backups,
             moves,

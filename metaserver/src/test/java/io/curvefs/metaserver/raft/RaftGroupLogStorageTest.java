@@ -86,7 +86,7 @@ class RaftGroupLogStorageTest {
   @Test
   void the_format_version_is_never_lowered() throws Exception {
     try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
-      store.recordFormat(8);
+      store.recordFormat(9);
       store.recordFormat(6);
       store.recordImports();
     }
@@ -94,7 +94,7 @@ class RaftGroupLogStorageTest {
 
     try (Options options = new Options();
         RocksDB db = RocksDB.openReadOnly(options, directory.toString())) {
-      assertThat(db.get(RaftLogKeys.format())).containsExactly(8);
+      assertThat(db.get(RaftLogKeys.format())).containsExactly(9);
     }
   }
 

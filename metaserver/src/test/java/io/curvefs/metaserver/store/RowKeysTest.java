@@ -26,6 +26,9 @@ class RowKeysTest {
     assertThat(hex(RowKeys.sharedSlice(1, 2, 3)))
         .isEqualTo("310000000100000000000000020000000000000003");
     assertThat(hex(RowKeys.lastSharing(1))).isEqualTo("3200000001");
+    assertThat(hex(RowKeys.pendingWrite(1, 2, 3)))
+        .isEqualTo("360000000100000000000000020000000000000003");
+    assertThat(hex(RowKeys.pendingWritesEnabled(1))).isEqualTo("5500000001");
     assertThat(hex(RowKeys.xattr(1, 2, NAME))).isEqualTo("400000000100000000000000026e");
     assertThat(hex(RowKeys.fileLocks(1, 2))).isEqualTo("41000000010000000000000002");
     assertThat(hex(RowKeys.partition(1, 2))).isEqualTo("500000000100000002");

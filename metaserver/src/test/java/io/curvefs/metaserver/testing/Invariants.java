@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.state.PendingWriteRows;
 import io.curvefs.metaserver.state.SpaceAudit;
 import io.curvefs.metaserver.state.TrashRowReader;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
@@ -18,9 +19,11 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.JournalMark;
 import io.curvefs.proto.Partition;
 import io.curvefs.proto.Trashed;
+import io.curvefs.slice.PendingWrites;
 import io.curvefs.slice.VisibleExtents;
 import io.curvefs.space.BlockRange;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.BitSet;
 import java.util.Collection;
@@ -107,8 +110,27 @@ public final class Invariants {
     assertThat(inodes.keySet()).as("inodes with entries").containsAll(entries.keySet());
     checkParents(inodes, views, fileSystem);
     views.forEach(view -> checkSpace(fileSystem, view));
+    views.forEach(view -> checkPendingWrites(fileSystem, view));
     checkSums(inodes, views, fileSystem);
     views.forEach(view -> new ExtrasInvariants(fileSystem, view).check(inodes, linked));
+  }
+
+  private static void checkPendingWrites(int fileSystem, RowView view) {
+    List<String> expected = new ArrayList<>();
+    for (RowView.Row row : view.scan(RowKeys.inodes(fileSystem), null, ALL)) {
+      Inode inode = row.parse(Inode.parser());
+      if (inode.getPendingCount() > 0) {
+        expected.add(HexFormat.of().formatHex(PendingWriteRows.key(fileSystem, inode)));
+        assertThat(inode.getExtras().hasSnapshot()).as("marked %s in a snapshot", inode).isFalse();
+        assertThat(PendingWrites.outstanding(inode, PendingWrites.marks(inode)))
+            .as("marks of %d above their watermarks", inode.getId())
+            .isEqualTo(inode.getPendingList());
+      }
+    }
+    assertThat(view.scan(RowKeys.pendingWrites(fileSystem), null, ALL))
+        .map(row -> HexFormat.of().formatHex(row.key()))
+        .as("the index of pending marks")
+        .containsExactlyInAnyOrderElementsOf(expected);
   }
 
   /** Block by block, in another way than the server's own check, which must find the same. */

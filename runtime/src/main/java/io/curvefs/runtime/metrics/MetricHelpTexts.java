@@ -134,6 +134,7 @@ final class MetricHelpTexts {
       curvefs.group.garbage.rows Rows whose objects are to be deleted, up to 10,000; leader only.
       curvefs.group.held.bytes Bytes of deleted data that are held for backups; leader only.
       curvefs.group.orphans Unlinked files that may be open, up to 10,000; leader only.
+      curvefs.group.pending.files Files with data that is only in a write-back journal, up to 10,000; leader only.
       curvefs.group.compaction.backlog Chunks that await the compactor, up to 10,000; leader only.
       curvefs.inline.backlog.bytes Bytes of small writes that await their upload; leader only.
       curvefs.inline.backlog.blocks Blocks of small writes that await their upload; leader only.

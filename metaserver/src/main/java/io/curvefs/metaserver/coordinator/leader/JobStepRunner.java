@@ -6,6 +6,7 @@ import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.CreatePartition;
+import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.runtime.rpc.Deadline;
@@ -65,8 +66,13 @@ public record JobStepRunner(Coordinator coordinator, GroupLeaderClient groups, W
 
   public void createPartition(int group, int fileSystem, int partition, Duration timeout)
       throws IOException {
+    FileSystem stored = coordinator.tables().fileSystem(fileSystem);
     CreatePartition.Builder create =
-        CreatePartition.newBuilder().setFileSystem(fileSystem).setPartition(partition);
+        CreatePartition.newBuilder()
+            .setFileSystem(fileSystem)
+            .setPartition(partition)
+            .setPendingWrites(
+                stored != null && stored.getWriteBack() != FileSystem.WriteBack.UNUSED);
     send(group, ParticipateRequest.newBuilder().setCreatePartition(create), timeout);
   }
 

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.Client;
+import io.curvefs.proto.JournalHolders;
 import io.curvefs.proto.MountWorker;
 import io.curvefs.proto.Session;
 import java.time.Duration;
@@ -13,6 +14,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.TreeSet;
 import java.util.function.LongSupplier;
 
 /**
@@ -88,8 +90,28 @@ public final class SessionLeases {
    */
   public synchronized void recordStatus(SessionId session, Client status) {
     if (lastHeartbeat.containsKey(session)) {
-      reportedStatus.put(session, status);
+      Client before = reportedStatus.getOrDefault(session, status);
+      reportedStatus.put(
+          session,
+          before.hasJournal() && !status.hasJournal() // a new worker has yet to open the journal
+              ? status.toBuilder().setJournal(before.getJournal()).build()
+              : status);
     }
+  }
+
+  /** Returns the write-back journals that the live sessions have reported in this term. */
+  public synchronized JournalHolders journals(List<Session> live) {
+    JournalHolders.Builder holders = JournalHolders.newBuilder();
+    Set<Integer> unknown = new TreeSet<>();
+    for (Session session : live) {
+      Client status = reportedStatus.get(new SessionId(session.getId()));
+      if (status == null) {
+        unknown.add(session.getFileSystem());
+      } else if (status.hasJournal()) {
+        holders.addSessions(session.getId()).addAllWriters(status.getJournal().getWritersList());
+      }
+    }
+    return holders.addAllUnknownFileSystems(unknown).build();
   }
 
   /** Returns the session's status as reported in this term. */

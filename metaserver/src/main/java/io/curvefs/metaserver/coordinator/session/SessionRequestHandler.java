@@ -35,6 +35,7 @@ public record SessionRequestHandler(
     Coordinator coordinator,
     SessionExpiryJob expiry,
     SmallWritesRequestHandler smallWrites,
+    WriteBackEnabler writeBack,
     TokenService tokens) {
   public CompletableFuture<CoordinateReply> open(
       LeaderTerm leaderTerm, CoordinatorTables tables, OpenSessionRequest request, Asker caller)
@@ -76,7 +77,11 @@ public record SessionRequestHandler(
             case DONE -> {
               SessionId id = new SessionId(outcome.getId());
               leaderTerm.leases().begin(id);
-              leaderTerm.leases().recordStatus(id, Client.newBuilder().setAsker(caller).build());
+              Client.Builder status = Client.newBuilder().setAsker(caller);
+              if (request.hasJournal()) {
+                status.setJournal(request.getJournal());
+              }
+              leaderTerm.leases().recordStatus(id, status.build());
             }
             case NOT_DRAINED -> throw smallWrites.suspendForOlderClient(fileSystem);
             case NOT_FOUND -> throw coordinator.tables().noSuchFileSystem(name);
@@ -131,6 +136,12 @@ public record SessionRequestHandler(
     if (heartbeat.hasWorker()) {
       status.setWorker(heartbeat.getWorker());
     }
+    if (heartbeat.hasJournal()) {
+      status.setJournal(heartbeat.getJournal());
+    }
+    if (heartbeat.getJournal().getAcceptsWrites()) {
+      writeBack.onJournal(leaderTerm, tables, heartbeat.getSession());
+    }
     if (heartbeat.hasJobLoads()) {
       status.setJobLoads(JobRanker.bounded(heartbeat.getJobLoads()));
     }
@@ -163,7 +174,7 @@ public record SessionRequestHandler(
       LeaderTerm leaderTerm, CoordinatorTables tables, List<FileSystem> fileSystems) {
     CoordinateReply.Builder reply = KeyRotationHandler.withStatus(lease(tables), tables);
     for (Client client : describeClients(leaderTerm, tables, fileSystems)) {
-      reply.addClients(client.toBuilder().clearJobLoads());
+      reply.addClients(client.toBuilder().clearJobLoads().clearJournal());
     }
     return reply.build();
   }

@@ -244,6 +244,7 @@ public record CoordinatorTables(RowView view) {
         .addAllMoves(runningMoves())
         .setFormatVersion(cluster.getFormatVersion())
         .setSessionRecovery(haveSessionRecovery())
+        .setPendingWrites(serversWithout(ServerFeatures.FORMAT_9).isEmpty())
         .setBatchCtimes(serversWithout(ServerFeatures.FORMAT_8).isEmpty())
         .setLockDelegations(serversWithout(ServerFeatures.FORMAT_8).isEmpty())
         .setMutationScopes(serversWithout(ServerFeatures.FLEET).isEmpty())

@@ -1,0 +1,276 @@
+package io.curvefs.simulation;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.session.RpcFutures;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.simulation.EntryHook.Step;
+import io.curvefs.metaserver.simulation.SimulatedRaft.Uncommitted;
+import io.curvefs.proto.AwaitUploads;
+import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.GetContents;
+import io.curvefs.proto.HeldJournal;
+import io.curvefs.proto.JournalMark;
+import io.curvefs.proto.MarkPending;
+import io.curvefs.proto.Open;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.StagedBlocks;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.rpc.RpcMethod;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.Test;
+
+/** How the metaservers answer readers of a file with a pending mark. */
+class PendingMarkTest {
+  private static final long WRITER = 77;
+  private static final Duration SESSION_END = Duration.ofSeconds(25);
+
+  private static final class Hosts {
+    final ScriptedCluster test;
+    final InodeId file;
+    final RaftGroupId group;
+    SimulatedMount writer;
+
+    Hosts(ScriptedCluster test) throws Exception {
+      this.test = test;
+      file = test.create(InodeId.ROOT, "f", FileType.REGULAR);
+      group = test.observer.meta().groupOf(file);
+      writer = mountWithJournal("writer", WRITER);
+    }
+
+    SimulatedMount mountWithJournal(String host, long writerId) throws Exception {
+      SimulatedMount mount = test.mount(test.simulation.newProcess(host, 0), true);
+      HeldJournal journal =
+          HeldJournal.newBuilder().addWriters(writerId).setAcceptsWrites(true).build();
+      boolean isAvailable =
+          on(
+              mount,
+              () -> {
+                mount.meta().pendingWrites().hold(() -> journal);
+                return mount.meta().pendingWrites().isAvailable();
+              });
+      assertThat(isAvailable).isTrue();
+      return mount;
+    }
+
+    <T> T on(SimulatedMount mount, Callable<T> call) throws Exception {
+      return test.await(test.start(mount.process(), call));
+    }
+
+    void mark(long sequence) throws Exception {
+      MarkPending.Builder mark =
+          MarkPending.newBuilder()
+              .setInode(file.value())
+              .setWrite(
+                  writer
+                      .meta()
+                      .pendingWrites()
+                      .newMark()
+                      .setWriter(WRITER)
+                      .setSequence(sequence)
+                      .setLength(sequence));
+      assertThat(
+              on(
+                  writer,
+                  () -> writer.namespace().markPending(mark, SetAttributes.getDefaultInstance())))
+          .isNotNull();
+    }
+
+    void commit(long sequence) throws Exception {
+      CommitExtents.Builder commit =
+          CommitExtents.newBuilder()
+              .setInode(file.value())
+              .setLength(sequence)
+              .addStaged(StagedBlocks.newBuilder().setWriter(WRITER).setLast(sequence));
+      on(writer, () -> writer.namespace().commit(commit));
+    }
+
+    CompletableFuture<ReadReply> await(long sequence, Duration wait) {
+      AwaitUploads.File awaited =
+          AwaitUploads.File.newBuilder()
+              .setInode(file.value())
+              .addMarks(JournalMark.newBuilder().setWriter(WRITER).setSequence(sequence))
+              .build();
+      return test.observer.meta().pendingWrites().await(group, List.of(awaited), wait);
+    }
+
+    boolean isLost() throws Exception {
+      return test.await(await(1, Duration.ZERO)).getLostWritersList().contains(WRITER);
+    }
+
+    void assertHeldFor(Duration time) throws Exception {
+      long end = test.simulation.nanos() + time.toNanos();
+      while (test.simulation.nanos() < end) {
+        assertThat(isLost()).isFalse();
+        test.pause(Duration.ofMillis(300));
+      }
+    }
+
+    /** Sends a request as release 0.5 does. */
+    CompletableFuture<ReadReply> readAsOlderMount(ReadRequest.Builder request) throws Exception {
+      request
+          .getTargetBuilder()
+          .setGroup(group.value())
+          .setFileSystem(test.observer.meta().fileSystem().getId())
+          .setSession(test.observer.meta().session().value());
+      Deadline deadline = Deadline.in(test.simulation.driver(), Duration.ofMinutes(1));
+      return test.admin
+          .leaders()
+          .call(group, RpcMethod.READ, request.build(), ReadReply.class, deadline);
+    }
+
+    CompletableFuture<ReadReply> openAsOlderMount() throws Exception {
+      return readAsOlderMount(
+          ReadRequest.newBuilder().setOpen(Open.newBuilder().setInode(file.value()).setNumber(1)));
+    }
+
+    void assertFails(CompletableFuture<ReadReply> reply, ErrorCode code) {
+      assertThatThrownBy(() -> RpcFutures.await(test.simulation.driver(), reply))
+          .hasMessageContaining("writer:/mnt")
+          .isInstanceOfSatisfying(
+              ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(code));
+    }
+  }
+
+  @Test
+  void one_commit_answers_all_waiters_although_the_file_is_marked_again() {
+    ScriptedCluster.run(
+        1,
+        test -> {
+          Hosts hosts = new Hosts(test);
+          AtomicInteger entries = new AtomicInteger();
+          hosts.mark(2);
+          test.raft.addHook(
+              (step, group, entry, leader) -> {
+                if (step == Step.APPLIED) {
+                  entries.incrementAndGet();
+                }
+              });
+          List<CompletableFuture<ReadReply>> waiters = new ArrayList<>();
+          for (int i = 0; i < 200; i++) {
+            waiters.add(hosts.await(2, Duration.ofSeconds(2)));
+          }
+          hosts.mark(3);
+          hosts.commit(1);
+          test.pause(Duration.ofMillis(300));
+          assertThat(waiters).noneMatch(CompletableFuture::isDone);
+
+          hosts.commit(2);
+          test.pause(Duration.ofMillis(300));
+
+          assertThat(waiters).allMatch(CompletableFuture::isDone);
+          assertThat(test.await(waiters.get(0)).getInodes(0).getLength()).isEqualTo(2);
+          assertThat(entries).as("one mark and two commits").hasValue(3);
+          test.checkRows();
+        });
+  }
+
+  @Test
+  void a_mark_is_lost_only_while_no_session_has_its_journal() {
+    ScriptedCluster.run(
+        3,
+        test -> {
+          Hosts hosts = new Hosts(test);
+          hosts.mark(1);
+          test.raft.depose(new RaftGroupId(0), Uncommitted.LOST);
+          hosts.assertHeldFor(Duration.ofSeconds(6));
+          test.isolate(hosts.writer.process());
+          hosts.assertHeldFor(Duration.ofSeconds(10));
+
+          test.until("the session expires", hosts::isLost);
+          ReadReply listed =
+              test.observer.meta().pendingWrites().list(hosts.group, ByteString.EMPTY);
+          assertThat(listed.getLostWritersList()).containsExactly(WRITER);
+          assertThat(listed.getInodes(0).getPending(0).getHost()).isEqualTo("writer");
+          hosts.mountWithJournal("emptied", WRITER + 1);
+          assertThat(hosts.isLost()).isTrue();
+
+          hosts.writer = hosts.mountWithJournal("rebooted", WRITER);
+          assertThat(hosts.isLost()).as("before the server's next regular heartbeat").isFalse();
+          test.raft.depose(new RaftGroupId(0), Uncommitted.LOST);
+          hosts.assertHeldFor(Duration.ofSeconds(6));
+
+          test.isolate(hosts.writer.process());
+          test.pause(SESSION_END);
+          assertThat(hosts.isLost()).isTrue();
+          test.cluster.network().heal();
+          test.until("the mount opens another session", () -> !hosts.isLost());
+        });
+  }
+
+  @Test
+  void an_older_mount_waits_for_the_upload_and_fails_after_a_loss() {
+    ScriptedCluster.run(
+        1,
+        test -> {
+          Hosts hosts = new Hosts(test);
+          hosts.mark(1);
+          CompletableFuture<ReadReply> open = hosts.openAsOlderMount();
+          hosts.assertFails(
+              hosts.readAsOlderMount(
+                  ReadRequest.newBuilder()
+                      .setGetContents(GetContents.newBuilder().addIds(hosts.file.value()))),
+              ErrorCode.EBUSY);
+          test.pause(Duration.ofSeconds(10));
+          assertThat(open).isNotDone();
+          hosts.commit(1);
+          assertThat(test.await(open).getInodes(0).getLength()).isOne();
+
+          hosts.mark(2);
+          test.isolate(hosts.writer.process());
+          hosts.assertFails(hosts.openAsOlderMount(), ErrorCode.EIO);
+        });
+  }
+
+  @Test
+  void a_mark_recalls_leases_and_the_file_is_not_leased_until_its_commit() {
+    ScriptedCluster.run(
+        1,
+        test -> {
+          Hosts hosts = new Hosts(test);
+          SimulatedMount reader = test.mount(test.simulation.newProcess("reader", 0), true);
+          Callable<Boolean> isLeased =
+              () -> reader.namespace().leasedAttributes(hosts.file) != null;
+          Callable<Boolean> isLeasedAfterReads =
+              () -> {
+                reader.namespace().freshAttributes(hosts.file);
+                reader.namespace().listWithAttributes(InodeId.ROOT, ByteString.EMPTY);
+                return isLeased.call();
+              };
+          test.until("the reader gets a lease", () -> hosts.on(reader, isLeasedAfterReads));
+
+          hosts.mark(1);
+
+          assertThat(hosts.on(reader, isLeased)).isFalse();
+          test.pause(Duration.ofSeconds(5)); // past the cooldown
+          assertThat(hosts.on(reader, isLeasedAfterReads)).isFalse();
+          hosts.on(
+              reader,
+              () -> {
+                ScriptedCluster.chmod(reader, hosts.file, 0600);
+                return true;
+              });
+          assertThat(hosts.on(reader, isLeased)).isFalse();
+          test.raft.depose(hosts.group, Uncommitted.LOST);
+          test.pause(Duration.ofSeconds(5));
+          hosts.on(reader, () -> reader.namespace().attributes(hosts.file));
+          assertThat(hosts.on(reader, isLeased)).isFalse();
+
+          hosts.commit(1);
+          test.until("the file is leased again", () -> hosts.on(reader, isLeasedAfterReads));
+        });
+  }
+}
