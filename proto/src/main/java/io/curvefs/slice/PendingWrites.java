@@ -5,6 +5,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeOrBuilder;
 import io.curvefs.proto.JournalMark;
 import io.curvefs.proto.PendingWrite;
+import io.curvefs.proto.PendingWriteOrBuilder;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
@@ -107,6 +108,23 @@ public final class PendingWrites {
                 .setMountPoint(oldest.getMountPoint())
                 .setAge(oldest.getAge()))
         .build();
+  }
+
+  /**
+   * Returns the file as a restore brings it back. Its marks count as lost, because a mount that
+   * still runs may have committed and dropped their blocks since the backup.
+   */
+  public static Inode withRestoredMarks(Inode inode) {
+    Inode.Builder restored = inode.toBuilder();
+    for (PendingWrite.Builder write : restored.getPendingBuilderList()) {
+      write.setRestoredWriter(committer(write)).clearWriter();
+    }
+    return restored.build();
+  }
+
+  /** Returns the writer whose commit ends a mark; 0 if there is none. */
+  public static long committer(PendingWriteOrBuilder write) {
+    return write.getWriter() != 0 ? write.getWriter() : write.getRestoredWriter();
   }
 
   /** Returns the mount that set a mark, for messages. */

@@ -1,10 +1,14 @@
 package io.curvefs.metaserver.backup;
 
+import com.google.protobuf.UnsafeByteOperations;
+import io.curvefs.metaserver.state.ProtobufFieldReader;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Cluster;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Inode;
 import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.PendingWrites;
 import java.util.List;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -17,6 +21,7 @@ final class RestoreRowTransformer {
    */
   private static final long ROUTING_EPOCHS = 1L << 20;
 
+  private static final byte INODE = RowKeys.inodes(0)[0];
   private static final byte CLUSTER = RowKeys.cluster()[0];
   private static final byte FILE_SYSTEM = RowKeys.fileSystems()[0];
   private static final byte SERVER = RowKeys.servers()[0];
@@ -39,6 +44,10 @@ final class RestoreRowTransformer {
    */
   static @Nullable Row transform(Row row, WallClock taken) {
     byte table = row.key()[0];
+    if (table == INODE && hasPendingMarks(row)) {
+      Inode restored = PendingWrites.withRestoredMarks(row.parse(Inode.parser()));
+      return new Row(row.key(), restored.toByteArray());
+    }
     if (table == CLUSTER) {
       Cluster cluster = row.parse(Cluster.parser());
       // Session ids that were ahead of the clock must stay as far ahead. Otherwise they would
@@ -74,5 +83,11 @@ final class RestoreRowTransformer {
       return new Row(RowKeys.endedSession(RowKeys.numberOf(row.key())), row.value());
     }
     return row;
+  }
+
+  private static boolean hasPendingMarks(Row inode) {
+    return ProtobufFieldReader.of(
+            UnsafeByteOperations.unsafeWrap(inode.value()), Inode.PENDING_FIELD_NUMBER)
+        > 0;
   }
 }

@@ -78,11 +78,11 @@ record PendingWriteEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater 
     JournalCommitWatermarks.raise(
         inode,
         dropped.stream()
-            .filter(write -> write.getWriter() != 0)
+            .filter(write -> PendingWrites.committer(write) != 0)
             .map(
                 write ->
                     StagedBlocks.newBuilder()
-                        .setWriter(write.getWriter())
+                        .setWriter(PendingWrites.committer(write))
                         .setLast(write.getSequence())
                         .build())
             .toList());
@@ -111,7 +111,7 @@ record PendingWriteEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater 
       for (PendingWrite write : inode.getPendingList()) {
         long done =
             staged.stream()
-                .filter(blocks -> blocks.getWriter() == write.getWriter())
+                .filter(blocks -> blocks.getWriter() == PendingWrites.committer(write))
                 .mapToLong(StagedBlocks::getLast)
                 .max()
                 .orElse(0);

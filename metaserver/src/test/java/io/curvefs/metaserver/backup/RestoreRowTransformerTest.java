@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Cluster;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.runtime.time.WallClock;
 import java.time.Instant;
 import java.util.Objects;
@@ -20,6 +22,18 @@ class RestoreRowTransformerTest {
             RestoreRowTransformer.transform(
                 new Row(RowKeys.fileLocks(1, 2), new byte[0]), WallClock.SYSTEM))
         .isNull();
+  }
+
+  @Test
+  void no_mount_holds_a_restored_pending_mark() {
+    Inode marked = Inode.newBuilder().addPending(PendingWrite.newBuilder().setWriter(7)).build();
+
+    Row restored =
+        RestoreRowTransformer.transform(
+            new Row(RowKeys.inode(1, 2), marked.toByteArray()), WallClock.SYSTEM);
+
+    assertThat(Objects.requireNonNull(restored).parse(Inode.parser()).getPendingList())
+        .containsExactly(PendingWrite.newBuilder().setRestoredWriter(7).build());
   }
 
   private static int restoredOffset(int nextSession, int offset, int takenSeconds) {

@@ -7,6 +7,8 @@ import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
@@ -239,5 +241,20 @@ class PendingWriteEffectsTest {
     assertThat(inode().getPending(0).getHost()).isEqualTo("gpu7");
     machine.execute(truncate(0));
     assertThat(indexed()).hasSize(1);
+  }
+
+  @Test
+  void a_restored_mark_ends_if_the_journal_still_has_its_blocks() throws Exception {
+    machine.execute(mark(WRITER, 2));
+    WriteSet restore = new WriteSet(machine.rows);
+    restore.put(
+        RowKeys.inode(Machine.FILE_SYSTEM, file),
+        PendingWrites.withRestoredMarks(inode()).toByteArray());
+    machine.rows.write(restore);
+
+    machine.execute(commit(1, 1));
+    assertThat(indexed()).hasSize(1);
+    machine.execute(commit(2, 2));
+    assertThat(indexed()).isEmpty();
   }
 }

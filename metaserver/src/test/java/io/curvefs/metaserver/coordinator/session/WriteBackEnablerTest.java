@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.CoordinatorFixture;
+import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
@@ -12,6 +13,7 @@ import io.curvefs.proto.FileSystem.WriteBack;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.runtime.rpc.Deadline;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
@@ -121,5 +123,27 @@ class WriteBackEnablerTest extends CoordinatorFixture {
 
     close(mount);
     assertThat(serverHeartbeat(1, ServerFeatures.CURRENT).getJournals().getWritersList()).isEmpty();
+  }
+
+  @Test
+  void a_partition_that_is_created_meanwhile_enables_marks_in_its_group() throws Exception {
+    create("a");
+    List<Boolean> flags = new ArrayList<>();
+    JobStepRunner steps =
+        new JobStepRunner(
+            coordinator,
+            (group, request, deadline) -> {
+              flags.add(request.getCreatePartition().getPendingWrites());
+              return CompletableFuture.completedFuture(ParticipateReply.getDefaultInstance());
+            },
+            coordinator::now);
+    int id = routing("a").getFileSystem().getId();
+    steps.createPartition(3, id, 12, Duration.ofMinutes(1));
+    reportJournal(open("a"));
+    until(() -> state() == WriteBack.ENABLING);
+
+    steps.createPartition(4, id, 13, Duration.ofMinutes(1));
+
+    assertThat(flags).containsExactly(false, true);
   }
 }
