@@ -343,7 +343,7 @@ class DumpFormatTest {
   void what_is_no_whole_dump_is_named_for_what_it_is() {
     assertRefused(GOLDEN.replaceFirst(".*/pipe.*\n", "").getBytes(UTF_8), "has 11 lines");
     assertRefused((GOLDEN + GOLDEN).getBytes(UTF_8), "line 14: it follows the end marker");
-    assertRefused(GOLDEN.replace("\"version\":1", "\"version\":6").getBytes(UTF_8), "upgrade");
+    assertRefused(GOLDEN.replace("\"version\":1", "\"version\":7").getBytes(UTF_8), "upgrade");
     assertRefused(GOLDEN.getBytes(UTF_16), "UTF-16");
     assertRefused(HexFormat.of().parseHex("28b52ffd0458"), "zstd -dc FILE | curvefs load");
     assertRefused(HexFormat.of().parseHex("fd377a585a0000"), "xz -dc FILE | curvefs load");

@@ -98,6 +98,31 @@ class DumpTreeImporterTest extends InspectionFixture {
   }
 
   @Test
+  void a_file_that_was_not_uploaded_keeps_its_mark_and_is_reported() throws IOException {
+    add("/", inode(FileType.DIRECTORY));
+    Inode.Builder shard = inode(FileType.REGULAR);
+    shard
+        .addPendingBuilder()
+        .setWriter(5)
+        .setSequence(9)
+        .setLength(4096)
+        .setHost("gpu7")
+        .setMountPoint("/mnt");
+    add("/shard", shard);
+
+    load(true);
+
+    assertDumpIsEqual();
+    assertThat(Files.readString(directory.resolve("again")))
+        .startsWith("{\"type\":\"curvefs_dump\",\"version\":6,")
+        .contains("\"pending\":{\"length_bytes\":4096,\"host\":\"gpu7\",\"mount_point\":\"/mnt\"}");
+    assertThat(succeeds(curvefs("dump", fileSystem, directory.resolve("again"))).out())
+        .contains("1 files were not uploaded yet", "  /shard");
+    assertThat(curvefs("fsck", fileSystem).out())
+        .contains("/shard: was not uploaded from gpu7:/mnt", "NOT consistent");
+  }
+
+  @Test
   void a_rejected_batch_names_its_invalid_file() {
     add("/", inode(FileType.DIRECTORY));
     add("/a", inode(FileType.FIFO));

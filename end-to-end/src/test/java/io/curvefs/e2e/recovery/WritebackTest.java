@@ -1,5 +1,6 @@
 package io.curvefs.e2e.recovery;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Await;
@@ -206,6 +207,40 @@ class WritebackTest {
     return user.run(
         Stream.concat(Stream.of("curvefs", "writeback"), Stream.of(arguments).map(String::valueOf))
             .toList());
+  void another_host_waits_killably_fails_while_the_writer_is_away_and_then_reads_all()
+      throws Exception {
+    Mount mount = mount("upload_limit=64K");
+    byte[] content = random(1, 20_000_000);
+    Files.write(in(mount).resolve("shard"), content);
+    Path shard = in(other).resolve("shard");
+    assertThat(Files.size(shard)).isEqualTo(content.length);
+
+    Process killed = new ProcessBuilder("cksum", shard.toString()).start();
+    Process reader = new ProcessBuilder("cksum", shard.toString()).start();
+    awaitWaitingReaders(2);
+    killed.destroyForcibly().waitFor();
+    awaitWaitingReaders(1);
+    other.upgrade().ok();
+    awaitWaitingReaders(1);
+    shard = Files.move(shard, in(other).resolve("moved"));
+    assertThat(Files.size(shard)).isEqualTo(content.length);
+
+    InProcessCommand.curvefs("umount", "--no-wait", mount.root()).ok();
+    assertThat(reader.waitFor()).isEqualTo(1);
+    assertThat(reader.getErrorStream()).asString(UTF_8).contains("Host is down");
+    assertThat(other.log())
+        .contains(shard + " was not uploaded from ", "'curvefs writeback restore " + in(other));
+
+    mount.mountWith("writeback");
+    assertThat(Files.readAllBytes(shard)).isEqualTo(content);
+    mount.unmount();
+  }
+
+  private static void awaitWaitingReaders(int count) {
+    Await.until(
+        count + " waiting readers",
+        LONG,
+        () -> other.statistics().get("curvefs.writeback.readers.waiting") == count);
   }
 
   @Test
