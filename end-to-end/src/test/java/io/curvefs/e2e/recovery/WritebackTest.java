@@ -207,6 +207,9 @@ class WritebackTest {
     return user.run(
         Stream.concat(Stream.of("curvefs", "writeback"), Stream.of(arguments).map(String::valueOf))
             .toList());
+  }
+
+  @Test
   void another_host_waits_killably_fails_while_the_writer_is_away_and_then_reads_all()
       throws Exception {
     Mount mount = mount("upload_limit=64K");
