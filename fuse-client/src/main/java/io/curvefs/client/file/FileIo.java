@@ -85,11 +85,16 @@ public interface FileIo extends FileAttributeView {
   }
 
   /**
-   * Returns once everything written is durable.
+   * Returns once everything written is durable, and other mounts see it or wait for it.
    *
    * @throws IOException the data is still dirty and will be retried, unless {@link #failures} grew
    */
   void flush() throws IOException;
+
+  /** Like {@link #flush}, but other mounts need not learn of the data. */
+  default void makeDurable() throws IOException {
+    flush();
+  }
 
   /** Returns once all written data is committed and visible to other mounts. */
   void drain() throws IOException;

@@ -27,16 +27,13 @@ public interface FileIoProvider extends AutoCloseable {
   SiblingReadAhead siblings();
 
   /**
-   * Flushes every file.
+   * Makes the data of every file durable.
    *
    * @return the error message of each file that could not be written
    */
   Map<InodeId, String> flushAll();
 
-  /**
-   * Waits until all data closed or flushed on this mount is visible to other mounts. Usually it
-   * already is.
-   */
+  /** Waits until all durable data is committed. Without write-back it already is. */
   default void awaitVisible() throws IOException {}
 
   /** Returns null on volumes, where blocks are reserved for a file that exists. */

@@ -145,7 +145,7 @@ public final class FileIoRegistry<F extends FileIo> {
 
   private static void flush(FileIo file, Map<InodeId, String> failures) {
     try {
-      file.flush();
+      file.makeDurable();
     } catch (IOException e) {
       failures.put(file.inode(), String.valueOf(e.getMessage()));
     }

@@ -121,7 +121,7 @@ final class AclXattrs {
       throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
     // pending writes and mode changes would undo this change
-    files.drain(new InodeId(set.getInode()));
+    files.flush(new InodeId(set.getInode()));
     namespace.setAcl(set);
   }
 }

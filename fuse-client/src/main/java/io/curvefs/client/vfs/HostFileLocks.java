@@ -301,11 +301,6 @@ final class HostFileLocks {
     IOException dropped = null;
     if (held.stream().anyMatch(other -> isWeakened(other, change))) {
       dropped = commitOrDrop();
-      if (held.stream()
-          .anyMatch(
-              other -> other.getType() == FileLock.Type.EXCLUSIVE && isWeakened(other, change))) {
-        files.awaitSeen(); // a lock file protects other files too
-      }
     } else if (change.getType() == FileLock.Type.EXCLUSIVE && fence() == null) {
       files.drain(inode); // data written before the lock must not be lost with the lock
     }

@@ -636,6 +636,14 @@ final class OpenFiles {
     }
   }
 
+  /** See {@link FileIo#flush}. */
+  void flush(InodeId inode) throws IOException {
+    FileIo file = find(inode);
+    if (file != null) {
+      file.flush();
+    }
+  }
+
   /** See {@link Vfs#setPageWriteBack}. */
   void setPageWriteBack(Consumer<InodeId> writeBack) {
     pageWriteBack = writeBack;
@@ -715,7 +723,7 @@ final class OpenFiles {
   }
 
   /**
-   * As {@link #drain}, before a file gets a new name. Also fails while a writer whose data was
+   * As {@link #flush}, before a file gets a new name. Also fails while a writer whose data was
    * dropped has the file open.
    */
   void publish(InodeId inode) throws IOException {
@@ -726,7 +734,7 @@ final class OpenFiles {
     }
     List<FileHandle> writers = shared == null ? List.of() : List.copyOf(shared.writers);
     writeBackPages(inode);
-    drain(inode);
+    flush(inode);
     for (FileHandle writer : writers) {
       writer.throwIfDataDropped();
     }
@@ -741,11 +749,6 @@ final class OpenFiles {
 
   @Nullable SliceUploader sliceUploader() {
     return data.sliceUploader();
-  }
-
-  /** See {@link FileIoProvider#awaitVisible}. */
-  void awaitSeen() throws IOException {
-    data.awaitVisible();
   }
 
   /** Runs an action on a file's I/O object, whether or not the file is open. */
@@ -793,7 +796,11 @@ final class OpenFiles {
     InodeId inode = released.data.inode();
     try {
       if (!released.closeFailed && released.data.isDirty()) {
-        released.data.flush();
+        if (released.saved != null && !released.saved.isWritable()) {
+          released.data.makeDurable();
+        } else {
+          released.data.flush();
+        }
       }
     } finally {
       released.file.writers.remove(released);

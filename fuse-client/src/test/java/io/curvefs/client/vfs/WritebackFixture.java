@@ -191,6 +191,11 @@ abstract class WritebackFixture {
     }
   }
 
+  long lengthElsewhere(InodeId inode) throws IOException {
+    other.dropCaches();
+    return other.vfs.attributes().get(inode).length();
+  }
+
   static SetAttributes.Builder set(InodeId inode) {
     return SetAttributes.newBuilder().setInode(inode.value());
   }

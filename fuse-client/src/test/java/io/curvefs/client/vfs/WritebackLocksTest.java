@@ -8,8 +8,6 @@ import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
 import java.io.IOException;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.FutureTask;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
 /** Locks of a mount whose journal has what others cannot see yet. */
@@ -44,26 +42,17 @@ class WritebackLocksTest extends WritebackFixture {
   }
 
   @Test
-  void a_lock_file_is_let_go_of_when_others_see_the_files_that_were_closed_under_it()
-      throws Exception {
+  void unlocking_a_lock_file_does_not_wait_for_the_upload_of_marked_files() throws Exception {
     long handle =
         mount.vfs.handles().createOpen(CALLER, mount.vfs.root(), name("lock"), 0644).handle();
     lock(handle, FileLock.Type.EXCLUSIVE);
     objects.hold(Operation.PUT);
     InodeId guarded = write("guarded", random(1, 1000));
-    FutureTask<Void> unlock =
-        new FutureTask<>(
-            () -> {
-              lock(handle, FileLock.Type.NONE);
-              return null;
-            });
-    Thread unlocking = new Thread(unlock);
-    unlocking.start();
 
-    awaitThat("the unlock to wait", () -> unlock.isDone() || waitsForPendingBlocks(unlocking));
-    assertThat(unlock.isDone()).as("unlocked before the upload").isFalse();
+    lock(handle, FileLock.Type.NONE);
+
+    assertThat(lengthElsewhere(guarded)).isEqualTo(1000);
     objects.release(Operation.PUT);
-    unlock.get(LONG.toSeconds(), TimeUnit.SECONDS);
     assertThat(read(other, guarded)).isEqualTo(random(1, 1000));
     mount.vfs.handles().release(handle);
   }

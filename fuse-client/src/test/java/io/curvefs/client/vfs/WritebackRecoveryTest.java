@@ -56,7 +56,7 @@ class WritebackRecoveryTest extends WritebackFixture {
     assertThat(read(mount, file)).isEqualTo(content);
     assertThat(read(mount, old)).isEqualTo(expected);
     assertThat(mount.vfs.attributes().get(file).length()).isEqualTo(9_000_000);
-    assertThat(read(other, file)).isEmpty();
+    assertThat(lengthElsewhere(file)).isEqualTo(9_000_000);
     crash(true);
     assertThat(read(mount, file)).isEqualTo(content);
 
@@ -129,7 +129,7 @@ class WritebackRecoveryTest extends WritebackFixture {
     InodeId file = write("file", content);
     segments.hang(true); // the journal does not hear that the blocks are committed
     objects.heal();
-    awaitThat("the commit", () -> other.vfs.attributes().get(file).length() == content.length);
+    awaitThat("the commit", () -> other.namespace.freshAttributes(file).length() == content.length);
     awaitThat("its end here", () -> staged().files() == 0);
 
     mount.vfs.attributes().set(set(file).setLength(1_000_000));

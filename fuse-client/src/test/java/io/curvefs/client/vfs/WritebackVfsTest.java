@@ -11,6 +11,7 @@ import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.PendingWrites;
 import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.lang.ref.WeakReference;
@@ -32,7 +33,7 @@ import org.junit.jupiter.api.Test;
 /** What programs and other mounts see of files in the journal, and what holds writers up. */
 class WritebackVfsTest extends WritebackFixture {
   @Test
-  void close_returns_while_the_object_store_is_gone_and_others_see_the_old_file_until_it_is_back()
+  void close_returns_while_the_object_store_is_gone_and_others_see_the_new_length()
       throws Exception {
     byte[] before = random(1, 100_000);
     InodeId old = write("old", before);
@@ -50,8 +51,8 @@ class WritebackVfsTest extends WritebackFixture {
     mount.dropCaches();
     assertThat(read(mount, old)).as("from the journal").isEqualTo(after);
     assertThat(read(mount, added)).as("from the journal").isEqualTo(fresh);
-    assertThat(read(other, old)).as("elsewhere, before the upload").isEqualTo(before);
-    assertThat(read(other, added)).as("elsewhere, before the upload").isEmpty();
+    assertThat(lengthElsewhere(old)).isEqualTo(9_000_000);
+    assertThat(lengthElsewhere(added)).isEqualTo(70_000);
     assertThat(staged().files()).isEqualTo(2);
     assertThat(staged().bytes()).isEqualTo(9_070_000);
     awaitThat("a failed upload", () -> staged().failures() > 0);
@@ -218,30 +219,6 @@ class WritebackVfsTest extends WritebackFixture {
   }
 
   @Test
-  void who_renames_a_file_publishes_its_content() throws Exception {
-    byte[] content = random(1, 100_000);
-    objects.hold(Operation.PUT);
-    InodeId file = write("temporary", content);
-    FutureTask<Void> rename =
-        new FutureTask<>(
-            () -> {
-              mount
-                  .vfs
-                  .entries()
-                  .rename(mount.vfs.root(), name("temporary"), mount.vfs.root(), name("final"));
-              return null;
-            });
-    Thread renaming = new Thread(rename);
-    renaming.start();
-    awaitThat("the rename to wait", () -> rename.isDone() || waitsForPendingBlocks(renaming));
-    assertThat(rename.isDone()).as("renamed before it was uploaded").isFalse();
-    objects.heal();
-    rename.get(LONG.toSeconds(), TimeUnit.SECONDS);
-    assertThat(other.vfs.paths().child(other.vfs.root(), name("final"))).isEqualTo(file);
-    assertThat(read(other, file)).isEqualTo(content);
-  }
-
-  @Test
   @Tag("extended")
   void what_is_written_to_files_while_they_are_renamed_is_uploaded_too() throws Exception {
     byte[] more = random(1, 1000);
@@ -369,7 +346,12 @@ class WritebackVfsTest extends WritebackFixture {
             endOutage("marker-" + step);
           }
         }
-        case 1 -> crash(shut);
+        case 1 -> {
+          // With more marks, a close would wait for the upload.
+          if (other.namespace.freshAttributes(file).pending().size() < PendingWrites.MAX) {
+            crash(shut);
+          }
+        }
         case 2 -> {
           mount.vfs.attributes().set(set(file).setLength(0));
           Arrays.fill(expected, (byte) 0);

@@ -1,7 +1,9 @@
 package io.curvefs.client.file.object;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.SetAttributes;
 import java.io.IOException;
 import java.util.Optional;
@@ -21,6 +23,15 @@ public interface BlockSink {
    *     {@link UncommittedFileWrites#failures}
    */
   void awaitDurable() throws IOException;
+
+  /** Makes other mounts see the durable blocks, or wait for them. */
+  default void announce() throws IOException {}
+
+  /** Drops the blocks that these attributes show to be obsolete; returns whether there were any. */
+  @CanIgnoreReturnValue
+  default boolean dropObsolete(Attributes file) throws ErrorCodeException {
+    return false;
+  }
 
   /** Waits until all blocks queued before the call are committed and visible to other mounts. */
   void awaitCommitted() throws IOException;

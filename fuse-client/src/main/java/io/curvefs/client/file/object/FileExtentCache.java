@@ -135,7 +135,7 @@ public final class FileExtentCache {
    * Adds the file's {@code Inode.born} to a request, if known, to identify which file with this
    * inode ID is meant.
    */
-  synchronized void passBornTo(IntConsumer request) {
+  public synchronized void passBornTo(IntConsumer request) {
     if (born >= 0) {
       request.accept(born);
     }

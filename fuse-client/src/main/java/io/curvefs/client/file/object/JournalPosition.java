@@ -1,6 +1,8 @@
 package io.curvefs.client.file.object;
 
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.StagedBlocks;
+import io.curvefs.slice.PendingWrites;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -19,6 +21,11 @@ public record JournalPosition(long writer, long sequence, long watermark) {
 
   public static JournalPosition of(long writer, long sequence) {
     return new JournalPosition(writer, sequence, sequence);
+  }
+
+  /** Returns whether the file's watermark shows that the record is committed or obsolete. */
+  boolean isCoveredIn(Inode file) {
+    return sequence <= PendingWrites.watermark(file, writer);
   }
 
   /** Returns the range of each journal that a commit of these blocks completes, oldest first. */

@@ -167,6 +167,11 @@ public final class ObjectBackedFileIo implements FileIo {
   }
 
   @Override
+  public void makeDurable() throws IOException {
+    writer.makeDurable();
+  }
+
+  @Override
   public void drain() throws IOException {
     writer.drain();
   }
@@ -185,7 +190,7 @@ public final class ObjectBackedFileIo implements FileIo {
     if (!hasPendingAttributes && !(ofContent && written.hasPending())) {
       return sendSetAttributes(set, action);
     }
-    writer.flush();
+    writer.makeDurable();
     Optional<Attributes> changed = uploader.change(set, action);
     if (changed.isPresent()) {
       return changed.get();
@@ -204,7 +209,7 @@ public final class ObjectBackedFileIo implements FileIo {
 
   @Override
   public Optional<Attributes> punchHole(long offset, long length) throws IOException {
-    writer.flush();
+    writer.makeDurable();
     writer.drain();
     Attributes after = store.namespace().freshAttributes(inode);
     long end = Math.min(offset + length, after.length());
@@ -254,6 +259,9 @@ public final class ObjectBackedFileIo implements FileIo {
     written.awaitRecovered();
     UncommittedFileWrites.UncommittedChanges uncommitted = written.uncommitted();
     Attributes attributes = committed.get();
+    if (uncommitted != null && uploader.dropObsolete(attributes)) {
+      return withUncommitted(committed);
+    }
     return uncommitted == null
         ? attributes
         : attributes.withUncommitted(

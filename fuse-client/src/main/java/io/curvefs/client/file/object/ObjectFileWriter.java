@@ -127,9 +127,18 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
   }
 
   /** Returns once all earlier writes are durable. */
+  void makeDurable() throws IOException {
+    withInlineDecision(this::makeDurable);
+  }
+
+  /** Returns once all earlier writes are durable, and other mounts see them or wait for them. */
   void flush() throws IOException {
     boolean written = state.takeWrittenSinceFlush();
-    withInlineDecision(this::makeDurable);
+    withInlineDecision(
+        mayInline -> {
+          makeDurable(mayInline);
+          sink.announce();
+        });
     if (written) {
       sink.throttle();
     }

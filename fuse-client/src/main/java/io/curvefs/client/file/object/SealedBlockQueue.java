@@ -77,6 +77,17 @@ final class SealedBlockQueue {
     return queue.stream().dropWhile(block -> !block.isWriteThrough()).toList();
   }
 
+  /** Returns the blocks at the head that are durable in the journal. */
+  List<PendingBlock> journaledPrefix() {
+    return queue.stream()
+        .takeWhile(block -> !block.isWriteThrough() && !block.is(BlockState.APPENDING))
+        .toList();
+  }
+
+  boolean isAllInline() {
+    return queue.stream().allMatch(block -> block.inline() != null);
+  }
+
   /** Removes those of the blocks that are still pending, and gives them their final state. */
   void remove(Collection<PendingBlock> blocks, BlockState last, DirtyMemoryLimiter buffer) {
     for (PendingBlock block : blocks) {
@@ -140,7 +151,7 @@ final class SealedBlockQueue {
 
   /** Returns whether one commit can carry the data of all blocks, and of these dirty ones. */
   boolean fitsInCommit(DirtyBlocks dirty) {
-    return queue.stream().allMatch(block -> block.inline() != null)
+    return isAllInline()
         && queue.size() + dirty.count() <= InlineBlocks.COMMIT_BLOCKS_MAX
         && queue.stream().mapToLong(block -> block.id().length()).sum() + dirty.bytes()
             <= InlineBlocks.COMMIT_BYTES_MAX;
@@ -180,6 +191,14 @@ final class SealedBlockQueue {
 
   /** Returns the highest file offset at which a block ends; 0 if there are none. */
   long end() {
-    return queue.stream().mapToLong(PendingBlock::fileEnd).max().orElse(0);
+    return endUpTo(lastSequence);
+  }
+
+  long endUpTo(long sequence) {
+    return queue.stream()
+        .takeWhile(block -> block.sequence() <= sequence)
+        .mapToLong(PendingBlock::fileEnd)
+        .max()
+        .orElse(0);
   }
 }

@@ -16,6 +16,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SliceId;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
 import java.nio.ByteBuffer;
@@ -45,6 +46,9 @@ public final class UncommittedFileWrites {
    */
   private static final Duration FLUSH_BATCH_DELAY = Duration.ofSeconds(2);
 
+  /** How long a flush waits for the commit of small journaled data before it sends a mark. */
+  private static final Duration INLINE_COMMIT_WAIT = Duration.ofSeconds(2);
+
   private final ObjectIoContext store;
   private final InodeId inode;
   private final FileExtentCache chunks;
@@ -65,6 +69,16 @@ public final class UncommittedFileWrites {
   /** Whether a commit or another request is in flight. One at a time keeps them in order. */
   @GuardedBy("this")
   private boolean requestInFlight;
+
+  @GuardedBy("this")
+  private final SentMarks marks = new SentMarks();
+
+  /**
+   * Whether marks are being sent. They need no order with commits, which may wait for the bucket:
+   * the metaserver ignores the mark of a committed block.
+   */
+  @GuardedBy("this")
+  private boolean marking;
 
   /** The write-through commit that got no response, which is retried before any other. */
   @GuardedBy("this")
@@ -717,6 +731,82 @@ public final class UncommittedFileWrites {
     return !pending.hasUpTo(last, PendingBlock::isWriteThrough);
   }
 
+  /**
+   * Returns the blocks whose marks would cover all that is durable in the journal. Unless there are
+   * none, the caller sends the marks and then calls {@link #endMarking}.
+   */
+  public synchronized List<PendingBlock> beginMarking() throws ErrorCodeException {
+    long last = pending.lastSequence();
+    long commitDeadline = store.scheduler().nanoTime() + INLINE_COMMIT_WAIT.toNanos();
+    while (pending.hasUpTo(last)
+        && pending.isAllInline()
+        && !marks.due(pending.journaledPrefix()).isEmpty()
+        && tryAwaitChange(commitDeadline)) {
+      // Their commit needs no upload, and makes the mark unnecessary.
+    }
+    long deadline = stallDeadline();
+    while (marking || recovering) {
+      awaitChange(deadline);
+    }
+    List<PendingBlock> due =
+        pending.hasUpTo(last) ? marks.due(pending.journaledPrefix()) : List.of();
+    marking = !due.isEmpty();
+    return due;
+  }
+
+  /** Returns the length that the pending blocks up to this one give the file. */
+  public synchronized long lengthWith(PendingBlock last) {
+    return pending.endUpTo(last.sequence());
+  }
+
+  public synchronized void marked(PendingBlock last, Attributes after) {
+    JournalPosition at = last.position();
+    marks.add(at.writer(), at.sequence(), after);
+    if (after.pending().stream()
+        .anyMatch(mark -> mark.getWriter() == at.writer() && mark.getSequence() == at.sequence())) {
+      chunks.committed(after, List.of()); // the mark has advanced the data version
+    }
+  }
+
+  public synchronized void endMarking() {
+    marking = false;
+    notifyAll();
+  }
+
+  /** Returns whether the attributes lack a mark that was set for the oldest pending block. */
+  public synchronized boolean hasEndedMark(Attributes file) {
+    PendingBlock first = pending.first();
+    return first != null && marks.haveEnded(first, file);
+  }
+
+  /**
+   * Removes and returns the blocks that the file's watermarks cover. Those that are not committed
+   * were discarded, or truncated by another mount.
+   */
+  public synchronized List<PendingBlock> removeCovered(Inode file) {
+    List<PendingBlock> covered = pending.journaledPrefix();
+    int count = covered.size();
+    while (count > 0 && !covered.get(count - 1).position().isCoveredIn(file)) {
+      count--;
+    }
+    covered = covered.subList(0, count);
+    if (covered.isEmpty()) {
+      marks.reset(Attributes.of(file)); // the metadata was restored from a backup
+    } else {
+      chunks.requireVersion(file.getDataVersion());
+      chunks.invalidate();
+      truncated(covered);
+    }
+    return covered;
+  }
+
+  /** Adopts the marks that an earlier mount has set for the recovered blocks. */
+  public synchronized void adoptMarks(Attributes file) {
+    if (recovering) {
+      marks.reset(file);
+    }
+  }
+
   public synchronized void uploadFromJournalEnded(PendingBlock block, boolean succeeded) {
     if (succeeded) {
       block.uploaded();
@@ -833,6 +923,7 @@ public final class UncommittedFileWrites {
     // The upload status of recovered blocks was lost with the earlier mount.
     List<PendingBlock> toUpload = recovering ? pending.inState(BlockState.JOURNALED) : renamed;
     active.closeSlice();
+    writtenEnd = Math.max(pending.end(), active.end());
     journalInDoubt = false;
     recovering = false;
     if (!committed.isEmpty()) {
@@ -923,7 +1014,7 @@ public final class UncommittedFileWrites {
   private void awaitNoRequest() throws ErrorCodeException {
     long deadline = stallDeadline();
     long attemptsBefore = attemptsFailed;
-    while (requestInFlight || journalInDoubt) {
+    while (requestInFlight || marking || journalInDoubt) {
       if (journalInDoubt) {
         requireNoFailedAttemptSince(attemptsBefore, Long.MAX_VALUE);
       }

@@ -1,9 +1,7 @@
 package io.curvefs.client.file.writeback;
 
 import io.curvefs.client.file.object.PendingBlock;
-import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.JournalMark;
@@ -35,20 +33,6 @@ final class CommitReconciler {
    *     applied, they also reject it should it arrive late
    */
   record CommitOutcome(int committed, List<PendingBlock> inDoubt) {}
-
-  /**
-   * Determines the outcome by querying the file's metaserver.
-   *
-   * @param blocks the blocks in the order they were sent
-   * @throws ErrorCodeException ENOENT if the file is gone
-   */
-  static CommitOutcome of(NamespaceClient namespace, InodeId inode, List<PendingBlock> blocks)
-      throws ErrorCodeException {
-    CommitOutcome outcome = of(blocks, chunk -> namespace.meta().reads().chunks(inode, chunk, 1));
-    // Always refresh: the file may be gone, and its length has changed if any block is committed.
-    namespace.freshAttributes(inode);
-    return outcome;
-  }
 
   /**
    * Determines the outcome from the file's journal marks and chunks. Blocks are committed in order,

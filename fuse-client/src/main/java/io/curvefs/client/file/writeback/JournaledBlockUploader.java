@@ -171,6 +171,26 @@ final class JournaledBlockUploader
     }
   }
 
+  @Override
+  public void announce() throws IOException {
+    if (!new PendingMarkSender(store.namespace(), inode, chunks, state).tryMark()) {
+      awaitCommitted();
+    }
+  }
+
+  @Override
+  public boolean dropObsolete(Attributes file) throws ErrorCodeException {
+    if (!state.hasEndedMark(file)) {
+      return false;
+    }
+    // Only the watermarks prove that the blocks must not be committed.
+    List<PendingBlock> covered =
+        state.removeCovered(store.namespace().meta().reads().chunks(inode, 0, 1).getInodes(0));
+    dropFromJournal(covered);
+    scheduleCommitIfDue();
+    return !covered.isEmpty();
+  }
+
   // ---- from the journal to the bucket ----
 
   @Override
@@ -362,7 +382,10 @@ final class JournaledBlockUploader
     }
     try {
       CommitReconciler.CommitOutcome outcome =
-          CommitReconciler.of(store.namespace(), inode, blocks);
+          CommitReconciler.of(
+              blocks, chunk -> store.namespace().meta().reads().chunks(inode, chunk, 1));
+      // Always refresh: the file may be gone, and its length has changed if any block is committed.
+      state.adoptMarks(store.namespace().freshAttributes(inode));
       Map<PendingBlock, PendingBlock> replacements = new HashMap<>();
       for (PendingBlock block : outcome.inDoubt()) {
         replacements.put(block, block.renamed(store.sliceIds().next().value()));

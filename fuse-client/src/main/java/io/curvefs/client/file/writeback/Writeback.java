@@ -9,6 +9,7 @@ import io.curvefs.client.file.object.ObjectIoContext;
 import io.curvefs.client.file.object.UncommittedFileWrites;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
+import io.curvefs.client.meta.session.PendingWriteClient;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.time.Duration;
@@ -61,6 +62,13 @@ public final class Writeback implements BlockSinkProvider {
             pauseMin,
             timer);
     timer.scheduleWithFixedDelay(journal::watchDisk, 1, 1, TimeUnit.SECONDS);
+    PendingWriteClient marks = store.namespace().meta().pendingWrites();
+    marks.hold(journal::held);
+    if (journal.held().getAcceptsWrites() && !marks.isAvailable()) {
+      log.warn(
+          "write-back: close and fsync wait for the upload until all metaservers run release 0.6 or"
+              + " later and have enabled write-back, because other hosts would read incomplete files");
+    }
     for (StagedBlock block : journal.recovered()) {
       recovered.computeIfAbsent(block.inode(), inode -> new ArrayList<>()).add(block);
     }

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.HeldJournal;
 import io.curvefs.proto.JournalBlock;
 import io.curvefs.proto.JournalDone;
 import io.curvefs.proto.JournalRecord;
@@ -203,6 +204,20 @@ public final class Journal implements AutoCloseable {
    */
   public long writerId() {
     return writerId;
+  }
+
+  /**
+   * Returns the writers whose pending marks this journal can still end: the current one, and those
+   * of its blocks. A copy of a journal, or one that has lost blocks, thus never keeps readers
+   * waiting for data that it does not have.
+   */
+  public HeldJournal held() {
+    HeldJournal.Builder held =
+        HeldJournal.newBuilder().addWriters(writerId).setAcceptsWrites(acceptsBlocks);
+    synchronized (state) {
+      state.writers().stream().filter(id -> id != 0 && id != writerId).forEach(held::addWriters);
+    }
+    return held.build();
   }
 
   /**

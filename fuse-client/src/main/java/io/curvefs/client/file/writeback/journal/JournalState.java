@@ -8,6 +8,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Set;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
@@ -27,6 +28,7 @@ final class JournalState {
   private final Map<InodeId, NavigableMap<Long, StoredBlock>> byInode = new HashMap<>();
   private final Map<SliceBlockId, Long> byId = new HashMap<>();
   private final Map<Long, Integer> liveBySegment = new HashMap<>();
+  private final Map<Long, Integer> liveByWriter = new HashMap<>();
   private long bytes;
   private long extents;
 
@@ -34,6 +36,7 @@ final class JournalState {
     put(stored);
     extents += stored.block().extents().size();
     bytes += stored.block().id().length();
+    liveByWriter.merge(stored.block().writerId(), 1, Integer::sum);
     liveBySegment.merge(stored.segment(), 1, Integer::sum);
   }
 
@@ -56,6 +59,8 @@ final class JournalState {
       byId.remove(stored.block().id());
       bytes -= stored.block().id().length();
       extents -= stored.block().extents().size();
+      liveByWriter.computeIfPresent(
+          stored.block().writerId(), (writer, count) -> count == 1 ? null : count - 1);
       liveBySegment.computeIfPresent(
           stored.segment(), (segment, count) -> count == 1 ? null : count - 1);
     }
@@ -103,6 +108,11 @@ final class JournalState {
     return blocks == null
         ? List.of()
         : blocks.values().stream().map(StoredBlock::segment).distinct().toList();
+  }
+
+  /** Returns the writer ids of all blocks. */
+  Set<Long> writers() {
+    return liveByWriter.keySet();
   }
 
   int liveIn(long segment) {
