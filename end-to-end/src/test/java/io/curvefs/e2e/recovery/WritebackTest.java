@@ -138,8 +138,10 @@ class WritebackTest {
           "its admins to see that",
           Duration.ofSeconds(60),
           () -> staged.matcher(cluster.run(List.of("clients", "--json")).ok().out()).find());
+      Files.move(in(mount).resolve("f0"), in(mount).resolve("renamed"));
+      written.put("renamed", written.remove("f0"));
       for (String name : written.keySet()) {
-        assertThat(Files.readAllBytes(in(other).resolve(name))).as("elsewhere: " + name).isEmpty();
+        assertThat(in(other).resolve(name)).hasSize(written.get(name).length);
       }
       String refused =
           InProcessCommand.curvefs("umount", "--wait-max", "1", mount.root()).oneLineError();

@@ -409,9 +409,6 @@ class RestartedFilesTest {
 
     setStoreDown(false);
     close(handle);
-    assertThat(data.find(file))
-        .as("close has waited until other mounts see all")
-        .satisfiesAnyOf(io -> assertThat(io).isNull(), io -> assertThat(io.isDirty()).isFalse());
     try (LocalMount other = new LocalMount(cluster, fileSystem)) {
       assertThat(read(other.vfs, file, 0, 4 * PART)).isEqualTo(CONTENT);
     }

@@ -187,4 +187,20 @@ class WritebackMarksTest extends WritebackFixture {
     assertIsLost(extended);
     assertIsLost(missing);
   }
+
+  @Test
+  @Tag("extended")
+  void a_file_whose_first_blocks_are_deleted_from_the_journal_is_lost_and_not_zeros()
+      throws Exception {
+    shut();
+    InodeId file = write("file", random(2, 9_000_000));
+    InodeId intact = write("intact", CONTENT);
+    LossySegments left = segments.copy();
+    left.delete(left.list().get(0));
+
+    crashBackTo(left);
+    awaitUploaded();
+    assertIsLost(file);
+    assertThat(read(other, intact)).isEqualTo(CONTENT);
+  }
 }

@@ -60,6 +60,9 @@ final class JournaledBlockUploader
   private final JournaledSetattr changes;
   private final Consumer<InodeId> drained;
 
+  /** The blocks of an earlier mount, until they are checked for missing predecessors. */
+  private volatile List<StagedBlock> unchecked = List.of();
+
   /**
    * @param drained notified when the file may have nothing left to commit
    */
@@ -173,9 +176,13 @@ final class JournaledBlockUploader
 
   @Override
   public void announce() throws IOException {
-    if (!new PendingMarkSender(store.namespace(), inode, chunks, state).tryMark()) {
+    if (!marks().tryMark()) {
       awaitCommitted();
     }
+  }
+
+  private PendingMarkSender marks() {
+    return new PendingMarkSender(store.namespace(), inode, chunks, state);
   }
 
   @Override
@@ -335,6 +342,7 @@ final class JournaledBlockUploader
    * their upload.
    */
   void recover(List<StagedBlock> blocks) {
+    unchecked = blocks;
     blocks.forEach(block -> chunks.setBorn(block.generation()));
     state.recover(blocks.stream().map(JournaledBlockUploader::recovered).toList());
   }
@@ -381,6 +389,8 @@ final class JournaledBlockUploader
       return;
     }
     try {
+      marks().markIfIncomplete(unchecked);
+      unchecked = List.of();
       CommitReconciler.CommitOutcome outcome =
           CommitReconciler.of(
               blocks, chunk -> store.namespace().meta().reads().chunks(inode, chunk, 1));

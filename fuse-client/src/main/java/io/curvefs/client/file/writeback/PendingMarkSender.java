@@ -4,13 +4,19 @@ import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.object.FileExtentCache;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.object.UncommittedFileWrites;
+import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.PendingWriteClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.MarkPending;
+import io.curvefs.proto.PendingWrite;
+import io.curvefs.slice.PendingWrites;
 import java.util.List;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Sets the pending marks that make other mounts wait for one file's journaled blocks. A mark covers
@@ -18,6 +24,7 @@ import java.util.List;
  */
 record PendingMarkSender(
     NamespaceClient namespace, InodeId inode, FileExtentCache chunks, UncommittedFileWrites state) {
+  private static final Logger log = LoggerFactory.getLogger(PendingMarkSender.class);
 
   /** Marks all durable blocks. Returns false if the caller must commit them instead. */
   boolean tryMark() throws ErrorCodeException {
@@ -59,5 +66,38 @@ record PendingMarkSender(
       state.marked(last, after);
     }
     return after != null;
+  }
+
+  /**
+   * Makes a marked file unreadable if the journal has lost blocks before others that it still has.
+   * Their commit would end the mark and leave holes, so the file gets one that no mount holds.
+   *
+   * @param recovered the file's blocks that an earlier mount left, oldest first
+   */
+  void markIfIncomplete(List<StagedBlock> recovered) throws ErrorCodeException {
+    Inode file = null;
+    long before = 0;
+    for (StagedBlock block : recovered) {
+      if (block.previous() != 0 && block.previous() != before) {
+        file = file != null ? file : namespace.meta().reads().chunks(inode, 0, 1).getInodes(0);
+        markIfLost(file, block.writerId(), block.previous());
+      }
+      before = block.sequence();
+    }
+  }
+
+  private void markIfLost(Inode file, long writer, long missing) throws ErrorCodeException {
+    for (PendingWrite mark : file.getPendingList()) {
+      if (mark.getWriter() == writer && missing > PendingWrites.watermark(file, writer)) {
+        log.error("write-back: the journal has lost acknowledged data of inode {}", inode);
+        namespace.markPending(
+            MarkPending.newBuilder()
+                .setInode(inode.value())
+                .setMtime(file.getMtime())
+                .setChanged(file.getCtime())
+                .setWrite(mark.toBuilder().setWriter(~writer).clearNextAfter().clearNextAge()),
+            AttributesToCommit.NONE);
+      }
+    }
   }
 }

@@ -42,6 +42,7 @@ class CommitReconcilerTest {
         new StagedBlock(
             writer,
             sequence,
+            0,
             new InodeId(5),
             new SliceBlockId(sequence, 0, LENGTH),
             (int) sequence,

@@ -200,6 +200,10 @@ class StagedUploadsTest {
   }
 
   private PendingBlock journaled(long slice) {
+    return journaled(slice, CLOCK.now());
+  }
+
+  private PendingBlock journaled(long slice, Timestamp written) {
     byte[] bytes = {1, 2, 3, (byte) slice};
     SliceBlockId id = new SliceBlockId(slice, 0, bytes.length);
     List<Extent> extents =
@@ -222,13 +226,14 @@ class StagedUploadsTest {
         new StagedBlock(
             journal.writerId(),
             sequence,
+            0,
             INODE,
             id,
             0,
             extents,
             bytes.length,
-            CLOCK.now(),
-            CLOCK.now(),
+            written,
+            written,
             0));
   }
 
@@ -283,6 +288,20 @@ class StagedUploadsTest {
     }
     assertThat(objects.puts).as("further puts").isEmpty();
     return first;
+  }
+
+  @Test
+  void an_old_backlog_does_not_throttle_writers_while_uploads_succeed() throws Exception {
+    List<PendingBlock> old =
+        List.of(journaled(1), journaled(2, Timestamp.newBuilder().setSeconds(-1000).build()));
+    adopt(state, old);
+    old.forEach(block -> uploads.add(commits, block));
+    HeldPuts.Put first = objects.await();
+    objects.await(); // the uploader is listening for the end of the first
+    first.end().complete(null);
+
+    uploads.throttle();
+    assertThat(uploads.usage().throttled()).isZero();
   }
 
   @Test

@@ -14,8 +14,10 @@ import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.UUID;
@@ -68,6 +70,10 @@ public final class Journal implements AutoCloseable {
 
   @GuardedBy("state")
   private long lastAccepted;
+
+  /** The last block of each file that this writer has accepted, until it is done or has failed. */
+  @GuardedBy("state")
+  private final Map<InodeId, Long> lastOfFile = new HashMap<>();
 
   @GuardedBy("state")
   private boolean closed;
@@ -255,6 +261,7 @@ public final class Journal implements AutoCloseable {
               .setFileEnd(block.fileEnd())
               .setMtime(block.mtime())
               .setStaged(clock.now())
+              .setPrevious(lastOfFile.getOrDefault(block.inode(), 0L))
               .setWriter(writerId);
       if (block.generation() >= 0) {
         message.setBorn(block.generation());
@@ -266,8 +273,22 @@ public final class Journal implements AutoCloseable {
       long sequence = nextSequence++;
       StagedBlock staged = StagedBlock.of(record.getBlock(), sequence, block.id().length());
       lastAccepted = sequence;
-      appender.add(new JournalAppender.QueuedRecord(sequence, record, staged, content, completion));
+      lastOfFile.put(block.inode(), sequence);
+      AppendCallback callback =
+          failure -> {
+            if (failure != null) {
+              forgetLast(block.inode(), sequence);
+            }
+            completion.done(failure);
+          };
+      appender.add(new JournalAppender.QueuedRecord(sequence, record, staged, content, callback));
       return OptionalLong.of(sequence);
+    }
+  }
+
+  private void forgetLast(InodeId inode, long upTo) {
+    synchronized (state) {
+      lastOfFile.computeIfPresent(inode, (same, last) -> last <= upTo ? null : last);
     }
   }
 
@@ -345,6 +366,7 @@ public final class Journal implements AutoCloseable {
     JournalDone done = JournalDone.newBuilder().setInode(inode.value()).setUpTo(upTo).build();
     synchronized (state) {
       state.done(inode, upTo);
+      forgetLast(inode, upTo);
       add(JournalRecord.newBuilder().setDone(done), completion);
     }
   }

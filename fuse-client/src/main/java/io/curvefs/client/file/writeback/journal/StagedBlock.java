@@ -13,6 +13,8 @@ import java.util.List;
  * @param writerId the random id of the journal opening that accepted the block; 0 if written by a
  *     build without such ids
  * @param sequence its position among all journal records; 1 or more
+ * @param previous the sequence number of its writer's previous block of the file; 0 if there was
+ *     none in the journal
  * @param chunk the index of its chunk in the file
  * @param extents the extents that will refer to it, all in its slice
  * @param fileEnd the file offset just after its last byte
@@ -23,6 +25,7 @@ import java.util.List;
 public record StagedBlock(
     long writerId,
     long sequence,
+    long previous,
     InodeId inode,
     SliceBlockId id,
     int chunk,
@@ -40,6 +43,7 @@ public record StagedBlock(
     return new StagedBlock(
         message.getWriter(),
         sequence,
+        message.getPrevious(),
         new InodeId(message.getInode()),
         new SliceBlockId(message.getSlice(), message.getIndex(), bytes),
         message.getChunk(),
@@ -52,12 +56,32 @@ public record StagedBlock(
 
   StagedBlock withMtime(Timestamp changed) {
     return new StagedBlock(
-        writerId, sequence, inode, id, chunk, extents, fileEnd, changed, staged, generation);
+        writerId,
+        sequence,
+        previous,
+        inode,
+        id,
+        chunk,
+        extents,
+        fileEnd,
+        changed,
+        staged,
+        generation);
   }
 
   /** Returns the same data under a different block id. */
   StagedBlock withId(SliceBlockId newId, List<Extent> newExtents) {
     return new StagedBlock(
-        writerId, sequence, inode, newId, chunk, newExtents, fileEnd, mtime, staged, generation);
+        writerId,
+        sequence,
+        previous,
+        inode,
+        newId,
+        chunk,
+        newExtents,
+        fileEnd,
+        mtime,
+        staged,
+        generation);
   }
 }
