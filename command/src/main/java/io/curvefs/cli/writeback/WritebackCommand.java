@@ -21,6 +21,7 @@ import picocli.CommandLine.Command;
       WritebackChoiceCommand.Disable.class,
       WritebackStatusCommand.class,
       WritebackWaitCommand.class,
+      WritebackRestoreCommand.class,
       WritebackDiscardCommand.class,
     })
 public final class WritebackCommand {

@@ -41,7 +41,7 @@ final class WritebackDiscardCommand implements Callable<Integer> {
   }
 
   private void report(WritebackJob job, PendingFile file) {
-    String name = job.pathOf(file.getPath());
+    String name = job.labelOf(file);
     String hosts = WritebackJob.hostsOf(file);
     if (file.getErrno() == 0) {
       discarded++;

@@ -12,6 +12,7 @@ import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.tree.writeback.UploadsJob;
 import io.curvefs.proto.CoveredPaths;
 import io.curvefs.proto.PendingFile;
+import io.curvefs.proto.RemovedEntry;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import io.curvefs.proto.WritebackMode;
@@ -30,10 +31,15 @@ final class WritebackJob {
   private final ProgressLine progress = new ProgressLine();
   private @Nullable WritebackSetting setting;
   private long unreadableDirectories;
+  private Consumer<RemovedEntry> removedEntries = entry -> {};
 
   WritebackJob(String argument) throws IOException {
     this.argument = argument;
     this.path = WritebackCommand.inMount(argument);
+  }
+
+  void onRemovedEntry(Consumer<RemovedEntry> listener) {
+    removedEntries = listener;
   }
 
   void run(TreeRequest.Builder request, Consumer<PendingFile> files) throws IOException {
@@ -79,6 +85,8 @@ final class WritebackJob {
       setting = result.getSetting();
     } else if (result.hasFile()) {
       files.accept(result.getFile());
+    } else if (result.hasRemoved()) {
+      removedEntries.accept(result.getRemoved());
     } else if (result.hasUnreadableDirectory()) {
       unreadableDirectories++;
       warn(
@@ -117,6 +125,11 @@ final class WritebackJob {
     return relative.isEmpty()
         ? argument
         : argument + (argument.endsWith("/") ? "" : "/") + FileNameCodec.of(relative);
+  }
+
+  /** Returns a file's path for people. */
+  String labelOf(PendingFile file) {
+    return pathOf(file.getPath()) + (file.getRemoved() ? " (removed)" : "");
   }
 
   static String hostsOf(PendingFile file) {

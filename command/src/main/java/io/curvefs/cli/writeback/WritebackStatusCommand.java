@@ -42,7 +42,8 @@ final class WritebackStatusCommand implements Callable<Integer> {
   private final NavigableSet<PendingFile> listed =
       new TreeSet<>(
           Comparator.comparing((PendingFile file) -> !file.getLost())
-              .thenComparing(PendingFile::getPath, ByteString.unsignedLexicographicalComparator()));
+              .thenComparing(PendingFile::getPath, ByteString.unsignedLexicographicalComparator())
+              .thenComparing(PendingFile::getRemoved));
   private final Set<String> hosts = new TreeSet<>();
   private long files;
   private long bytes;
@@ -92,7 +93,7 @@ final class WritebackStatusCommand implements Callable<Integer> {
           ByteSize.text(file.getLength()),
           ByteSize.text(uploadedBytes(file)),
           WritebackJob.hostsOf(file),
-          job.pathOf(file.getPath()));
+          job.labelOf(file));
     }
     System.out.print(table);
     System.out.printf(
@@ -118,7 +119,8 @@ final class WritebackStatusCommand implements Callable<Integer> {
                         .with("bytes", file.getLength())
                         .with("committed_bytes", uploadedBytes(file))
                         .with("hosts", file.getHostsList())
-                        .with("lost", file.getLost()))
+                        .with("lost", file.getLost())
+                        .with("removed", file.getRemoved()))
             .toList();
     JsonOutput.print(
         status

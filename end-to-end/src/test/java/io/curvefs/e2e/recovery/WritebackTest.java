@@ -205,6 +205,58 @@ class WritebackTest {
     }
   }
 
+  @Test
+  @Covers("writeback restore")
+  void a_user_gets_the_previous_checkpoints_back_after_the_loss_of_a_host(@TempDir Path homes)
+      throws Exception {
+    cluster.run(List.of("fs", "set", FILE_SYSTEM, "--writeback-retention", "2h")).ok();
+    assertThat(cluster.run(List.of("fs", "info", FILE_SYSTEM, "--json")).ok().out())
+        .contains("\"writeback_retention_seconds\" : 7200");
+    Mount mount = mount();
+    Shell.run("chmod", "711", homes, cluster.directory()).ok();
+    Shell.run("chmod", "777", in(other)).ok();
+    try (OrdinaryUser writer = new OrdinaryUser(61001, 61001, homes.resolve("w"), cluster, mount);
+        OrdinaryUser owner = new OrdinaryUser(61001, 61001, homes.resolve("o"), cluster, other)) {
+      Path run = in(other);
+      owner
+          .sh("cd %s && mkdir step-1 && echo 1 > step-1/shard && echo 1 > ckpt".formatted(run))
+          .ok();
+      cluster.s3().kill();
+      try {
+        writer
+            .sh(
+                "cd %s && mkdir step-2 && echo 2 > step-2/shard && echo 2 > tmp && mv tmp ckpt"
+                    .formatted(in(mount)))
+            .ok();
+        owner.sh("rm -r %s/step-1".formatted(run)).ok();
+        assertThat(writeback(owner, "restore", run).ok().out())
+            .contains("2 files are not uploaded yet");
+        writer.changeMounts("umount " + mount.root());
+        InProcessCommand.curvefs("umount", "--no-wait", mount.root()).ok();
+      } finally {
+        cluster.startS3();
+      }
+      assertThat(writeback(owner, "wait", run).out()).contains("is lost");
+      assertThat(
+              cluster
+                  .run(List.of("trash", "empty", FILE_SYSTEM, "/" + run.getFileName()))
+                  .ok()
+                  .out())
+          .contains("deleted: 0 files", "kept: 2 files", "--force");
+
+      assertThat(writeback(owner, "restore", run.resolve("step-2")).ok().out())
+          .contains("nothing was restored", "'curvefs writeback restore " + run + "'");
+      assertThat(writeback(owner, "restore", run).ok().out())
+          .contains("restored " + run + "/step-1", "is now ckpt.lost", run + "/step-2/shard");
+      assertThat(owner.sh("cd %s && cat ckpt step-1/shard".formatted(run)).ok().out())
+          .isEqualTo("1\n1\n");
+      assertThat(writeback(owner, "restore", run, "--json").ok().out())
+          .contains("/ckpt.lost")
+          .doesNotContain("restored");
+      writeback(owner, "discard", run).ok();
+    }
+  }
+
   private static Shell.Result writeback(OrdinaryUser user, Object... arguments) {
     return user.run(
         Stream.concat(Stream.of("curvefs", "writeback"), Stream.of(arguments).map(String::valueOf))

@@ -32,6 +32,7 @@ import io.curvefs.client.tree.snapshot.SnapshotSearchJob;
 import io.curvefs.client.tree.trash.TrashListJob;
 import io.curvefs.client.tree.trash.TrashRestoreJob;
 import io.curvefs.client.tree.writeback.ChooseWritebackJob;
+import io.curvefs.client.tree.writeback.RestoreAfterLossJob;
 import io.curvefs.client.tree.writeback.UploadsJob;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
@@ -276,6 +277,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
           request.getFindUploads().getWait()
               ? job -> new UploadsJob(mount, job).await()
               : job -> new UploadsJob(mount, job).list(vfs.writebackMode());
+      case RESTORE_AFTER_LOSS -> job -> new RestoreAfterLossJob(mount, job).run();
       case DISCARD_UPLOADS -> job -> new UploadsJob(mount, job).discard();
       case KIND_NOT_SET -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     };

@@ -3,6 +3,7 @@ package io.curvefs.client.tree.trash;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.trash.TrashEntry;
+import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.trash.TrashRestorer;
 import io.curvefs.client.trash.TrashTotals;
 import io.curvefs.client.tree.TreeJob;
@@ -37,10 +38,9 @@ public record TrashRestoreJob(TreeServices mount, TrashSelection selection) impl
   @Override
   public void run(TreeJobContext job) throws IOException {
     TrashRestorer restorer =
-        new TrashRestorer(
+        restorer(
+            job,
             TrashListJob.finder(mount.namespace(), job, selection),
-            selection,
-            (directory, entries) -> link(job, directory, entries),
             (path, reason) ->
                 job.report(TreeProblem.newBuilder().setPath(path).setErrno(reason.code()).build()));
     restorer.run();
@@ -51,6 +51,13 @@ public record TrashRestoreJob(TreeServices mount, TrashSelection selection) impl
               job.count(LAST_REMOVAL, last.start().getEpochSecond());
               job.count(EARLIER, last.earlier());
             });
+  }
+
+  /** Returns a restorer with the permissions and quotas of a job's caller. */
+  public TrashRestorer restorer(
+      TreeJobContext job, TrashPathFinder finder, TrashRestorer.FailureListener onFailure) {
+    return new TrashRestorer(
+        finder, selection, (directory, entries) -> link(job, directory, entries), onFailure);
   }
 
   private void link(TreeJobContext job, InodeId directory, List<TrashEntry> entries)

@@ -76,6 +76,7 @@ record PendingUpload(
         .setCommittedLength(inode.getLength())
         .setCommittedBytes(inode.getAllocated())
         .addAllHosts(hosts)
+        .setRemoved(inode.hasTrashed())
         .setLost(isLost());
   }
 }

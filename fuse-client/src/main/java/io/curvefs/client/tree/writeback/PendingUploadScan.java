@@ -10,6 +10,8 @@ import io.curvefs.client.job.JournaledData;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.RpcFutures;
+import io.curvefs.client.trash.TrashPathFinder;
+import io.curvefs.client.trash.TrashScope;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
@@ -63,6 +65,13 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
     } else {
       files(ByteString.EMPTY, List.of(top));
     }
+  }
+
+  /** Returns a finder for what the caller has removed from the same tree. */
+  TrashPathFinder trash() throws IOException {
+    return new TrashPathFinder(
+        mount.namespace(),
+        new TrashScope(job.directory(), job.caller(), List.copyOf(covered), job::checkCancelled));
   }
 
   @Override

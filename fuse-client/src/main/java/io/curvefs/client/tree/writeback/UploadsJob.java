@@ -59,6 +59,7 @@ public final class UploadsJob {
               .build());
     }
     scan.run(upload -> send(describe(upload)));
+    new RemovedUploadScan(namespace.meta(), scan).run(upload -> send(describe(upload)));
   }
 
   /** Returns when the data that was pending is committed, or after reporting lost files. */
@@ -112,7 +113,9 @@ public final class UploadsJob {
 
   /** Ends the lost marks of the files that the caller may write, and reports all pending files. */
   public void discard() throws IOException {
-    new PendingUploadScan(mount, job).run(upload -> send(discard(upload)));
+    PendingUploadScan scan = new PendingUploadScan(mount, job);
+    scan.run(upload -> send(discard(upload)));
+    new RemovedUploadScan(mount.namespace().meta(), scan).run(upload -> send(discard(upload)));
   }
 
   private PendingFile.Builder discard(PendingUpload upload) throws IOException {

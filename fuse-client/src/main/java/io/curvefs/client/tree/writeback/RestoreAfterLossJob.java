@@ -1,0 +1,214 @@
+package io.curvefs.client.tree.writeback;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.trash.TrashEntry;
+import io.curvefs.client.trash.TrashPathFinder;
+import io.curvefs.client.trash.TrashRestorer;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.trash.TrashRestoreJob;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.RemovedEntry;
+import io.curvefs.proto.RemovedEntry.Outcome;
+import io.curvefs.proto.TrashSelection;
+import io.curvefs.proto.WritebackResult;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Restores what the caller has removed or replaced below a directory since the oldest lost data
+ * there was written. The trash keeps all of that, whereas earlier removals may be partly purged.
+ * Not thread-safe.
+ *
+ * <p>Invariants: nothing that is or contains a lost file is restored, and only such an entry is
+ * renamed to make room.
+ */
+public final class RestoreAfterLossJob {
+  private final TreeServices mount;
+  private final NamespaceClient namespace;
+  private final TreeJobContext job;
+  private final PendingUploadScan scan;
+
+  /** The lost files that have a name. */
+  private final List<PendingUpload> lostInTree = new ArrayList<>();
+
+  private final Set<Long> lostInodes = new HashSet<>();
+  private long sinceMillis = Long.MAX_VALUE;
+  private boolean hasRenamed;
+  private long failures;
+
+  /** Reads the job's input. */
+  public RestoreAfterLossJob(TreeServices mount, TreeJobContext job) throws IOException {
+    this.mount = mount;
+    this.namespace = mount.namespace();
+    this.job = job;
+    this.scan = new PendingUploadScan(mount, job);
+  }
+
+  /** Reports each removed entry that it considers, and then the pending files. */
+  public void run() throws IOException {
+    if (!namespace.freshAttributes(job.directory()).isDirectory()) {
+      throw new ErrorCodeException(
+          ErrorCode.ENOTDIR, "not a directory: name the directory that contains it");
+    }
+    List<PendingUpload> pending = new ArrayList<>();
+    scan.run(pending::add);
+    pending.stream().filter(PendingUpload::isLost).forEach(lostInTree::add);
+    List<PendingUpload> removed = new ArrayList<>();
+    new RemovedUploadScan(namespace.meta(), scan).run(removed::add);
+    lostInTree.forEach(this::addLost);
+    removed.forEach(this::addLost);
+    if (!lostInodes.isEmpty()) {
+      restoreAll();
+    }
+    if (hasRenamed) {
+      pending.clear();
+      scan.run(pending::add);
+    }
+    pending.addAll(removed);
+    String host = namespace.meta().pendingWrites().newMark().getHost();
+    for (PendingUpload upload : pending) {
+      job.sendResult(WritebackResult.newBuilder().setFile(upload.describe(host)).build());
+    }
+  }
+
+  private void addLost(PendingUpload upload) {
+    lostInodes.add(upload.inode().getId());
+    upload.lost().forEach(mark -> sinceMillis = Math.min(sinceMillis, mark.getAge().getTime()));
+  }
+
+  private void restoreAll() throws IOException {
+    TrashPathFinder finder = scan.trash();
+    // No time is selected, so a directory comes back whole even if its removal began earlier.
+    TrashRestorer restorer =
+        new TrashRestoreJob(mount, TrashSelection.getDefaultInstance())
+            .restorer(job, finder, this::reportFailure);
+    finder.visitBelow(
+        ByteString.EMPTY,
+        same -> {
+          for (TrashEntry entry : same) {
+            if (entry.deleted().toEpochMilli() >= sinceMillis) {
+              Set<Long> pending = new HashSet<>();
+              addPendingFiles(finder, entry, pending);
+              if (pending.stream().noneMatch(lostInodes::contains)) {
+                restore(restorer, entry, !pending.isEmpty());
+                return;
+              }
+              send(result(entry.path(), Outcome.LOST));
+            }
+          }
+        });
+  }
+
+  /** Adds the files with marks that a restore of the entry would bring back. */
+  private static void addPendingFiles(TrashPathFinder finder, TrashEntry entry, Set<Long> pending)
+      throws IOException {
+    if (entry.isDirectory()) {
+      finder.visitChildren(entry, same -> addPendingFiles(finder, same.get(0), pending));
+    } else if (entry.inode().getPendingCount() > 0) {
+      pending.add(entry.inode().getId());
+    }
+  }
+
+  private void restore(TrashRestorer restorer, TrashEntry entry, boolean isUploading)
+      throws IOException {
+    RemovedEntry.Builder result = result(entry.path(), Outcome.RESTORED).setUploading(isUploading);
+    InodeId holder = namespace.fetchChildOrNull(entry.parent(), nameOf(entry));
+    if (holder != null) {
+      if (!isLost(holder, result.getPath())) {
+        send(result.setOutcome(Outcome.NAME_IN_USE));
+        return;
+      }
+      try {
+        result.setLostName(renameAside(entry, holder));
+      } catch (ErrorCodeException e) {
+        reportFailure(entry.path(), e.errorCode());
+        return;
+      }
+    }
+    long before = failures;
+    restorer.restore(entry, entry.parent());
+    if (failures == before) {
+      send(result.setDirectory(entry.isDirectory()));
+    }
+  }
+
+  /** Whether an inode that was found at a path is, or still contains, a lost file. */
+  private boolean isLost(InodeId inode, ByteString path) throws ErrorCodeException {
+    if (lostInodes.contains(inode.value())) {
+      return true;
+    }
+    ByteString prefix = path.concat(ByteString.copyFromUtf8("/"));
+    for (PendingUpload lost : lostInTree) {
+      if (lost.path().startsWith(prefix)) {
+        InodeId found = resolve(inode, lost.path().substring(prefix.size()));
+        if (found != null && lostInodes.contains(found.value())) {
+          return true;
+        }
+      }
+    }
+    return false;
+  }
+
+  private @Nullable InodeId resolve(InodeId directory, ByteString path) throws ErrorCodeException {
+    InodeId at = directory;
+    for (ByteString name : FileNameCodec.names(path)) {
+      at = at == null ? null : namespace.fetchChildOrNull(at, name);
+    }
+    return at;
+  }
+
+  /** Renames the holder of an entry's name to NAME.lost or NAME.lost.N, and returns that name. */
+  private ByteString renameAside(TrashEntry entry, InodeId holder) throws ErrorCodeException {
+    InodeId parent = entry.parent();
+    if (!job.caller()
+        .mayUnlink(namespace.freshAttributes(parent), namespace.freshAttributes(holder).uid())) {
+      throw new ErrorCodeException(ErrorCode.EACCES);
+    }
+    ByteString name = nameOf(entry);
+    ByteString aside = name.concat(ByteString.copyFromUtf8(".lost"));
+    for (int number = 2; namespace.fetchChildOrNull(parent, aside) != null; number++) {
+      aside = name.concat(ByteString.copyFromUtf8(".lost." + number));
+    }
+    rename(parent, name, aside);
+    if (!holder.equals(namespace.fetchChildOrNull(parent, aside))) {
+      rename(parent, aside, name); // a save or another restore has just replaced the lost one
+      throw new ErrorCodeException(ErrorCode.EEXIST);
+    }
+    mount.invalidateKernelAttributes(holder);
+    hasRenamed = true;
+    return aside;
+  }
+
+  private void rename(InodeId parent, ByteString from, ByteString to) throws ErrorCodeException {
+    namespace.mutator().renameNoReplace(parent, from, parent, to);
+    mount.invalidateKernelEntry(parent, from);
+    mount.invalidateKernelEntry(parent, to);
+    mount.invalidateKernelAttributes(parent);
+  }
+
+  private static ByteString nameOf(TrashEntry entry) {
+    return entry.inode().getTrashed().getName();
+  }
+
+  private static RemovedEntry.Builder result(ByteString trashPath, Outcome outcome) {
+    return RemovedEntry.newBuilder().setPath(trashPath.substring(1)).setOutcome(outcome);
+  }
+
+  private void reportFailure(ByteString trashPath, ErrorCode reason) throws ErrorCodeException {
+    failures++;
+    send(result(trashPath, Outcome.FAILED).setErrno(reason.code()));
+  }
+
+  private void send(RemovedEntry.Builder entry) throws ErrorCodeException {
+    job.sendResult(WritebackResult.newBuilder().setRemoved(entry).build());
+  }
+}
