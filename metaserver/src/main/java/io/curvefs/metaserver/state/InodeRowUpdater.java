@@ -91,11 +91,6 @@ final class InodeRowUpdater {
    */
   void advanceDataVersion(Inode.Builder inode) {
     inode.setDataVersion(InodeVersionCalculator.next(inode.getDataVersion(), era));
-    markModified(inode);
-  }
-
-  /** Keeps the next import from replacing an imported file. */
-  static void markModified(Inode.Builder inode) {
     if (inode.getExtras().hasImported()) {
       inode.getExtrasBuilder().getImportedBuilder().setModified(true);
     }
