@@ -147,8 +147,16 @@ class InspectionCommandsTest {
   @Tag("long")
   void what_a_killed_mount_has_uploaded_from_its_journal_stays_until_it_is_mounted_again()
       throws IOException {
-    Mount mount = cluster.mount(fileSystem, "writeback", "writeback_deadline=3600");
-    killWhileWriting(mount, "open");
+    Mount mount = cluster.mount(fileSystem, "writeback", "upload_limit=4M");
+    Set<Path> before = Set.copyOf(cluster.objects());
+    Files.write(mount.path("file"), new byte[60 << 20]); // 15 blocks, committed together
+    Await.until(
+        "the first upload",
+        LONG,
+        () ->
+            cluster.objects().stream()
+                .anyMatch(each -> each.toString().endsWith("_4194304") && !before.contains(each)));
+    mount.kill();
     Await.until("the end of its session", LONG, () -> gc().get("session_objects").asInt() == 0);
 
     JsonNode kept = gc("--delete", "--force");
@@ -158,7 +166,7 @@ class InspectionCommandsTest {
 
     mount.mount();
     mount.unmount();
-    assertThat(gc().get("used_objects")).isEqualTo(kept.get("journal_objects"));
+    assertThat(gc().get("used_objects").asInt()).isEqualTo(15);
     Await.until(
         "the end of its claims",
         LONG,

@@ -203,4 +203,20 @@ class WritebackMarksTest extends WritebackFixture {
     assertIsLost(file);
     assertThat(read(other, intact)).isEqualTo(CONTENT);
   }
+
+  @Test
+  void a_replaced_file_is_still_uploaded_after_a_crash() throws Exception {
+    shut();
+    InodeId replaced = write("file", random(2, 100_000));
+    write("temporary", random(3, 100_000));
+    rename("temporary", "file");
+    mount.meta.opens().reportNow();
+
+    crash(true);
+    awaitThat("both uploads to fail", () -> staged().failures() >= 2);
+    assertThat(staged().files()).isEqualTo(2);
+    assertThat(marks(replaced)).hasSize(1);
+    awaitUploaded();
+    assertThat(mount.requests("COMMIT")).isEqualTo(2);
+  }
 }
