@@ -20,9 +20,11 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
+import io.curvefs.objectstore.ForwardingObjectStore;
 import io.curvefs.objectstore.JournalClaimMarker;
 import io.curvefs.objectstore.JournalClaimingObjectStore;
 import io.curvefs.objectstore.ObjectKeys;
+import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Extent;
@@ -38,6 +40,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
@@ -45,6 +48,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
+import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import tools.jackson.databind.JsonNode;
@@ -296,22 +300,36 @@ class LeakedObjectSweepTest extends InspectionFixture {
     assertThat(stored()).containsExactlyInAnyOrderElementsOf(needed);
   }
 
-  private LocalMount withJournal(LossySegments segments, AtomicBoolean isDrained)
+  private LocalMount withJournal(
+      LossySegments segments, AtomicBoolean isDrained, UnaryOperator<ObjectStore> faults)
       throws IOException {
     return new LocalMount(
         cluster,
         fileSystem,
         MetaOptions.DEFAULTS,
         32 << 20,
-        bucket -> new JournalClaimingObjectStore(bucket, uuid, "/var/journal", isDrained::get),
+        bucket ->
+            faults.apply(
+                new JournalClaimingObjectStore(bucket, uuid, "/var/journal", isDrained::get)),
         segments,
         DAY);
+  }
+
+  private static ObjectStore losingReplies(ObjectStore bucket) {
+    return new ForwardingObjectStore(bucket) {
+      @Override
+      public CompletableFuture<Void> put(String key, List<ByteBuffer> body) {
+        return super.put(key, body)
+            .thenCompose(done -> CompletableFuture.failedFuture(new IOException("no reply")));
+      }
+    };
   }
 
   /** Leaves a block that is acknowledged and uploaded, and not committed. */
   private LossySegments crashWithJournal(byte[] content) throws IOException {
     LossySegments segments = new LossySegments();
-    LocalMount staging = withJournal(segments, new AtomicBoolean());
+    LocalMount staging =
+        withJournal(segments, new AtomicBoolean(), LeakedObjectSweepTest::losingReplies);
     SessionId session = staging.meta.session();
     long handle = staging.vfs.handles().createOpen(CALLER, root, name("staged"), 0644).handle();
     staging.vfs.writes().writeFully(handle, 0, ByteBuffer.wrap(content));
@@ -335,7 +353,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
     assertThat(curvefs("gc", fileSystem).out()).contains(":/var/journal: mount there again");
 
     AtomicBoolean isDrained = new AtomicBoolean();
-    try (LocalMount back = withJournal(left, isDrained)) {
+    try (LocalMount back = withJournal(left, isDrained, UnaryOperator.identity())) {
       isDrained.set(back.data.backlog().awaitUploaded(Duration.ofMinutes(1)));
     }
     assertThat(read(vfs.paths().child(root, name("staged")))).isEqualTo(content);

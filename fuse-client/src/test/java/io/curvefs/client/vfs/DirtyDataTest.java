@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.session.HeldFileLocks;
+import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -175,10 +176,13 @@ class DirtyDataTest extends WritebackFixture {
     objects.failOften(Operation.PUT, 1, ObjectStoreException.Kind.FULL);
     byte[] content = random(2, 5 * MIB);
     InodeId kept = write("tmp", content);
-    assertFailsWith(ErrorCode.ENOSPC, this::rename);
+    assertFailsWith(ErrorCode.ENOSPC, () -> mount.vfs.trees().drain(kept));
     write("unwanted", random(3, 900));
     mount.vfs.entries().unlink(mount.vfs.root(), name("unwanted"));
     mount.vfs.entries().unlink(mount.vfs.root(), name("old"));
+    mount.meta.opens().reportNow();
+    TrashClient trash = new TrashClient(mount.meta);
+    trash.empty(trash.named(mount.vfs.root(), name("unwanted")));
     awaitThat("the removed file leaves the journal", () -> staged().files() == 1);
     assertThat(Arrays.mismatch(read(mount, kept), content)).isEqualTo(-1);
 
@@ -316,15 +320,15 @@ class DirtyDataTest extends WritebackFixture {
   }
 
   @Test
-  void a_rename_fails_when_the_journal_cannot_be_uploaded() throws Exception {
+  void a_rename_succeeds_although_the_journal_cannot_be_uploaded() throws Exception {
     create();
     byte[] content = random(8, 1000);
     shut();
     write(content, 0, content.length);
     mount.vfs.writes().flush(handle);
-    assertThatThrownBy(this::rename).hasMessageContaining("cannot be flushed yet");
-    awaitUploaded();
     rename();
+    assertThat(lengthElsewhere(file)).isEqualTo(content.length);
+    awaitUploaded();
     assertClosesWith(content);
   }
 
