@@ -6,6 +6,8 @@ import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.object.BlockSinkProvider;
 import io.curvefs.client.file.object.BucketBlockLoader;
 import io.curvefs.client.file.object.ObjectFileIoProvider;
+import io.curvefs.client.file.writeback.Writeback;
+import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.KernelCacheTracker;
@@ -13,17 +15,23 @@ import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
 import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.ForwardingObjectStore;
+import io.curvefs.objectstore.JournalClaimingObjectStore;
+import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.List;
 import java.util.SplittableRandom;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A mount's real code for file data, without a kernel, block caches, read-ahead or write-back. File
- * locks and directory quotas have threads of their own, so they must not be used through it.
+ * A mount's real code for file data, without a kernel, block caches or read-ahead. File locks and
+ * directory quotas have threads of their own, so they must not be used through it.
  */
 public final class DataMount {
   public static final CallerIdentity CALLER = new CallerIdentity(1000, 1000);
@@ -34,23 +42,70 @@ public final class DataMount {
   private static final Duration STALL_TIMEOUT = Duration.ofSeconds(130);
   private static final Duration COMMIT_AGE = Duration.ofSeconds(30);
 
-  private final Vfs vfs;
+  private static final Duration UPLOAD_DEADLINE = Duration.ofSeconds(30);
 
+  private final Vfs vfs;
+  private final @Nullable JournalDisk disk;
+
+  /** Creates a data path without write-back. */
   public DataMount(SimulatedMount mount) {
+    this(mount, mount.store(), null, null);
+  }
+
+  /** Creates a data path with write-back, which also uploads what earlier mounts have left. */
+  public static DataMount withJournal(SimulatedMount mount, JournalDisk disk) throws IOException {
+    String uuid = mount.meta().fileSystem().getUuid();
+    Journal journal = disk.open(mount.process(), UUID.fromString(uuid));
+    ObjectStore slow =
+        new ForwardingObjectStore(mount.store()) {
+          @Override
+          public CompletableFuture<Void> put(String key, List<ByteBuffer> body) {
+            CompletableFuture<Void> done = new CompletableFuture<>();
+            Runnable send =
+                () ->
+                    store
+                        .put(key, body)
+                        .whenComplete(
+                            (ignored, failure) -> {
+                              if (failure == null) {
+                                done.complete(null);
+                              } else {
+                                done.completeExceptionally(failure);
+                              }
+                            });
+            mount.process().after(disk.uploadDelay()).execute(send);
+            return done;
+          }
+        };
+    return new DataMount(
+        mount,
+        new JournalClaimingObjectStore(slow, uuid, journal.name(), () -> false),
+        disk,
+        journal);
+  }
+
+  private DataMount(
+      SimulatedMount mount,
+      ObjectStore store,
+      @Nullable JournalDisk disk,
+      @Nullable Journal journal) {
+    this.disk = disk;
     SimulatedProcess process = mount.process();
-    BucketBlockLoader loader = new BucketBlockLoader(mount.namespace(), mount.store(), process);
+    BucketBlockLoader loader = new BucketBlockLoader(mount.namespace(), store, process);
     KernelCacheTracker kernelCache = new KernelCacheTracker(10_000);
     ObjectFileIoProvider data =
         new ObjectFileIoProvider(
             mount.namespace(),
             loader,
-            new UncachedBlockReader(loader),
+            new UncachedBlockReader(journal == null ? loader : Writeback.source(journal, loader)),
             new DirtyMemoryLimiter(
                 new PagePool(BUFFER_BYTES), BUFFER_BYTES, STALL_TIMEOUT, process::nanoTime),
             process,
             COMMIT_AGE,
             kernelCache,
-            BlockSinkProvider.BUCKET);
+            journal == null
+                ? BlockSinkProvider.BUCKET
+                : Writeback.over(journal, UPLOAD_DEADLINE, BUFFER_BYTES / 2));
     vfs =
         new Vfs(
             mount.namespace(),
@@ -62,6 +117,11 @@ public final class DataMount {
 
   public Vfs vfs() {
     return vfs;
+  }
+
+  /** Returns the disk of the journal, or null without write-back. */
+  public @Nullable JournalDisk disk() {
+    return disk;
   }
 
   /** Returns bytes that depend only on the seed. */

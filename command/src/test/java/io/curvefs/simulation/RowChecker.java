@@ -1,5 +1,7 @@
 package io.curvefs.simulation;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.testing.Invariants;
@@ -25,6 +27,7 @@ final class RowChecker {
   /** Every removed inode is deleted after the hosts have unmounted. */
   void checkReclaimed() throws Exception {
     int fileSystem = scenario.fileSystem().getId();
+    assertThat(isEmpty(RowKeys.pendingWrites(fileSystem))).as("no file is pending").isTrue();
     scenario.await("the trash expires", () -> isEmpty(RowKeys.trashedTimes(fileSystem)));
     scenario.await("all orphans are deleted", () -> isEmpty(RowKeys.orphans()));
     checkConsistent();

@@ -61,6 +61,7 @@ public final class Scenario {
   private final List<SimulatedHost> hosts = new ArrayList<>();
   private final List<Workload> workloads = new ArrayList<>();
   private final Map<MetaClient, DataMount> dataMounts = new HashMap<>();
+  private final Journals journals;
   private SimulatedMount observer;
   private FileSystem fileSystem = FileSystem.getDefaultInstance();
   private Phase phase = Phase.SET_UP;
@@ -84,6 +85,7 @@ public final class Scenario {
         new SimulatedCluster(
             simulation, new SimulatedNetwork(simulation), new SimulatedBucket(simulation), config);
     admin = new AdminClient(cluster, driver);
+    journals = new Journals(this);
   }
 
   public Simulation simulation() {
@@ -111,6 +113,15 @@ public final class Scenario {
   /** Returns the data path of a mount, which all workloads share. */
   public DataMount dataMount(SimulatedMount mount) {
     return dataMounts.computeIfAbsent(mount.meta(), meta -> new DataMount(mount));
+  }
+
+  /** Gives a new mount a data path with write-back. */
+  void openJournal(SimulatedMount mount, JournalDisk disk) throws IOException {
+    dataMounts.put(mount.meta(), DataMount.withJournal(mount, disk));
+  }
+
+  public Journals journals() {
+    return journals;
   }
 
   public List<SimulatedHost> hosts() {
@@ -172,10 +183,14 @@ public final class Scenario {
     runFaults();
 
     enter(Phase.RECOVERY);
+    if (!workloads.stream().allMatch(Workload::toleratesLostData) || simulation.chance(0.2)) {
+      journals.returnLostDisks();
+    }
     driver.pause(RECOVERY_TIME);
     await("all servers are ready", cluster::isReady);
     enter(Phase.HEALTHY);
     await("all actors finish", () -> hosts.stream().allMatch(SimulatedHost::hasFinished));
+    journals.awaitDrained();
     for (Workload workload : workloads) {
       workload.check();
     }
@@ -186,6 +201,7 @@ public final class Scenario {
       workload.cleanUp();
     }
     hosts.forEach(SimulatedHost::unmount);
+    journals.stop();
     await("all hosts unmount", () -> hosts.stream().noneMatch(host -> host.process().isAlive()));
     for (Workload workload : workloads) {
       workload.checkReclaimed();
@@ -229,6 +245,7 @@ public final class Scenario {
       cluster.network().setDistance("host1", Duration.ofMillis(200));
     }
     hosts.forEach(Machine::start);
+    driver.spawn(journals::injectFaults);
     new FaultInjector(cluster, hosts, admin)
         .run(simulation.between(Duration.ofSeconds(12), Duration.ofSeconds(60)));
   }

@@ -1,8 +1,8 @@
 package io.curvefs.simulation;
 
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.error.ErrorCodeException;
 import io.curvefs.runtime.simulation.SimulatedProcess;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -18,6 +18,7 @@ public final class SimulatedHost extends Machine {
   private final MetaOptions options;
   private final Duration thinkTimeMax;
   private @Nullable SimulatedMount mount;
+  private @Nullable JournalDisk disk;
   private int runningActors;
 
   SimulatedHost(Scenario scenario, String name, List<Workload> workloads) {
@@ -28,6 +29,17 @@ public final class SimulatedHost extends Machine {
         SimulatedMount.options(
             simulation.chance(0.8), Duration.ofSeconds(simulation.chance(0.5) ? 15 : 60));
     thinkTimeMax = simulation.between(Duration.ofSeconds(1), Duration.ofSeconds(8));
+    disk = scenario.journals().diskForNewHost();
+  }
+
+  /** Returns the disk of the journal, or null without write-back. */
+  @Nullable JournalDisk disk() {
+    return disk;
+  }
+
+  /** Sets the disk that the next process uses. */
+  void setDisk(JournalDisk replacement) {
+    disk = replacement;
   }
 
   /** Returns the mount, unless the host is down or still connecting. */
@@ -36,12 +48,17 @@ public final class SimulatedHost extends Machine {
   }
 
   @Override
-  protected void boot(SimulatedProcess started) throws ErrorCodeException {
+  protected void boot(SimulatedProcess started) throws IOException {
     started.onKill(() -> mount = null);
     boolean mustSucceed = scenario.isHealthy();
     try {
-      mount = SimulatedMount.connect(scenario.cluster(), Scenario.FILE_SYSTEM, started, options);
-    } catch (ErrorCodeException e) {
+      SimulatedMount connected =
+          SimulatedMount.connect(scenario.cluster(), Scenario.FILE_SYSTEM, started, options);
+      if (disk != null) {
+        scenario.openJournal(connected, disk);
+      }
+      mount = connected;
+    } catch (IOException e) {
       if (mustSucceed) {
         throw e;
       }

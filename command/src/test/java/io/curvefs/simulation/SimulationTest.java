@@ -24,7 +24,11 @@ class SimulationTest {
           "lifecycle.restore",
           "lookups.leased",
           "locks.delegated",
-          "settings.confirmed");
+          "settings.confirmed",
+          "checkpoints.read-pending",
+          "checkpoints.rotated-early",
+          "journal.recovered",
+          "journal.host-lost");
 
   @Test
   void one_seed_causes_no_violation() throws IOException {

@@ -22,6 +22,11 @@ public interface Workload {
     void step() throws Exception;
   }
 
+  /** Whether the model allows a write-back journal to be lost for good. */
+  default boolean toleratesLostData() {
+    return true;
+  }
+
   /** Prepares the file system through {@link Scenario#observer}, before any fault. */
   default void setUp() throws Exception {}
 

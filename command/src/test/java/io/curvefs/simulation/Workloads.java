@@ -1,5 +1,7 @@
 package io.curvefs.simulation;
 
+import io.curvefs.runtime.simulation.Simulation;
+import io.curvefs.simulation.checkpoints.CheckpointWorkload;
 import io.curvefs.simulation.data.DataWorkload;
 import io.curvefs.simulation.namespace.AttributeWorkload;
 import io.curvefs.simulation.namespace.ChurnWorkload;
@@ -19,10 +21,14 @@ final class Workloads {
   /** A comma-separated list of names, which replaces the seed's choice. */
   static final String PROPERTY = "curvefs.simulation.workloads";
 
+  /** The workload that gives hosts write-back journals. */
+  private static final String CHECKPOINTS = "checkpoints";
+
   private static final SortedMap<String, Function<Scenario, Workload>> ALL = new TreeMap<>();
 
   static {
     ALL.put("attributes", AttributeWorkload::new);
+    ALL.put(CHECKPOINTS, CheckpointWorkload::new);
     ALL.put("churn", ChurnWorkload::new);
     ALL.put("lifecycle", LifecycleWorkload::new);
     ALL.put("locks", LockWorkload::new);
@@ -37,15 +43,20 @@ final class Workloads {
   private Workloads() {}
 
   static List<Workload> choose(Scenario scenario) {
+    Simulation simulation = scenario.simulation();
     String listed = System.getProperty(PROPERTY, "");
     List<String> names = new ArrayList<>(listed.isEmpty() ? List.of() : List.of(listed.split(",")));
     while (names.isEmpty()) {
-      ALL.keySet().stream().filter(name -> scenario.simulation().chance(0.3)).forEach(names::add);
+      for (String name : ALL.keySet()) {
+        if (name.equals(CHECKPOINTS) ? Journals.areUsedBy(simulation) : simulation.chance(0.3)) {
+          names.add(name);
+        }
+      }
     }
     if (!ALL.keySet().containsAll(names)) {
       throw new IllegalArgumentException(PROPERTY + " must list some of " + ALL.keySet());
     }
-    scenario.simulation().trace(() -> "workloads " + names);
+    simulation.trace(() -> "workloads " + names);
     return names.stream().map(name -> ALL.get(name).apply(scenario)).toList();
   }
 }

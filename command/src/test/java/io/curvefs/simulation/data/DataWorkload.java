@@ -50,6 +50,11 @@ public final class DataWorkload implements Workload {
   }
 
   @Override
+  public boolean toleratesLostData() {
+    return false;
+  }
+
+  @Override
   public void setUp() throws ErrorCodeException {
     directories.setUp();
     if (simulation.chance(0.4)) {

@@ -5,6 +5,7 @@ import io.curvefs.cli.inspect.FileSystemMetadataClient;
 import io.curvefs.cli.inspect.UncachedMetadataReader;
 import io.curvefs.client.inspect.MetadataConnection;
 import io.curvefs.client.inspect.TaskProgressListener;
+import io.curvefs.objectstore.JournalClaimMarker;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.ListFsRequest;
@@ -24,7 +25,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Collectors;
 
 /**
  * Runs {@code curvefs gc --delete}. All objects appear older than its minimum age, so that only its
@@ -90,11 +93,20 @@ final class Sweeper {
     new LeakedObjectSweep(
             new UncachedMetadataReader(new Client(mount, MetadataConnection.of(mount.meta()))),
             scenario.bucket().openBackdated(mount.process(), this::isOld, AGE.multipliedBy(2)),
-            new LeakedObjectSweep.SweepOptions(AGE, true, Set.of()),
+            new LeakedObjectSweep.SweepOptions(
+                AGE, true, haveWritersEnded ? claimingJournals() : Set.of()),
             key -> scenario.simulation().count("data.leaked-object-deleted"),
             TaskProgressListener.NONE)
         .run(Instant.ofEpochSecond(mount.process().now().getSeconds()));
     scenario.simulation().count("data.sweep");
+  }
+
+  /** A journal that crashed or was lost has not deleted its claims. */
+  private Set<String> claimingJournals() throws IOException {
+    return JournalClaimMarker.all(scenario.observer().store(), scenario.fileSystem().getUuid())
+        .stream()
+        .map(JournalClaimMarker::journal)
+        .collect(Collectors.toCollection(TreeSet::new));
   }
 
   private record Client(SimulatedMount mount, MetadataConnection connection)

@@ -6,12 +6,15 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.simulation.DataMount;
+import io.curvefs.simulation.JournalDisk;
+import io.curvefs.simulation.Journals;
 import io.curvefs.simulation.Machine;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedCluster;
 import io.curvefs.simulation.SimulatedMount;
 import java.io.IOException;
 import java.time.Duration;
+import org.jspecify.annotations.Nullable;
 
 /** A host whose job keeps replacing its checkpoint. It mounts again after any error. */
 final class CheckpointJob extends Machine {
@@ -19,11 +22,16 @@ final class CheckpointJob extends Machine {
   private static final Duration RESTART_DELAY = Duration.ofSeconds(5);
 
   private final SimulatedCluster cluster;
+  private final @Nullable JournalDisk disk;
   private int replacements;
 
   CheckpointJob(SimulatedCluster cluster, String name) {
     super(cluster.simulation(), name);
     this.cluster = cluster;
+    disk =
+        Journals.areUsedBy(cluster.simulation())
+            ? new JournalDisk(cluster.simulation(), name)
+            : null;
   }
 
   /** Returns how often the job has written a checkpoint and removed all other files. */
@@ -37,7 +45,7 @@ final class CheckpointJob extends Machine {
       SimulatedMount mount =
           SimulatedMount.connect(
               cluster, Scenario.FILE_SYSTEM, process, SimulatedMount.options(true, OPERATION_MAX));
-      DataMount data = new DataMount(mount);
+      DataMount data = disk == null ? new DataMount(mount) : DataMount.withJournal(mount, disk);
       while (true) {
         replace(mount.namespace().mutator(), data, process.random().nextLong(Long.MAX_VALUE));
         replacements++;

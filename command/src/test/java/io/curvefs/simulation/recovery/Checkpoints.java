@@ -84,19 +84,26 @@ record Checkpoints(String subject, FileSystem fileSystem, RowView rootGroup) {
         .toList();
   }
 
-  /** Compares the content of each checkpoint. */
+  /** Compares the content of each checkpoint, or the length if it was not uploaded yet. */
   void verify(SimulatedBucket bucket) {
     for (DirectoryEntry entry : entries()) {
       String name = entry.getName().toStringUtf8();
       if (name.startsWith(PREFIX)) {
         InodeId inode = new InodeId(entry.getDentry().getChild());
         StoredFile file = StoredFile.find(rootGroup, fileSystem, inode).orElseThrow();
+        byte[] content = content(Long.parseLong(name.substring(PREFIX.length())));
+        if (file.inode().getPendingCount() > 0) {
+          assertThat(file.inode().getPending(0).getLength())
+              .as("the pending length of %s in %s", name, subject)
+              .isEqualTo(content.length);
+          continue;
+        }
         assertThat(file.missingObjects(bucket))
             .as("the missing objects of %s in %s", name, subject)
             .isEmpty();
         assertThat(file.read(bucket, 0, (int) file.length()))
             .as("%s in %s", name, subject)
-            .isEqualTo(content(Long.parseLong(name.substring(PREFIX.length()))));
+            .isEqualTo(content);
       }
     }
   }

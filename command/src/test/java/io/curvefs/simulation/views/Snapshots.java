@@ -32,7 +32,7 @@ import org.jspecify.annotations.Nullable;
  * Creates and deletes snapshots with the mount's jobs. Checks that a snapshot shows a state that
  * existed during its creation, and keeps showing it for as long as it has its name.
  */
-final class Snapshots {
+public final class Snapshots {
   static final String TREE = "tree";
 
   private static final int KEPT_MAX = 3;
@@ -54,7 +54,7 @@ final class Snapshots {
   }
 
   /** Runs a job on the calling thread alone, because its workers are not the scheduler's. */
-  static void run(InodeId directory, TreeJob job) throws TreeJobException {
+  public static void run(InodeId directory, TreeJob job) throws TreeJobException {
     try {
       new TreeJobContext(JobCaller.ROOT, directory, 1).run(job);
     } catch (TreeJobException e) {
@@ -108,6 +108,7 @@ final class Snapshots {
         (name, top) -> {
           String subject = "snapshot " + name + " of " + place;
           SortedMap<String, String> tree = stored.read(subject, top);
+          assertThat(tree).as(subject).doesNotContainValue(TreeHistory.PENDING);
           if (firstSeen.putIfAbsent(name, tree) == null) {
             history.requireExisted(
                 subject,

@@ -141,6 +141,9 @@ final class StoredTree {
 
   private String content(String subject, InodeId id) {
     StoredFile file = StoredFile.find(rowsOf(id).view(), fileSystem, id).orElseThrow();
+    if (file.inode().getPendingCount() > 0) {
+      return TreeHistory.PENDING;
+    }
     assertThat(file.missingObjects(bucket)).as("the missing objects of %s", subject).isEmpty();
     return new String(file.read(bucket, 0, (int) file.length()), StandardCharsets.US_ASCII);
   }

@@ -16,6 +16,9 @@ import java.util.TreeMap;
 final class TreeHistory {
   static final String DIRECTORY = "directory";
 
+  /** Stands for any content of a file whose data is still in a write-back journal. */
+  static final String PENDING = "pending";
+
   private static final long NEVER = Long.MAX_VALUE;
 
   private final List<Lane> lanes = new ArrayList<>();
@@ -30,6 +33,12 @@ final class TreeHistory {
     Version(SortedMap<String, String> entries, long started) {
       this.entries = entries;
       this.started = started;
+    }
+
+    boolean matches(SortedMap<String, String> seen) {
+      SortedMap<String, String> known = new TreeMap<>(seen);
+      known.replaceAll((path, content) -> content.equals(PENDING) ? entries.get(path) : content);
+      return known.equals(entries);
     }
   }
 
@@ -73,7 +82,7 @@ final class TreeHistory {
     private List<Period> periodsOf(SortedMap<String, String> own) {
       List<Period> periods = new ArrayList<>();
       for (int i = 0; i < versions.size(); i++) {
-        if (versions.get(i).entries.equals(own)) {
+        if (versions.get(i).matches(own)) {
           long end = i + 1 < versions.size() ? versions.get(i + 1).acknowledged : NEVER;
           periods.add(new Period(versions.get(i).started, end));
         }

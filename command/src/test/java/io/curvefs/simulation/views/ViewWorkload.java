@@ -42,6 +42,11 @@ public final class ViewWorkload implements Workload {
   }
 
   @Override
+  public boolean toleratesLostData() {
+    return false;
+  }
+
+  @Override
   public void setUp() throws ErrorCodeException {
     InodeId home = scenario.createDirectory(HOME);
     tree = TreeWriter.create(scenario.observer(), home, Snapshots.TREE, FileType.DIRECTORY);

@@ -658,8 +658,8 @@ class ArchitectureTest {
               resideInAnyPackage(
                       "io.curvefs.metaserver..",
                       "io.curvefs.client.meta..",
-                      "io.curvefs.client.file.writeback.journal")
-                  .or(nameMatching(".*[.](LeaderClient|JournalUploadQueue|Writeback)([$].*)?"))
+                      "io.curvefs.client.file.writeback..")
+                  .or(nameMatching(".*[.]LeaderClient([$].*)?"))
                   .and(not(SYSTEM_ADAPTERS)))
           .should(new BypassTheScheduler());
 

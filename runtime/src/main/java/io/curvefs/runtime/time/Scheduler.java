@@ -81,6 +81,12 @@ public interface Scheduler extends HostClock {
    */
   void waitOn(Object monitor, long nanos) throws InterruptedException;
 
+  /**
+   * Like {@link Object#notifyAll}, which a simulation cannot see. Use it for threads that call
+   * {@link #waitOn} with {@link Long#MAX_VALUE}, because the simulation rarely wakes those.
+   */
+  void signalAll(Object monitor);
+
   /** Pauses the calling thread. An interrupt ends the pause early and stays set. */
   void pause(Duration duration);
 }

@@ -144,6 +144,11 @@ final class SystemScheduler implements Scheduler {
   }
 
   @Override
+  public void signalAll(Object monitor) {
+    monitor.notifyAll();
+  }
+
+  @Override
   public void pause(Duration duration) {
     long end = System.nanoTime() + duration.toNanos();
     for (long left = duration.toNanos();

@@ -6,7 +6,9 @@ import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
@@ -24,6 +26,7 @@ public final class SimulatedProcess implements Scheduler {
   /** Longer delays are shortened to this, so that sums of times cannot overflow. */
   private static final long DELAY_NANOS_MAX = 1L << 58;
 
+  private static final long IDLE_POLL_NANOS = TimeUnit.SECONDS.toNanos(2);
   private static final int CORES = 4;
 
   private final Simulation simulation;
@@ -35,6 +38,7 @@ public final class SimulatedProcess implements Scheduler {
   private final long nanoOrigin;
   private final List<Event> deferred = new ArrayList<>();
   private final List<Runnable> killListeners = new ArrayList<>();
+  private final Map<Task, Object> monitorWaiters = new LinkedHashMap<>();
 
   private Duration wallClockOffset = Duration.ZERO;
   private boolean isAlive = true;
@@ -246,19 +250,39 @@ public final class SimulatedProcess implements Scheduler {
     return future.join();
   }
 
-  /** Notifications are invisible to the simulation, so each wait ends after a short random time. */
+  /**
+   * Calls of {@link Object#notifyAll} are invisible to the simulation, so each wait ends after a
+   * random time. That time is short, except for threads that wait for work without a limit.
+   */
   @Override
   public void waitOn(Object monitor, long nanos) throws InterruptedException {
-    Carrier carrier = loop.currentTask().carrier;
-    long poll = simulation.between(Duration.ofMillis(1), Duration.ofMillis(200)).toNanos();
+    Task task = loop.currentTask();
+    Carrier carrier = task.carrier;
+    long poll =
+        nanos == Long.MAX_VALUE
+            ? IDLE_POLL_NANOS
+            : simulation.between(Duration.ofMillis(1), Duration.ofMillis(200)).toNanos();
+    monitorWaiters.put(task, monitor);
     carrier.releaseWhileWaiting(monitor);
     try {
-      waitUntil(() -> false, Math.min(nanos, poll), true);
+      waitUntil(() -> !monitorWaiters.containsKey(task), Math.min(nanos, poll), true);
     } finally {
+      monitorWaiters.remove(task);
       carrier.releaseWhileWaiting(null);
     }
     if (Thread.interrupted()) {
       throw new InterruptedException();
+    }
+  }
+
+  @Override
+  @SuppressWarnings("ReferenceEquality") // monitors have identity
+  public void signalAll(Object monitor) {
+    for (Task task : List.copyOf(monitorWaiters.keySet())) {
+      if (monitorWaiters.get(task) == monitor) {
+        monitorWaiters.remove(task);
+        task.wake();
+      }
     }
   }
 

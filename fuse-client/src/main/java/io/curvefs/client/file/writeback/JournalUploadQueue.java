@@ -256,7 +256,7 @@ final class JournalUploadQueue implements AutoCloseable {
 
   private synchronized void add(UploadTask item) {
     waiting.add(awaited.containsKey(item.owner) ? item.asFirst() : item);
-    notifyAll();
+    scheduler.signalAll(this);
   }
 
   private void run() {
@@ -374,7 +374,7 @@ final class JournalUploadQueue implements AutoCloseable {
 
   private synchronized void releaseBudget(UploadTask item) {
     bytesInFlight -= charge(item);
-    notifyAll();
+    scheduler.signalAll(this);
   }
 
   /**
@@ -383,7 +383,7 @@ final class JournalUploadQueue implements AutoCloseable {
    */
   private synchronized void untrack(PendingBlock block) {
     notUploaded.remove(block.position().sequence(), block);
-    notifyAll();
+    scheduler.signalAll(this);
   }
 
   /**
@@ -486,7 +486,7 @@ final class JournalUploadQueue implements AutoCloseable {
       if (commitFailures.remove(inode) != null) {
         log.info("write-back: the data written to inode {} is now committed or discarded", inode);
       }
-      notifyAll();
+      scheduler.signalAll(this);
     }
   }
 
@@ -586,7 +586,7 @@ final class JournalUploadQueue implements AutoCloseable {
   public void close() {
     synchronized (this) {
       closed = true;
-      notifyAll();
+      scheduler.signalAll(this);
     }
     try {
       thread.join(Duration.ofSeconds(10));

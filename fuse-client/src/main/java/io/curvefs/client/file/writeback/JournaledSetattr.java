@@ -17,7 +17,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -80,7 +79,7 @@ final class JournaledSetattr {
     CompletableFuture<Void> safe = state.setJournaledMtime(explicitMtime);
     try {
       if (safe != null) {
-        safe.get(store.buffer().stallTimeout().toNanos(), TimeUnit.NANOSECONDS);
+        store.scheduler().await(safe, store.buffer().stallTimeout());
         return;
       }
     } catch (InterruptedException e) {

@@ -199,7 +199,7 @@ final class JournalAppender {
     synchronized (state) {
       queue.add(entry);
       count(entry, 1);
-      state.notifyAll();
+      scheduler.signalAll(state);
     }
   }
 
@@ -454,7 +454,7 @@ final class JournalAppender {
   boolean shutDown() throws InterruptedException {
     synchronized (state) {
       closed = true;
-      state.notifyAll();
+      scheduler.signalAll(state);
     }
     return thread.join(CLOSE_TIMEOUT);
   }

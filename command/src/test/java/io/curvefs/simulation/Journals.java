@@ -1,0 +1,137 @@
+package io.curvefs.simulation;
+
+import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.runtime.simulation.Simulation;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The write-back journals of a scenario's hosts, and their faults. A host that is lost is replaced
+ * by one with a new disk. Its old disk may return in another machine, which only uploads.
+ */
+public final class Journals {
+  private final Scenario scenario;
+  private final Simulation simulation;
+  private final List<JournalDisk> disks = new ArrayList<>();
+  private final List<JournalDisk> lost = new ArrayList<>();
+  private final List<Machine> returned = new ArrayList<>();
+  private boolean isEnabled;
+
+  Journals(Scenario scenario) {
+    this.scenario = scenario;
+    simulation = scenario.simulation();
+  }
+
+  /** Whether a seed has journals: the first one does, and every third from there. */
+  public static boolean areUsedBy(Simulation simulation) {
+    return Math.floorMod(simulation.seed(), 3) == 1;
+  }
+
+  /** Gives the first host and most others a journal. Call it during the set-up. */
+  public void enable() {
+    isEnabled = true;
+  }
+
+  /** Returns the disk for a new host, or null if it has no journal. */
+  @Nullable JournalDisk diskForNewHost() {
+    return isEnabled && (disks.isEmpty() || simulation.chance(0.7)) ? newDisk() : null;
+  }
+
+  private JournalDisk newDisk() {
+    JournalDisk disk = new JournalDisk(simulation, "disk" + (disks.size() + 1));
+    disks.add(disk);
+    return disk;
+  }
+
+  /** Whether a disk's host was lost, and the disk has not returned. */
+  public boolean isLost(@Nullable JournalDisk disk) {
+    return lost.contains(disk);
+  }
+
+  public boolean hasLost() {
+    return !lost.isEmpty();
+  }
+
+  /** Runs in the driver until the faults end. */
+  void injectFaults() {
+    JournalDisk.Fault[] faults = JournalDisk.Fault.values();
+    while (isEnabled && scenario.hasFaults()) {
+      JournalDisk disk = disks.get(simulation.random().nextInt(disks.size()));
+      JournalDisk.Fault fault =
+          simulation.chance(0.5)
+              ? JournalDisk.Fault.NONE
+              : faults[simulation.random().nextInt(faults.length)];
+      simulation.trace(() -> "FAULT of " + disk + ": " + fault);
+      simulation.count("journal.disk." + fault);
+      disk.setFault(fault);
+      simulation.driver().pause(simulation.between(Duration.ofSeconds(1), Duration.ofSeconds(10)));
+      disk.setFault(JournalDisk.Fault.NONE);
+      if (scenario.hasFaults() && hasLost() && simulation.chance(0.1)) {
+        returnDisk(lost.get(0));
+      }
+    }
+  }
+
+  /** Crashes or loses the host that has a disk, if there is one. The caller may be on that host. */
+  public void failHostOf(@Nullable JournalDisk disk) {
+    for (SimulatedHost host : scenario.hosts()) {
+      if (disk != null && disk.equals(host.disk())) {
+        if (simulation.chance(0.5)) {
+          simulation.trace(() -> "FAULT " + host.name() + " is lost with " + disk);
+          simulation.count("journal.host-lost");
+          lost.add(disk);
+          host.setDisk(newDisk());
+        }
+        host.crash(simulation.between(Duration.ofSeconds(1), Duration.ofSeconds(45)));
+      }
+    }
+  }
+
+  /** Lets all lost disks return. */
+  public void returnLostDisks() {
+    List.copyOf(lost).forEach(this::returnDisk);
+  }
+
+  private void returnDisk(JournalDisk disk) {
+    simulation.count("journal.returned");
+    lost.remove(disk);
+    Machine machine =
+        new Machine(simulation, "host-of-" + disk) {
+          @Override
+          protected void boot(SimulatedProcess started) throws IOException {
+            boolean mustSucceed = scenario.isHealthy();
+            try {
+              SimulatedMount mount =
+                  SimulatedMount.connect(
+                      scenario.cluster(),
+                      Scenario.FILE_SYSTEM,
+                      started,
+                      SimulatedMount.options(true, Duration.ofSeconds(15)));
+              scenario.openJournal(mount, disk);
+            } catch (IOException e) {
+              if (mustSucceed) {
+                throw e;
+              }
+              crash(Duration.ofSeconds(1));
+            }
+          }
+        };
+    returned.add(machine);
+    machine.start();
+  }
+
+  /** Waits until every disk that is not lost has been uploaded and committed. */
+  public void awaitDrained() throws Exception {
+    for (JournalDisk disk : disks) {
+      scenario.await(disk + " is uploaded", () -> isLost(disk) || disk.isDrained());
+    }
+  }
+
+  /** Stops the machines of the disks that have returned. */
+  void stop() {
+    returned.forEach(Machine::stop);
+  }
+}
