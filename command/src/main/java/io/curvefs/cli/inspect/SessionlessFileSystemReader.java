@@ -70,7 +70,9 @@ public final class SessionlessFileSystemReader implements FileSystemMetadataClie
 
   @Override
   public CompletableFuture<ReadReply> read(int group, ReadRequest.Builder request) {
-    return client.read(group, routing.getFileSystem(), request, AdminClient.DEFAULT_TIMEOUT);
+    // These commands copy no files, so a pending mark must not fail them.
+    return client.read(
+        group, routing.getFileSystem(), request.setKnowsPending(true), AdminClient.DEFAULT_TIMEOUT);
   }
 
   /**

@@ -266,8 +266,8 @@ class WritebackTest {
   @Test
   void another_host_waits_killably_fails_while_the_writer_is_away_and_then_reads_all()
       throws Exception {
-    Mount mount = mount("upload_limit=64K");
-    byte[] content = random(1, 20_000_000);
+    Mount mount = mount("upload_limit=1M");
+    byte[] content = random(1, 100_000_000);
     Files.write(in(mount).resolve("shard"), content);
     Path shard = in(other).resolve("shard");
     assertThat(Files.size(shard)).isEqualTo(content.length);

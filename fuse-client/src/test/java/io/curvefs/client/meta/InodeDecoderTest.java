@@ -6,6 +6,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.JournalMark;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.testing.TestSeed;
 import java.util.Random;
@@ -47,6 +48,8 @@ class InodeDecoderTest {
             .setAllocated(random.nextLong())
             .setPoolSet("größer")
             .addJournalMarks(JournalMark.newBuilder().setWriter(random.nextLong()).setSequence(3))
+            .addPending(PendingWrite.newBuilder().setWriter(1).setLength(random.nextLong()))
+            .addPending(PendingWrite.newBuilder().setWriter(2).setHost("gpu7"))
             .setBorn(random.nextInt());
       }
       assertThat(InodeDecoder.attributes(inode.build().toByteString()))

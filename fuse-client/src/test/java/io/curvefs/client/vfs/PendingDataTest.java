@@ -12,6 +12,8 @@ import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.clone.CloneJob;
 import io.curvefs.client.tree.snapshot.SnapshotCreateJob;
+import io.curvefs.client.warmup.MountWarmupNamespace;
+import io.curvefs.client.warmup.WarmupShare;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -291,6 +293,17 @@ class PendingDataTest extends OnLocalMount {
     vfs.handles().release(handle);
 
     assertThat(content(file)).containsExactly(7);
+  }
+
+  @Test
+  void a_warmup_lists_no_blocks_before_the_upload() throws Exception {
+    MountWarmupNamespace tree =
+        new MountWarmupNamespace(mount.namespace, vfs.listingFilter(), root);
+    journal.mark(file, DATA);
+
+    assertThat(tree.firstParts(List.of(file), WarmupShare.ALL)).isEmpty();
+    journal.uploadNext();
+    assertThat(tree.firstParts(List.of(file), WarmupShare.ALL)).hasSize(1);
   }
 
   @Test
