@@ -279,6 +279,9 @@ class WritebackTest {
     awaitWaitingReaders(1);
     other.upgrade().ok();
     awaitWaitingReaders(1);
+    other.killWorker();
+    other.awaitServing();
+    awaitWaitingReaders(1);
     shard = Files.move(shard, in(other).resolve("moved"));
     assertThat(Files.size(shard)).isEqualTo(content.length);
 

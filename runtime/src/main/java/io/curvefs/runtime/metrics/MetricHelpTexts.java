@@ -99,6 +99,7 @@ final class MetricHelpTexts {
       curvefs.writeback.journal.bytes Disk space used by the write-back journal.
       curvefs.writeback.journal.bytes.max Size limit of the journal; 0 without write-back.
       curvefs.writeback.oldest.seconds Age of the oldest block in the write-back journal.
+      curvefs.writeback.readers.waiting Requests that wait for the upload of another mount.
       curvefs.writeback.throttled Closes and fsyncs delayed because of the write-back deadline.
       curvefs.writeback.failures Failed attempts to read, upload or commit a block of the journal.
       curvefs.writeback.failing 1 if the last upload or commit from the journal failed, else 0.
