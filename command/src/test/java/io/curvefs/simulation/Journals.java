@@ -35,6 +35,10 @@ public final class Journals {
     isEnabled = true;
   }
 
+  public boolean isEnabled() {
+    return isEnabled;
+  }
+
   /** Returns the disk for a new host, or null if it has no journal. */
   @Nullable JournalDisk diskForNewHost() {
     return isEnabled && (disks.isEmpty() || simulation.chance(0.7)) ? newDisk() : null;
@@ -69,7 +73,7 @@ public final class Journals {
       disk.setFault(fault);
       simulation.driver().pause(simulation.between(Duration.ofSeconds(1), Duration.ofSeconds(10)));
       disk.setFault(JournalDisk.Fault.NONE);
-      if (scenario.hasFaults() && hasLost() && simulation.chance(0.1)) {
+      if (scenario.hasFaults() && hasLost() && simulation.chance(0.04)) {
         returnDisk(lost.get(0));
       }
     }
@@ -79,7 +83,7 @@ public final class Journals {
   public void failHostOf(@Nullable JournalDisk disk) {
     for (SimulatedHost host : scenario.hosts()) {
       if (disk != null && disk.equals(host.disk())) {
-        if (simulation.chance(0.5)) {
+        if (simulation.chance(0.7)) {
           simulation.trace(() -> "FAULT " + host.name() + " is lost with " + disk);
           simulation.count("journal.host-lost");
           lost.add(disk);

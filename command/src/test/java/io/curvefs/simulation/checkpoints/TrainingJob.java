@@ -150,7 +150,7 @@ final class TrainingJob {
     List<SavedFile> pending =
         kept.get(kept.size() - 1).files().stream().filter(file -> !files.isSafe(file)).toList();
     simulation.count(pending.isEmpty() ? "checkpoints.rotated" : "checkpoints.rotated-early");
-    if (scenario.hasFaults() && !pending.isEmpty() && simulation.chance(0.15)) {
+    if (scenario.hasFaults() && !pending.isEmpty() && simulation.chance(0.25)) {
       scenario.journals().failHostOf(pending.get(0).disk);
     }
   }

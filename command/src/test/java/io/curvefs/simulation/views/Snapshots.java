@@ -113,7 +113,8 @@ public final class Snapshots {
             history.requireExisted(
                 subject,
                 tree,
-                new Period(Objects.requireNonNull(startedAt.get(name)), history.now()));
+                new Period(Objects.requireNonNull(startedAt.get(name)), history.now()),
+                scenario.journals().isEnabled());
           }
           assertThat(tree).as(subject).isEqualTo(firstSeen.get(name));
         });

@@ -34,12 +34,6 @@ final class TreeHistory {
       this.entries = entries;
       this.started = started;
     }
-
-    boolean matches(SortedMap<String, String> seen) {
-      SortedMap<String, String> known = new TreeMap<>(seen);
-      known.replaceAll((path, content) -> content.equals(PENDING) ? entries.get(path) : content);
-      return known.equals(entries);
-    }
   }
 
   /**
@@ -79,15 +73,34 @@ final class TreeHistory {
     }
 
     /** Returns the periods in which this lane may have had its part of a tree. */
-    private List<Period> periodsOf(SortedMap<String, String> own) {
+    private List<Period> periodsOf(SortedMap<String, String> own, boolean dataMayBeNewer) {
       List<Period> periods = new ArrayList<>();
       for (int i = 0; i < versions.size(); i++) {
-        if (versions.get(i).matches(own)) {
+        if (matches(i, own, dataMayBeNewer)) {
           long end = i + 1 < versions.size() ? versions.get(i + 1).acknowledged : NEVER;
           periods.add(new Period(versions.get(i).started, end));
         }
       }
       return periods;
+    }
+
+    private boolean matches(int index, SortedMap<String, String> own, boolean dataMayBeNewer) {
+      SortedMap<String, String> entries = versions.get(index).entries;
+      return entries.keySet().equals(own.keySet())
+          && own.entrySet().stream()
+              .allMatch(
+                  seen ->
+                      seen.getValue().equals(PENDING)
+                          || seen.getValue().equals(entries.get(seen.getKey()))
+                          || (dataMayBeNewer && hasLater(index, seen.getKey(), seen.getValue())));
+    }
+
+    /** Whether a file has a content in a later version, in which it may have been moved. */
+    private boolean hasLater(int index, String path, String content) {
+      String name = path.substring(path.lastIndexOf('/'));
+      return versions.subList(index + 1, versions.size()).stream()
+          .flatMap(version -> version.entries.entrySet().stream())
+          .anyMatch(entry -> entry.getKey().endsWith(name) && entry.getValue().equals(content));
     }
   }
 
@@ -115,12 +128,18 @@ final class TreeHistory {
    * @param tree omits the entries that belong to no lane
    */
   void requireExisted(String subject, SortedMap<String, String> tree, Period window) {
+    requireExisted(subject, tree, window, false);
+  }
+
+  /** With {@code dataMayBeNewer}, each file may have a content from after that instant. */
+  void requireExisted(
+      String subject, SortedMap<String, String> tree, Period window, boolean dataMayBeNewer) {
     List<Period> possible = List.of(window);
     SortedMap<String, String> unexplained = new TreeMap<>(tree);
     for (Lane lane : lanes) {
       SortedMap<String, String> own = lane.ownPart(tree);
       unexplained.keySet().removeAll(own.keySet());
-      List<Period> periods = lane.periodsOf(own);
+      List<Period> periods = lane.periodsOf(own, dataMayBeNewer);
       assertThat(periods).as("%s shows %s, which never existed", subject, own).isNotEmpty();
       List<Period> remaining =
           possible.stream()
