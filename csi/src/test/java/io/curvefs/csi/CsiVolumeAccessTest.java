@@ -49,7 +49,7 @@ class CsiVolumeAccessTest {
     assertThat(
             access(
                     VolumeCapability.AccessMode.Mode.MULTI_NODE_READER_ONLY,
-                    "rw,writeback",
+                    "rw,writeback,allow_writeback",
                     "cache_size=2G")
                 .mergedWith(List.of("cache_size=1G", "rw")))
         .containsExactly("cache_size=1G", "cache_size=2G", "ro");
