@@ -1,5 +1,6 @@
 // The least work that moves large files between FUSE and far-s3 in 4 MiB objects: an estimate of this machine's limit,
-// for 'bench/run checkpoints --limit'.
+// for --limit of 'bench/run checkpoints' and 'bench/run saves'. Given a directory in place of the port, it writes the objects
+// there with O_DIRECT, and cannot read them.
 // It has no cache, checksums, signatures or metadata service. Files are written once and in
 // order, names live in memory, objects are never deleted, and an error of the store ends the process.
 //
@@ -22,10 +23,10 @@
 #include <unistd.h>
 
 // WINDOW is the number of connections, of uploads in flight, and of blocks read ahead for all open files together.
-enum { BLOCK = 4 << 20, WINDOW = 128, NODES = 1 << 16, TIMEOUT_SECONDS = 3600 };
+enum { BLOCK = 4 << 20, PAGE = 4096, WINDOW = 128, DISK_WINDOW = 8, NODES = 1 << 16, TIMEOUT_SECONDS = 3600 };
 
 struct node { fuse_ino_t parent; char *name; mode_t mode; off_t size; };
-struct block { struct block *next; struct file *file; long index, length, served; int upload, ready, readers; char data[BLOCK]; };
+struct block { struct block *next; struct file *file; long index, length, served; int upload, ready, readers; char *data; };
 struct file { fuse_ino_t ino; long count; struct block **blocks, *dirty; char *requested; int in_flight; pthread_cond_t done; };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; // guards the queue, the pool, the counters and open files
@@ -33,14 +34,14 @@ static pthread_cond_t queued = PTHREAD_COND_INITIALIZER, uploaded = PTHREAD_COND
 static struct block *head, *tail, *pool;
 static struct node nodes[NODES] = {[FUSE_ROOT_ID] = {.mode = S_IFDIR | 0755}};
 static _Atomic fuse_ino_t node_count = FUSE_ROOT_ID + 1;
-static int port, open_files, uploads;
+static int port, disk, open_files, uploads; // disk is the directory that replaces the store, if port is 0
 static SSL_CTX *tls_context; // NULL for HTTP
 
 // The caller of the next four functions holds the lock.
 static struct block *allocate(struct file *f, long index, long length, int upload) {
   struct block *b = pool;
   if (b) pool = b->next;
-  else if (!(b = malloc(sizeof *b))) err(1, "malloc");
+  else if (!(b = malloc(sizeof *b)) || !(b->data = aligned_alloc(PAGE, BLOCK))) err(1, "malloc");
   b->file = f, b->index = index, b->length = length, b->upload = upload, b->served = b->ready = b->readers = 0;
   return b;
 }
@@ -48,7 +49,7 @@ static struct block *allocate(struct file *f, long index, long length, int uploa
 static void recycle(struct block *b) { b->next = pool, pool = b; }
 
 static void submit(struct block *b) {
-  while (b->upload && uploads >= WINDOW) pthread_cond_wait(&uploaded, &lock);
+  while (b->upload && uploads >= (port ? WINDOW : DISK_WINDOW)) pthread_cond_wait(&uploaded, &lock);
   uploads += b->upload, b->file->in_flight++, b->next = NULL;
   *(head ? &tail->next : &head) = b, tail = b;
   pthread_cond_signal(&queued);
@@ -98,10 +99,18 @@ static void transfer(int s, SSL *tls, struct block *b) {
   while (n < b->length) n += receive(s, tls, b->data + n, b->length - n, MSG_WAITALL);
 }
 
+static void write_to_disk(struct block *b) {
+  char name[64];
+  long length = roundup(b->length, PAGE);
+  sprintf(name, "%lu-%ld", (unsigned long)b->file->ino, b->index);
+  int file = openat(disk, name, O_WRONLY | O_CREAT | O_DIRECT, 0600);
+  if (!b->upload || file < 0 || write(file, b->data, length) != length || close(file)) err(1, "%s", name);
+}
+
 static void *connection(void *unused) {
   struct sockaddr_in store = {.sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
   int s = socket(AF_INET, SOCK_STREAM, 0), on = 1;
-  if (connect(s, (struct sockaddr *)&store, sizeof store)) err(1, "cannot connect to 127.0.0.1:%d", port);
+  if (port && connect(s, (struct sockaddr *)&store, sizeof store)) err(1, "cannot connect to 127.0.0.1:%d", port);
   setsockopt(s, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   SSL *tls = tls_context ? start_tls(s) : NULL;
   pthread_mutex_lock(&lock);
@@ -110,7 +119,7 @@ static void *connection(void *unused) {
     struct block *b = head;
     head = b->next;
     pthread_mutex_unlock(&lock);
-    transfer(s, tls, b);
+    port ? transfer(s, tls, b) : write_to_disk(b);
     pthread_mutex_lock(&lock);
     b->ready = 1, b->file->in_flight--;
     pthread_cond_broadcast(&b->file->done);
@@ -173,7 +182,7 @@ static void on_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *info
   if (b) f->dirty = NULL, submit(b);
   while (!f->blocks && f->in_flight) pthread_cond_wait(&f->done, &lock);
   pthread_mutex_unlock(&lock);
-  fuse_reply_err(req, 0);
+  fuse_reply_err(req, port || !syncfs(disk) ? 0 : errno);
 }
 
 static void on_fsync(fuse_req_t req, fuse_ino_t ino, int data_only, struct fuse_file_info *info) { on_flush(req, ino, info); }
@@ -257,6 +266,13 @@ static void on_remove(fuse_req_t req, fuse_ino_t parent, const char *name) {
   fuse_reply_err(req, 0);
 }
 
+static void on_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t target, const char *new_name, unsigned flags) {
+  struct node *node = &nodes[find(parent, name)];
+  nodes[find(target, new_name)].parent = 0;
+  node->name = strdup(new_name), node->parent = target;
+  fuse_reply_err(req, 0);
+}
+
 static void on_readdir(fuse_req_t req, fuse_ino_t parent, size_t size, off_t from, struct fuse_file_info *info) {
   char listing[4096];
   size_t used = 0, capacity = MIN(size, sizeof listing);
@@ -287,12 +303,13 @@ static void *raise_read_ahead(void *directory) {
 }
 
 int main(int argc, char **argv) {
-  if (argc < 3 || argc > 4 || (port = atoi(argv[1])) <= 0) errx(2, "usage: far-fuse PORT DIRECTORY [CERTIFICATE]");
+  if (argc < 3 || argc > 4 || (!(port = atoi(argv[1])) && (disk = open(argv[1], O_DIRECTORY)) < 0))
+    errx(2, "usage: far-fuse PORT|STORE_DIRECTORY DIRECTORY [CERTIFICATE]");
   if (argc == 4 && !SSL_CTX_load_verify_locations(tls_context = SSL_CTX_new(TLS_client_method()), argv[3], NULL))
     errx(2, "%s is not a certificate", argv[3]);
   struct fuse_lowlevel_ops ops = {.init = on_init, .lookup = on_lookup, .getattr = on_getattr, .mkdir = on_mkdir,
       .create = on_create, .open = on_open, .read = on_read, .write = on_write, .flush = on_flush, .fsync = on_fsync,
-      .release = on_release, .unlink = on_remove, .rmdir = on_remove, .readdir = on_readdir};
+      .release = on_release, .unlink = on_remove, .rmdir = on_remove, .rename = on_rename, .readdir = on_readdir};
   struct fuse_args args = FUSE_ARGS_INIT(1, argv);
   struct fuse_session *session = fuse_session_new(&args, &ops, sizeof ops, NULL);
   pthread_t thread;

@@ -143,6 +143,7 @@ class BenchmarkSuitesTest {
         "recovery",
         "remote-site",
         "restarts",
+        "saves --files 2",
         "shared-cache",
         "small-files --metaservers=3",
         "snapshots",
