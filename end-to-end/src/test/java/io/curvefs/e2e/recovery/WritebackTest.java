@@ -116,6 +116,18 @@ class WritebackTest {
   }
 
   @Test
+  void full_blocks_enter_the_disk_cache_once_they_are_uploaded() throws IOException {
+    Mount mount = mount("cache_free=0%");
+    byte[] content = random(1, 12 << 20);
+    Files.write(in(mount).resolve("checkpoint"), content);
+    awaitUploaded(mount);
+
+    Await.until("the cache", LONG, () -> mount.counted("curvefs.cache.blocks{tier=disk}") == 3);
+    check(in(other), Map.of("checkpoint", content));
+    mount.unmount();
+  }
+
+  @Test
   void close_returns_without_the_object_store_and_umount_waits_until_others_see_it_all()
       throws Exception {
     Mount mount = mount();

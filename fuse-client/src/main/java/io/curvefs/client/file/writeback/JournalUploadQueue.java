@@ -18,6 +18,7 @@ import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -42,6 +43,9 @@ import org.slf4j.LoggerFactory;
  * Only a block that can no longer be read from any source is given up: it is set aside and its file
  * is committed without the object, so that readers get an error instead of zeros. Thread-safe.
  *
+ * <p>Uploads yield to a {@linkplain SaveDetector save} while the journal has room and nobody waits
+ * for them.
+ *
  * <p>When uploads stall beyond the deadline, writers are slowed but not stopped, because the
  * journal should keep a job alive during an outage. The default deadline is that of the kernel's
  * dirty pages. A caller that waits for an upload gets EIO when an attempt for its file fails, or
@@ -55,6 +59,12 @@ final class JournalUploadQueue implements AutoCloseable {
 
   /** Minimum bytes charged per block, which limits the number of small blocks in flight. */
   private static final long CHARGE_BYTES_MIN = BYTES_MIN / 64;
+
+  /** During a save, one block is in flight for this many cores, so none on a small host. */
+  private static final int CORES_PER_BLOCK_WHILE_SAVING = 8;
+
+  /** The longest time for which uploads yield to one save, unless the deadline is short. */
+  private static final Duration SAVE_DURATION_MAX = Duration.ofSeconds(15);
 
   private static final Duration PAGE_WAIT_TIMEOUT = Duration.ofSeconds(30);
   private static final int RECONCILE_THREADS = 4;
@@ -114,6 +124,13 @@ final class JournalUploadQueue implements AutoCloseable {
   private final TreeMap<Long, PendingBlock> notUploaded = new TreeMap<>();
 
   @GuardedBy("this")
+  private final SaveDetector saves;
+
+  /** Whether the journal was half full after the latest block. */
+  @GuardedBy("this")
+  private boolean needsSpace;
+
+  @GuardedBy("this")
   private long bytesInFlight;
 
   @GuardedBy("this")
@@ -167,6 +184,9 @@ final class JournalUploadQueue implements AutoCloseable {
      */
     void uploadedFromJournal(PendingBlock block, boolean good);
 
+    /** Offers an uploaded block's content, which is valid during the call. Must not block. */
+    default void cacheUploaded(SliceBlockId id, PagedBytes content) {}
+
     /** The object store has timed out or rejected the block, which is retried. Must not block. */
     default void uploadFailed(PendingBlock block, Throwable cause) {}
 
@@ -218,6 +238,8 @@ final class JournalUploadQueue implements AutoCloseable {
     this.upload = upload;
     this.clock = clock;
     this.deadline = deadline;
+    this.saves =
+        new SaveDetector(Collections.min(List.of(SAVE_DURATION_MAX, deadline.dividedBy(2))));
     this.backoffMillis = new ExponentialBackoff(pauseMin.toMillis(), PAUSE_MILLIS_MAX);
     this.timer = timer;
     this.scheduler = scheduler;
@@ -229,6 +251,15 @@ final class JournalUploadQueue implements AutoCloseable {
 
   Journal journal() {
     return journal;
+  }
+
+  /** Reports a block that a program has just written, before it is added. */
+  void onJournaled(int bytes) {
+    boolean isHalfFull = journal.isHalfFull();
+    synchronized (this) {
+      saves.onJournaled(bytes, scheduler.nanoTime());
+      needsSpace = isHalfFull;
+    }
   }
 
   void add(BlockOwner owner, PendingBlock block) {
@@ -247,6 +278,7 @@ final class JournalUploadQueue implements AutoCloseable {
     List<UploadTask> found = waiting.stream().filter(item -> item.owner == owner).toList();
     waiting.removeIf(item -> item.owner == owner);
     found.forEach(item -> waiting.add(item.asFirst()));
+    notifyAll();
   }
 
   /** Undoes one call of {@link #prioritize}. */
@@ -270,8 +302,8 @@ final class JournalUploadQueue implements AutoCloseable {
   }
 
   private synchronized @Nullable UploadTask next() throws InterruptedException {
-    while (!closed && !fits(waiting.peek())) {
-      scheduler.waitOn(this, Long.MAX_VALUE);
+    for (long nanos = delayNanos(); !closed && nanos > 0; nanos = delayNanos()) {
+      scheduler.waitOn(this, nanos);
     }
     if (closed) {
       return null;
@@ -281,11 +313,26 @@ final class JournalUploadQueue implements AutoCloseable {
     return item;
   }
 
+  /** Returns how long the next upload has to wait unless something changes. */
   @GuardedBy("this")
-  private boolean fits(@Nullable UploadTask item) {
+  private long delayNanos() {
+    UploadTask item = waiting.peek();
+    if (item == null || !fits(item)) {
+      return Long.MAX_VALUE;
+    }
+    long blocksMax = scheduler.cores() / CORES_PER_BLOCK_WHILE_SAVING;
+    boolean yields =
+        !item.first
+            && !needsSpace
+            && bytesInFlight + charge(item) > blocksMax * SliceBlockId.BYTES_MAX;
+    return yields ? saves.remainingNanos(scheduler.nanoTime()) : 0;
+  }
+
+  @GuardedBy("this")
+  private boolean fits(UploadTask item) {
     // The store's upload window grows only while more is offered than it sends.
     long bytesMax = Math.max(BYTES_MIN, Math.min(budgetBytes, 2 * objects.uploadWindowBytes()));
-    return item != null && bytesInFlight + charge(item) <= bytesMax;
+    return bytesInFlight + charge(item) <= bytesMax;
   }
 
   private static long charge(UploadTask item) {
@@ -319,6 +366,9 @@ final class JournalUploadQueue implements AutoCloseable {
     }
     put.whenComplete(
         (done, problem) -> {
+          if (problem == null) {
+            item.owner.cacheUploaded(id, content);
+          }
           content.release();
           releaseBudget(item);
           onUploadComplete(item, problem);

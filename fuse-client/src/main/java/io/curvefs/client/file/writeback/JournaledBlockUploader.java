@@ -1,6 +1,7 @@
 package io.curvefs.client.file.writeback;
 
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.object.BlockSink;
@@ -134,7 +135,9 @@ final class JournaledBlockUploader
       return;
     }
     UncommittedFileWrites.Appended appended = state.appended(block);
-    bucket.cacheOrRelease(block, appended.data(), appended.isPending());
+    bucket.cacheOrRelease(
+        block, appended.data(), appended.isPending() && !isCachedAfterUpload(block.id()));
+    uploads.onJournaled(block.id().length());
     InlineBlock inline = block.inline();
     if (!appended.isPending()) {
       if (appended.isOldest()) {
@@ -147,6 +150,21 @@ final class JournaledBlockUploader
           .thenRun(() -> uploadedFromJournal(block, true));
     } else {
       uploads.add(this, block);
+    }
+  }
+
+  /**
+   * Caching the blocks of a large file at once would halve the disk's speed for the program that is
+   * saving it. Until its upload, such a block is read from the journal.
+   */
+  private static boolean isCachedAfterUpload(SliceBlockId id) {
+    return id.length() == SliceBlockId.BYTES_MAX;
+  }
+
+  @Override
+  public void cacheUploaded(SliceBlockId id, PagedBytes content) {
+    if (isCachedAfterUpload(id)) {
+      store.cache().offer(id, content);
     }
   }
 

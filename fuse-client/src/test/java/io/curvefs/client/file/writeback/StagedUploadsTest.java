@@ -29,6 +29,8 @@ import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.testing.BlockedThreads;
 import java.io.IOException;
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Proxy;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -137,19 +139,7 @@ class StagedUploadsTest {
   void open() throws IOException {
     journal =
         Journal.open(segments, new UUID(1, 2), 64 << 20, true, CLOCK, Scheduler.SYSTEM, () -> {});
-    uploads =
-        new JournalUploadQueue(
-            journal,
-            objects,
-            pool,
-            4 * JournalUploadQueue.BYTES_MIN,
-            this::copy,
-            (id, content) -> objects.put(Long.toString(id.slice()), content),
-            CLOCK,
-            Scheduler.SYSTEM,
-            Duration.ofSeconds(30),
-            JournalUploadQueue.PAUSE_MIN,
-            timer);
+    uploads = newQueue(Scheduler.SYSTEM);
     DirtyMemoryLimiter buffer =
         new DirtyMemoryLimiter(new PagePool(1 << 20), 1 << 20, Duration.ofSeconds(200));
     store =
@@ -170,6 +160,21 @@ class StagedUploadsTest {
         new UncommittedFileWrites(
             store, INODE, new FileExtentCache(null, Scheduler.SYSTEM, INODE, null));
     commits = new JournaledBlockUploader(store, INODE, null, state, uploads, inode -> {});
+  }
+
+  private JournalUploadQueue newQueue(Scheduler scheduler) {
+    return new JournalUploadQueue(
+        journal,
+        objects,
+        pool,
+        4 * JournalUploadQueue.BYTES_MIN,
+        this::copy,
+        (id, content) -> objects.put(Long.toString(id.slice()), content),
+        CLOCK,
+        scheduler,
+        Duration.ofSeconds(30),
+        JournalUploadQueue.PAUSE_MIN,
+        timer);
   }
 
   @AfterEach
@@ -270,6 +275,54 @@ class StagedUploadsTest {
     objects.windowBytes = 1L << 30;
     first.end().complete(null);
     awaitExactly(2 * UNDER_WAY_MAX + 1);
+  }
+
+  /** Replaces the queue with that of a host with 16 cores, on which a save never ends. */
+  private void beginSave() {
+    InvocationHandler frozen =
+        (proxy, method, arguments) ->
+            switch (method.getName()) {
+              case "nanoTime" -> 0L;
+              case "cores" -> 16;
+              default -> method.invoke(Scheduler.SYSTEM, arguments);
+            };
+    uploads.close();
+    uploads =
+        newQueue(
+            (Scheduler)
+                Proxy.newProxyInstance(
+                    getClass().getClassLoader(), new Class<?>[] {Scheduler.class}, frozen));
+    uploads.onJournaled((int) SaveDetector.BYTES_MIN);
+    for (long slice = 1; slice <= UNDER_WAY_MAX; slice++) {
+      uploads.add(commits, staged(slice));
+    }
+  }
+
+  @Test
+  void uploads_yield_to_a_save_until_somebody_waits_for_them() throws Exception {
+    beginSave();
+    awaitExactly(UNDER_WAY_MAX / 3); // two full blocks
+
+    uploads.prioritize(commits);
+    awaitExactly(UNDER_WAY_MAX - UNDER_WAY_MAX / 3);
+  }
+
+  @Test
+  void uploads_yield_to_a_save_until_the_journal_is_half_full() throws Exception {
+    beginSave();
+    awaitExactly(UNDER_WAY_MAX / 3);
+
+    for (int slice = 100; slice < 109; slice++) {
+      SliceBlockId id = new SliceBlockId(slice, 0, SliceBlockId.BYTES_MAX);
+      CompletableFuture<IOException> failure = new CompletableFuture<>();
+      var block = new Journal.NewBlock(INODE, id, 0, List.of(), 0, CLOCK.now(), 0);
+      assertThat(
+              journal.append(block, List.of(ByteBuffer.allocate(id.length())), failure::complete))
+          .isPresent();
+      assertThat(failure.join()).isNull();
+    }
+    uploads.onJournaled(SliceBlockId.BYTES_MAX);
+    awaitExactly(UNDER_WAY_MAX - UNDER_WAY_MAX / 3);
   }
 
   /** Returns the first of the puts. */

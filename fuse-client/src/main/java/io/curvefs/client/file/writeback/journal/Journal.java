@@ -10,6 +10,8 @@ import io.curvefs.proto.JournalDone;
 import io.curvefs.proto.JournalRecord;
 import io.curvefs.proto.JournalTimes;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.io.ChecksummedBuffers;
+import io.curvefs.runtime.io.UnitChecksums;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
@@ -247,8 +249,13 @@ public final class Journal implements AutoCloseable {
    *     completion is not called
    */
   public OptionalLong append(NewBlock block, List<ByteBuffer> content, AppendCallback completion) {
+    if (!acceptsBlocks || !appender.admits(block)) {
+      return OptionalLong.empty();
+    }
+    // Each writer computes its own, so that the journal's thread only waits for the disk.
+    int checksum = JournalFormat.checksum(content);
     synchronized (state) {
-      if (!acceptsBlocks || !appender.admits(block)) {
+      if (!appender.admits(block)) {
         return OptionalLong.empty();
       }
       JournalBlock.Builder message =
@@ -281,7 +288,8 @@ public final class Journal implements AutoCloseable {
             }
             completion.done(failure);
           };
-      appender.add(new JournalAppender.QueuedRecord(sequence, record, staged, content, callback));
+      appender.add(
+          new JournalAppender.QueuedRecord(sequence, record, staged, content, checksum, callback));
       return OptionalLong.of(sequence);
     }
   }
@@ -323,6 +331,11 @@ public final class Journal implements AutoCloseable {
       exists = false; // the directory was deleted or replaced
     }
     return !exists && isNeeded(segment); // otherwise the journal removed the segment itself
+  }
+
+  /** Whether more than half of the journal's space or blocks are used. */
+  public boolean isHalfFull() {
+    return appender.isHalfFull();
   }
 
   /** Whether {@link #isCrashSafe} has found segments deleted. */
@@ -375,7 +388,12 @@ public final class Journal implements AutoCloseable {
   private void add(JournalRecord.Builder record, AppendCallback completion) {
     appender.add(
         new JournalAppender.QueuedRecord(
-            nextSequence++, record.build(), null, List.of(), completion));
+            nextSequence++,
+            record.build(),
+            null,
+            List.of(),
+            JournalFormat.checksum(List.of()),
+            completion));
   }
 
   /** Records, in memory only, that the block is uploaded under a different id. */
@@ -412,7 +430,9 @@ public final class Journal implements AutoCloseable {
     }
     IOException failure = null;
     try {
-      if (read(segment, stored, offset, length, into)) {
+      if (length == id.length()
+          ? readWhole(segment, stored, into)
+          : read(segment, stored, offset, length, into)) {
         return true;
       }
     } catch (IOException e) {
@@ -430,7 +450,27 @@ public final class Journal implements AutoCloseable {
     }
   }
 
-  /** Reads a stored block. Returns false on a checksum mismatch. */
+  /**
+   * Reads a block straight into the buffers, and passes its checksums on to the upload and the disk
+   * cache. Returns false on a checksum mismatch.
+   */
+  private static boolean readWhole(
+      JournalSegmentStore.Segment segment, JournalState.StoredBlock stored, List<ByteBuffer> into)
+      throws IOException {
+    segment.read(stored.contentAt(), into.stream().map(ByteBuffer::duplicate).toList());
+    UnitChecksums checksums = new UnitChecksums();
+    into.forEach(checksums::update);
+    if (checksums.whole() != stored.contentChecksum()) {
+      return false;
+    }
+    if (into instanceof ChecksummedBuffers checksummed) {
+      checksummed.setChecksums(checksums);
+    }
+    into.forEach(buffer -> buffer.position(buffer.limit()));
+    return true;
+  }
+
+  /** Reads part of a stored block. Returns false on a checksum mismatch. */
   private static boolean read(
       JournalSegmentStore.Segment segment,
       JournalState.StoredBlock stored,

@@ -41,8 +41,8 @@ final class JournalAppender {
   /** The maximum amount of data written per fsync. */
   private static final long BATCH_BYTES = 32 << 20;
 
-  /** The space assumed for a block's record; few are larger. */
-  private static final int RECORD_BYTES = 4 << 10;
+  /** The space assumed for a block's record and its padding; few are larger. */
+  private static final int RECORD_BYTES = 8 << 10;
 
   /** How long records are rejected after a disk failure. */
   private static final Duration PAUSE = Duration.ofSeconds(10);
@@ -126,11 +126,16 @@ final class JournalAppender {
       JournalRecord record,
       @Nullable StagedBlock block,
       List<ByteBuffer> content,
+      int contentChecksum,
       Journal.AppendCallback completion) {
     /** Returns the space needed on disk. A block's record is written twice. */
     long bytes() {
       long recordBytes = (long) JournalFormat.FRAME_BYTES + record.getSerializedSize();
-      return block == null ? recordBytes : 2 * recordBytes + block.id().length();
+      if (block == null) {
+        return recordBytes;
+      }
+      int contentBytes = block.id().length();
+      return 2 * recordBytes + JournalFormat.paddingBytesMax(record, contentBytes) + contentBytes;
     }
   }
 
@@ -186,6 +191,12 @@ final class JournalAppender {
           && !paused
           && !hanging
           && segments.storedBytes() + queuedBytes + contentBytes + RECORD_BYTES <= limit.bytes();
+    }
+  }
+
+  boolean isHalfFull() {
+    synchronized (state) {
+      return state.count() > BLOCKS_MAX / 2 || segments.storedBytes() > limit.bytes() / 2;
     }
   }
 
@@ -277,8 +288,8 @@ final class JournalAppender {
     }
   }
 
-  private JournalState.@Nullable StoredBlock put(QueuedRecord entry) throws IOException {
-    int checksum = JournalFormat.checksum(entry.content);
+  private JournalState.@Nullable StoredBlock put(QueuedRecord entry) {
+    int checksum = entry.contentChecksum;
     long contentAt = segments.append(entry.sequence, entry.record, entry.content, checksum);
     StagedBlock block = entry.block;
     return block == null

@@ -1,6 +1,7 @@
 package io.curvefs.client.file.writeback.journal;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import com.google.protobuf.WireFormat;
 import io.curvefs.proto.JournalRecord;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -34,6 +35,17 @@ final class JournalFormat {
    * The maximum record size. A block in which every other byte was written has very many extents.
    */
   static final int RECORD_BYTES_MAX = 8 << 20;
+
+  /** A multiple of what any disk requires for O_DIRECT. */
+  static final int ALIGNMENT = 4 << 10;
+
+  /** Content of at least this size starts at a multiple of {@link #ALIGNMENT}. */
+  static final int ALIGNED_BYTES_MIN = 1 << 20;
+
+  /** The tag of {@code JournalRecord.padding}, and its length in two bytes. */
+  private static final int PADDING_BYTES_MIN = 3;
+
+  private static final int PADDING_BYTES_MAX = ALIGNMENT + PADDING_BYTES_MIN - 1;
 
   private static final long MAGIC = 0x4355_5256_4653_4A4EL; // CURVFSJN
   private static final int VERSION = 2;
@@ -147,7 +159,8 @@ final class JournalFormat {
       JournalRecord record,
       int contentBytes,
       int contentChecksum) {
-    int recordBytes = record.getSerializedSize();
+    ByteBuffer encoded = encode(at, record, contentBytes);
+    int recordBytes = encoded.remaining();
     ByteBuffer frame = ByteBuffer.allocate(FRAME_BYTES + recordBytes);
     frame
         .putInt(FRAME_MAGIC)
@@ -156,9 +169,31 @@ final class JournalFormat {
         .putInt(recordBytes)
         .putInt(contentBytes)
         .putInt(contentChecksum);
-    ByteBuffer encoded = ByteBuffer.wrap(record.toByteArray());
     frame.putInt(checksum(at, frame.slice(0, CHECKED_BYTES), encoded));
     return frame.put(encoded).flip();
+  }
+
+  /** Returns the most padding that a frame can have. */
+  static int paddingBytesMax(JournalRecord record, int contentBytes) {
+    boolean fits = record.getSerializedSize() + PADDING_BYTES_MAX <= RECORD_BYTES_MAX;
+    return contentBytes >= ALIGNED_BYTES_MIN && fits ? PADDING_BYTES_MAX : 0;
+  }
+
+  /** Encodes a record, padded so that large content is aligned. */
+  private static ByteBuffer encode(long at, JournalRecord record, int contentBytes) {
+    byte[] plain = record.toByteArray();
+    if (paddingBytesMax(record, contentBytes) == 0) {
+      return ByteBuffer.wrap(plain);
+    }
+    int zeros = Math.floorMod(-(at + FRAME_BYTES + plain.length + PADDING_BYTES_MIN), ALIGNMENT);
+    // Protobuf would choose the width of the length itself, and could not produce every size.
+    return ByteBuffer.allocate(plain.length + PADDING_BYTES_MIN + zeros)
+        .put(plain)
+        .put(
+            (byte) (JournalRecord.PADDING_FIELD_NUMBER << 3 | WireFormat.WIRETYPE_LENGTH_DELIMITED))
+        .put((byte) (zeros | 0x80))
+        .put((byte) (zeros >> 7))
+        .clear();
   }
 
   private int checksum(long at, ByteBuffer fields, ByteBuffer record) {

@@ -256,7 +256,7 @@ public final class JournalSegmentDirectory implements JournalSegmentStore {
     boolean made = false;
     try {
       LocalFiles.force(directory);
-      Segment segment = new JournalSegmentFile(channel, reader(number), () -> reader(number));
+      Segment segment = new JournalSegmentFile(channel, opener(number).open(READ), opener(number));
       made = true;
       return segment;
     } finally {
@@ -267,14 +267,14 @@ public final class JournalSegmentDirectory implements JournalSegmentStore {
     }
   }
 
-  private FileChannel reader(long number) throws IOException {
-    return FileChannel.open(file(number), READ);
+  private JournalSegmentFile.ChannelOpener opener(long number) {
+    return how -> FileChannel.open(file(number), how);
   }
 
   @Override
   public Segment open(long number) throws IOException {
     FileChannel channel = FileChannel.open(file(number), READ, WRITE);
-    return new JournalSegmentFile(channel, channel, () -> reader(number));
+    return new JournalSegmentFile(channel, channel, opener(number));
   }
 
   @Override

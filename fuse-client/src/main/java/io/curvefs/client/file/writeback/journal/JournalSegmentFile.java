@@ -1,5 +1,7 @@
 package io.curvefs.client.file.writeback.journal;
 
+import static java.nio.file.StandardOpenOption.READ;
+
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.io.EOFException;
 import java.io.IOException;
@@ -7,6 +9,8 @@ import java.nio.ByteBuffer;
 import java.nio.channels.ClosedByInterruptException;
 import java.nio.channels.ClosedChannelException;
 import java.nio.channels.FileChannel;
+import java.nio.file.OpenOption;
+import java.util.ArrayList;
 import java.util.List;
 
 /**
@@ -16,6 +20,7 @@ import java.util.List;
 final class JournalSegmentFile implements JournalSegmentStore.Segment {
   private final FileChannel channel;
   private final ChannelOpener opener;
+  private final DirectSegmentIo direct;
 
   @GuardedBy("this")
   private FileChannel reading;
@@ -23,10 +28,10 @@ final class JournalSegmentFile implements JournalSegmentStore.Segment {
   @GuardedBy("this")
   private boolean closed;
 
-  /** Opens the file for reading, if it still exists. */
+  /** Opens the file, if it still exists. */
   @FunctionalInterface
   interface ChannelOpener {
-    FileChannel open() throws IOException;
+    FileChannel open(OpenOption... how) throws IOException;
   }
 
   /**
@@ -40,6 +45,7 @@ final class JournalSegmentFile implements JournalSegmentStore.Segment {
     this.channel = channel;
     this.reading = reading;
     this.opener = opener;
+    this.direct = new DirectSegmentIo(opener, reading != channel);
   }
 
   @Override
@@ -49,12 +55,42 @@ final class JournalSegmentFile implements JournalSegmentStore.Segment {
 
   @Override
   public void append(List<ByteBuffer> buffers) throws IOException {
-    ByteBuffer[] all = buffers.toArray(ByteBuffer[]::new);
-    long left = buffers.stream().mapToLong(ByteBuffer::remaining).sum();
-    channel.position(channel.size());
-    while (left > 0) {
+    long at = channel.size();
+    for (int next = 0; next < buffers.size(); ) {
+      List<ByteBuffer> rest = buffers.subList(next, buffers.size());
+      int count = direct.write(at, rest);
+      if (count == 0) {
+        count = writeBuffered(at, rest);
+      }
+      at += consume(rest.subList(0, count));
+      next += count;
+    }
+  }
+
+  /** Writes leading buffers until the offset becomes aligned, and returns their number. */
+  private int writeBuffered(long offset, List<ByteBuffer> buffers) throws IOException {
+    List<ByteBuffer> views = new ArrayList<>();
+    long end = offset;
+    for (ByteBuffer buffer : buffers) {
+      views.add(buffer.duplicate());
+      end += buffer.remaining();
+      if (end % JournalFormat.ALIGNMENT == 0 && buffer.remaining() % JournalFormat.ALIGNMENT != 0) {
+        break;
+      }
+    }
+    ByteBuffer[] all = views.toArray(ByteBuffer[]::new);
+    channel.position(offset);
+    for (long left = end - offset; left > 0; ) {
       left -= channel.write(all);
     }
+    return all.length;
+  }
+
+  /** Advances the buffers to their limits, and returns the number of bytes. */
+  private static long consume(List<ByteBuffer> buffers) {
+    long bytes = buffers.stream().mapToLong(ByteBuffer::remaining).sum();
+    buffers.forEach(buffer -> buffer.position(buffer.limit()));
+    return bytes;
   }
 
   @Override
@@ -85,10 +121,18 @@ final class JournalSegmentFile implements JournalSegmentStore.Segment {
     }
   }
 
+  @Override
+  public void read(long offset, List<ByteBuffer> into) throws IOException {
+    requireOpen();
+    int count = direct.read(offset, into);
+    long at = offset + consume(into.subList(0, count));
+    JournalSegmentStore.Segment.super.read(at, into.subList(count, into.size()));
+  }
+
   private synchronized FileChannel reading() throws IOException {
     requireOpen();
     if (!reading.isOpen()) {
-      reading = opener.open();
+      reading = opener.open(READ);
     }
     return reading;
   }
@@ -102,7 +146,7 @@ final class JournalSegmentFile implements JournalSegmentStore.Segment {
   @Override
   public synchronized void close() throws IOException {
     closed = true;
-    try {
+    try (direct) {
       channel.close();
     } finally {
       reading.close();

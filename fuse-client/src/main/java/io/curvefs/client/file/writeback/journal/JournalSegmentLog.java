@@ -54,6 +54,9 @@ final class JournalSegmentLog {
   /** The offset of the next append in the active segment. */
   private long end;
 
+  /** The bytes just before {@link #end}, which are written together before the next fsync. */
+  private final List<ByteBuffer> unwritten = new ArrayList<>();
+
   private boolean dead;
 
   /** Whether segments were deleted externally. Open segments can still be read. */
@@ -116,24 +119,30 @@ final class JournalSegmentLog {
   }
 
   /**
-   * Appends a record, which is not durable until {@link #force}.
+   * Appends a record, which is not durable until {@link #force}. The content must not change until
+   * then.
    *
    * @param contentChecksum {@link JournalFormat#checksum} of the content
    * @return the offset of the content in the segment
    */
-  long append(long sequence, JournalRecord record, List<ByteBuffer> content, int contentChecksum)
-      throws IOException {
+  long append(long sequence, JournalRecord record, List<ByteBuffer> content, int contentChecksum) {
     int contentBytes = content.stream().mapToInt(ByteBuffer::remaining).sum();
     ByteBuffer frame =
         new JournalFormat(fileSystem, number)
             .frame(end, sequence, forcedBytes, record, contentBytes, contentChecksum);
     long contentAt = end + frame.remaining();
-    List<ByteBuffer> all = new ArrayList<>(content.size() + 1);
-    all.add(frame);
-    content.forEach(part -> all.add(part.duplicate()));
-    requireActive().append(all);
+    unwritten.add(frame);
+    content.forEach(part -> unwritten.add(part.duplicate()));
     end = contentAt + contentBytes;
     return contentAt;
+  }
+
+  private void write() throws IOException {
+    List<ByteBuffer> all = List.copyOf(unwritten);
+    unwritten.clear();
+    if (!all.isEmpty()) {
+      requireActive().append(all);
+    }
   }
 
   private JournalSegmentStore.Segment requireActive() throws IOException {
@@ -151,6 +160,7 @@ final class JournalSegmentLog {
    */
   @CanIgnoreReturnValue
   long force() throws IOException {
+    write();
     requireActive().force();
     long from = forcedBytes;
     markForced();
@@ -164,6 +174,7 @@ final class JournalSegmentLog {
   void appendUnforced(JournalRecord record) {
     try {
       append(0, record, List.of(), JournalFormat.checksum(List.of()));
+      write();
     } catch (IOException e) {
       log.debug("write-back journal {}: {}", store.name(), e.getMessage());
       repair();

@@ -83,5 +83,15 @@ public interface JournalSegmentStore extends Closeable {
      * @throws IOException if the read fails or the segment ends too early
      */
     void read(long offset, ByteBuffer dst) throws IOException;
+
+    /** Fills consecutive buffers from the given offset, and fails likewise. */
+    default void read(long offset, List<ByteBuffer> into) throws IOException {
+      long at = offset;
+      for (ByteBuffer dst : into) {
+        int bytes = dst.remaining();
+        read(at, dst);
+        at += bytes;
+      }
+    }
   }
 }
