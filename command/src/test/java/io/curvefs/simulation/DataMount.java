@@ -15,7 +15,6 @@ import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
 import io.curvefs.id.InodeId;
-import io.curvefs.objectstore.ForwardingObjectStore;
 import io.curvefs.objectstore.JournalClaimingObjectStore;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.runtime.simulation.SimulatedProcess;
@@ -23,10 +22,8 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Arrays;
-import java.util.List;
 import java.util.SplittableRandom;
 import java.util.UUID;
-import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -56,32 +53,10 @@ public final class DataMount {
   public static DataMount withJournal(SimulatedMount mount, JournalDisk disk) throws IOException {
     String uuid = mount.meta().fileSystem().getUuid();
     Journal journal = disk.open(mount.process(), UUID.fromString(uuid));
-    ObjectStore slow =
-        new ForwardingObjectStore(mount.store()) {
-          @Override
-          public CompletableFuture<Void> put(String key, List<ByteBuffer> body) {
-            CompletableFuture<Void> done = new CompletableFuture<>();
-            Runnable send =
-                () ->
-                    store
-                        .put(key, body)
-                        .whenComplete(
-                            (ignored, failure) -> {
-                              if (failure == null) {
-                                done.complete(null);
-                              } else {
-                                done.completeExceptionally(failure);
-                              }
-                            });
-            mount.process().after(disk.uploadDelay()).execute(send);
-            return done;
-          }
-        };
+    ObjectStore claiming =
+        new JournalClaimingObjectStore(mount.store(), uuid, journal.name(), () -> false);
     return new DataMount(
-        mount,
-        new JournalClaimingObjectStore(slow, uuid, journal.name(), () -> false),
-        disk,
-        journal);
+        mount, new SlowUplink(claiming, mount.process(), disk::uploadDelay), disk, journal);
   }
 
   private DataMount(

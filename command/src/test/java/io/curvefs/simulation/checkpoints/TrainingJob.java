@@ -48,6 +48,10 @@ final class TrainingJob {
   private @Nullable Checkpoint saving;
   private int shardsLeft;
   private int saves;
+
+  /** The job has failed with a host, so no later checkpoint replaces the one that may be lost. */
+  private boolean hasEnded;
+
   private @Nullable SimulatedProcess running;
 
   TrainingJob(Scenario scenario, SavedFiles files, Style style, InodeId directory) {
@@ -67,7 +71,7 @@ final class TrainingJob {
 
   /** Takes the next step, unless another host is taking one. */
   void step(SimulatedMount mount) throws IOException {
-    if (running != null && running.isAlive()) {
+    if (hasEnded || (running != null && running.isAlive())) {
       return;
     }
     running = mount.process();
@@ -151,6 +155,7 @@ final class TrainingJob {
         kept.get(kept.size() - 1).files().stream().filter(file -> !files.isSafe(file)).toList();
     simulation.count(pending.isEmpty() ? "checkpoints.rotated" : "checkpoints.rotated-early");
     if (scenario.hasFaults() && !pending.isEmpty() && simulation.chance(0.25)) {
+      hasEnded = simulation.chance(0.5);
       scenario.journals().failHostOf(pending.get(0).disk);
     }
   }

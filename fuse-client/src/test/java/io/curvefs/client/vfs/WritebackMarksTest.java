@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.error.ErrorCode;
@@ -109,6 +110,20 @@ class WritebackMarksTest extends WritebackFixture {
     overwrite(file, 0, random(2, 100_000));
     awaitUploaded();
     assertThat(read(other, file)).isEqualTo(random(2, 100_000));
+  }
+
+  @Test
+  void concurrent_stats_on_the_writer_both_see_a_truncation_on_another_mount() throws Exception {
+    shut();
+    InodeId file = write("file", CONTENT);
+    FileIo open = mount.data.find(file);
+    other.vfs.attributes().set(set(file).setLength(0));
+
+    Attributes slower =
+        open.withUncommitted(
+            () -> open.withUncommitted(() -> mount.namespace.freshAttributes(file)));
+
+    assertThat(slower.length()).isZero();
   }
 
   @Test

@@ -259,7 +259,8 @@ public final class ObjectBackedFileIo implements FileIo {
     written.awaitRecovered();
     UncommittedFileWrites.UncommittedChanges uncommitted = written.uncommitted();
     Attributes attributes = committed.get();
-    if (uncommitted != null && uploader.dropObsolete(attributes)) {
+    if (uncommitted != null
+        && (uploader.dropObsolete(attributes) || hasShrunk(uncommitted, attributes))) {
       return withUncommitted(committed);
     }
     return uncommitted == null
@@ -269,6 +270,16 @@ public final class ObjectBackedFileIo implements FileIo {
             uncommitted.mtime(),
             uncommitted.changed(),
             uncommitted.attributes());
+  }
+
+  /** Whether the earlier end is gone, as when a concurrent caller has dropped obsolete blocks. */
+  private boolean hasShrunk(
+      UncommittedFileWrites.UncommittedChanges earlier, Attributes committed) {
+    if (earlier.end() <= committed.length()) {
+      return false;
+    }
+    UncommittedFileWrites.UncommittedChanges now = written.uncommitted();
+    return now == null || now.end() < earlier.end();
   }
 
   /**
