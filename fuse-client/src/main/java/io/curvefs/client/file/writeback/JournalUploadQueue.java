@@ -278,7 +278,7 @@ final class JournalUploadQueue implements AutoCloseable {
     List<UploadTask> found = waiting.stream().filter(item -> item.owner == owner).toList();
     waiting.removeIf(item -> item.owner == owner);
     found.forEach(item -> waiting.add(item.asFirst()));
-    notifyAll();
+    scheduler.signalAll(this);
   }
 
   /** Undoes one call of {@link #prioritize}. */
