@@ -150,14 +150,20 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   private final class RunningJob {
     final CallerProcess caller;
     final TreeJobContext context;
+
+    /** Whether the command starts the job again in the next worker. */
+    final boolean isRestartable;
+
     private final TreeJob job;
     volatile long lastPoll = clock.nanos();
     private volatile long nextCheck = System.nanoTime();
 
-    RunningJob(CallerProcess caller, InodeId directory, int threads, TreeJob job) {
+    RunningJob(CallerProcess caller, InodeId directory, TreeRequest request, TreeJob job) {
       this.caller = caller;
+      this.isRestartable = request.getFindUploads().getWait();
       this.context =
-          new TreeJobContext(caller.credentials(), directory, threads, this::isAbandoned);
+          new TreeJobContext(
+              caller.credentials(), directory, request.getThreads(), this::isAbandoned);
       this.job = job;
     }
 
@@ -231,10 +237,11 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     }
   }
 
-  /** Whether a job is running, or its command has yet to fetch the result. */
+  /** Whether a job that cannot be restarted is running, or has a result yet to be fetched. */
   boolean hasActiveJobs() {
     long recently = clock.nanos() - RESULT_TIMEOUT.toNanos();
     return jobs.all().stream()
+        .filter(job -> !job.isRestartable)
         .anyMatch(job -> !job.context.isDone() || job.lastPoll - recently > 0);
   }
 
@@ -468,7 +475,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
         new RunningJob(
             CallerProcess.of(caller, isAdmin, acls),
             directory,
-            request.getThreads(),
+            request,
             context -> DeleterScope.run(deleter, () -> work.run(context)));
     jobs.submit(id, job, QUEUE);
   }

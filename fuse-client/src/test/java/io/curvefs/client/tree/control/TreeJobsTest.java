@@ -10,6 +10,7 @@ import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.objectstore.s3.SourcePolicy;
 import io.curvefs.proto.CopyTree;
+import io.curvefs.proto.FindUploads;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import io.curvefs.runtime.time.ProgressClock;
@@ -95,6 +96,22 @@ class TreeJobsTest {
 
     assertThat(poll().getDone()).isFalse();
     startCopy(unusedTicket);
+  }
+
+  @Test
+  void a_copy_prevents_an_upgrade_but_a_wait_for_uploads_does_not() throws Exception {
+    FindUploads wait = FindUploads.newBuilder().setWait(true).build();
+    TreeRequest request = TreeRequest.newBuilder().setThreads(1).setFindUploads(wait).build();
+    jobs.set(CALLER, ROOT, TreeJobs.START + "waiting", request.toByteString());
+    assertThatThrownBy(jobs::prepare).hasMessageContaining("try again");
+
+    jobs.get(CALLER, ROOT, TreeJobs.CANCEL + "running");
+    while (!poll().getDone()) {
+      Thread.sleep(20);
+    }
+    jobs.prepare();
+    assertThat(TreeStatus.parseFrom(jobs.get(CALLER, ROOT, TreeJobs.STATUS + "waiting")).getDone())
+        .isFalse();
   }
 
   @Test
