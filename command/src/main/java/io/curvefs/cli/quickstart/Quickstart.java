@@ -286,7 +286,7 @@ public final class Quickstart {
                 settings.source(),
                 paths.mount().toString(),
                 "-o",
-                "cache_dir=" + paths.cache() + ",log_file=" + paths.log("mount"))
+                "allow_writeback,cache_dir=" + paths.cache() + ",log_file=" + paths.log("mount"))
             .redirectInput(Path.of("/dev/null").toFile())
             .redirectErrorStream(true)
             .redirectOutput(output.toFile())

@@ -53,6 +53,10 @@ class QuickstartTest {
         .containsPattern("\nwarm, page cache +\\d+ ")
         .contains("curvefs stop --data " + data);
     assertThat(Shell.bash(mount, "find . -type f | wc -l").strip()).isEqualTo("1003");
+    assertThat(Shell.run(Checkout.CURVEFS, "writeback", "enable", mount).ok().out())
+        .contains("write-back is enabled")
+        .doesNotContain("no journal");
+    Shell.run(Checkout.CURVEFS, "writeback", "disable", mount).ok();
     Files.writeString(mount.resolve("mine"), "kept");
 
     kill(MountControlClient.containing(mount).pid());
