@@ -32,6 +32,7 @@ import picocli.CommandLine.Parameters;
       "Restores what you have removed or replaced below the directory, on any host, since its lost"
           + " files were written: the newest version of each name that has no lost file. A lost file"
           + " or directory that has the name now is renamed to NAME.lost.",
+      "Skips *.lock, *.pid, SQLite's journals and the files in .git: use 'curvefs trash restore' for those.",
       "Works for a day after the loss, or as 'curvefs fs set --writeback-retention' says, even if"
           + " the trash is off. Exits with status 1 if something could not be restored or read."
     },
@@ -106,6 +107,9 @@ final class WritebackRestoreCommand implements Callable<Integer> {
     }
     if (entry.getOutcome() == Outcome.NAME_IN_USE) {
       return "skipped an earlier " + path + ": the current one is not lost";
+    }
+    if (entry.getOutcome() == Outcome.TRANSIENT) {
+      return "skipped a removed " + path + ": it looks like a lock, a journal or a file of Git";
     }
     return "restored "
         + path

@@ -21,6 +21,7 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -32,6 +33,13 @@ import org.jspecify.annotations.Nullable;
  * renamed to make room.
  */
 public final class RestoreAfterLossJob {
+  /**
+   * Paths that programs remove to record something. A stale lock would block its program, SQLite
+   * would undo a transaction, and Git would reset a branch.
+   */
+  private static final Pattern TRANSIENT =
+      Pattern.compile("/\\.git/|/\\.curvefs-|(\\.lock|\\.pid|-journal|-wal|-shm)$");
+
   private final TreeServices mount;
   private final NamespaceClient namespace;
   private final TreeJobContext job;
@@ -96,6 +104,10 @@ public final class RestoreAfterLossJob {
         same -> {
           for (TrashEntry entry : same) {
             if (entry.deleted().toEpochMilli() >= sinceMillis) {
+              if (TRANSIENT.matcher(entry.path().toStringUtf8()).find()) {
+                send(result(entry.path(), Outcome.TRANSIENT));
+                return;
+              }
               Set<Long> pending = new HashSet<>();
               addPendingFiles(finder, entry, pending);
               if (pending.stream().noneMatch(lostInodes::contains)) {

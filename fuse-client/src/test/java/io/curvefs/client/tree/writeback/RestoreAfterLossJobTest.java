@@ -260,6 +260,24 @@ class RestoreAfterLossJobTest {
   }
 
   @Test
+  void locks_and_the_journals_of_databases_stay_removed() throws IOException {
+    InodeId git = directory(top, ".git");
+    file(git, "master", 0);
+    saveDirectory("step-1", 0);
+    saveDirectory("step-2", LOST_WRITER);
+    removeDirectory("step-1");
+    asOwner(() -> mount.vfs.entries().unlink(git, name("master")));
+    for (String name : List.of("metrics.db-journal", "save.lock")) {
+      file(top, name, 0);
+      asOwner(() -> mount.vfs.entries().unlink(top, name(name)));
+    }
+
+    assertThat(restore(OWNER)).contains("TRANSIENT metrics.db-journal");
+    assertThat(names(top)).containsExactly(".git", "step-1", "step-2");
+    assertThat(names(git)).isEmpty();
+  }
+
+  @Test
   void nothing_comes_back_while_the_successor_is_being_uploaded() throws IOException {
     saveDirectory("step-1", 0);
     saveDirectory("step-2", LIVE_WRITER);
