@@ -84,7 +84,9 @@ final class Rules {
     List<Finding> found = apply(causes);
     Rule locks = new Rule(waitsForMount() && job.lockShare() > TIER_SHARE_MIN, this::lockWaits);
     Rule distance = new Rule(waitsForDistantMetadata() || waitsForDistantStore(), this::distance);
-    return Stream.of(apply(List.of(locks, distance)), found.isEmpty() ? apply(symptoms) : found)
+    Rule uploads = new Rule(mayWaitForUploads(), this::uploadWaits);
+    return Stream.of(
+            apply(List.of(locks, uploads, distance)), found.isEmpty() ? apply(symptoms) : found)
         .flatMap(List::stream)
         .toList();
   }
@@ -135,6 +137,20 @@ final class Rules {
         "It spent %s of the time waiting for flock or fcntl locks held by other processes, on this host or another."
             .formatted(percent(job.perThread.lockSeconds(), mount.seconds())),
         "Give each process its own file or cache directory, hold locks for less time, or take shared locks to read. More readers and caches do not help.");
+  }
+
+  /** The wait counts as metadata once it has ended. The gauge includes other jobs. */
+  private boolean mayWaitForUploads() {
+    return run.peak("curvefs.writeback.readers.waiting") > 0
+        && (waitsFor(ServiceTier.METADATA) || (waitsForMount() && isStalled()));
+  }
+
+  private Finding uploadWaits() {
+    return new Finding(
+        "upload_waits",
+        "Programs wait for the uploads of other hosts",
+        "Requests on this mount waited for files that are still in another host's write-back journal.",
+        "'curvefs writeback status DIR' names the files and the hosts. Disable write-back for files that other hosts read at once.");
   }
 
   private double roundTripSeconds() {

@@ -32,9 +32,13 @@ public final class NioExceptionMessages {
     if (failure instanceof AccessDeniedException) {
       return "permission denied";
     }
-    return failure instanceof FileSystemException known && known.getReason() != null
-        ? known.getReason().toLowerCase(Locale.ROOT)
-        : String.valueOf(failure.getMessage());
+    String reason =
+        failure instanceof FileSystemException known && known.getReason() != null
+            ? known.getReason().toLowerCase(Locale.ROOT)
+            : String.valueOf(failure.getMessage());
+    return reason.equalsIgnoreCase("host is down")
+        ? reason + "; if the file is in a CurveFS mount, see 'curvefs writeback status'"
+        : reason;
   }
 
   public static IOException withReason(IOException failure) {

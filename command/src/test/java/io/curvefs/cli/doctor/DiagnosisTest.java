@@ -336,6 +336,13 @@ class DiagnosisTest {
   }
 
   @Test
+  void a_wait_for_the_upload_of_another_host_is_named_first() {
+    metrics.put("curvefs.writeback.readers.waiting", 1.0);
+    assertThat(findings(waitingFor(ServiceTier.METADATA))).startsWith("upload_waits");
+    assertThat(findings(waitingFor(ServiceTier.STORE))).doesNotContain("upload_waits");
+  }
+
+  @Test
   void the_text_escapes_the_path_and_quotes_it_in_commands() {
     metrics.put("curvefs.s3.bytes.received", 1e6);
     assertThat(ReportText.render(diagnose(waitingFor(ServiceTier.STORE))))
