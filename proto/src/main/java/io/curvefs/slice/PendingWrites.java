@@ -127,6 +127,11 @@ public final class PendingWrites {
     return write.getWriter() != 0 ? write.getWriter() : write.getRestoredWriter();
   }
 
+  /** Returns the writer of the lost mark that stands for blocks missing from a journal. */
+  public static long writerOfGap(long writer) {
+    return ~writer;
+  }
+
   /** Returns the mount that set a mark, for messages. */
   public static String location(PendingWrite write) {
     return write.getHost() + ":" + write.getMountPoint();

@@ -3,6 +3,7 @@ package io.curvefs.metaserver.operation;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.state.JournalCommitWatermarks;
 import io.curvefs.proto.DiscardPending;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Inode;
@@ -31,10 +32,9 @@ final class PendingWriteOperation {
     if (given.getWriter() == 0 || given.getSequence() <= 0) {
       throw new ErrorCodeException(ErrorCode.BAD_REQUEST, "not a block of a journal");
     }
-    if (inode.getPendingCount() == PendingWrites.MAX
-        && inode.getPendingList().stream().noneMatch(it -> it.getWriter() == given.getWriter())) {
+    if (!JournalCommitWatermarks.acceptsPendingMark(inode, given.getWriter())) {
       throw new ErrorCodeException(
-          ErrorCode.WRONG_STATE, "inode " + id + " has pending writes of too many journals");
+          ErrorCode.WRONG_STATE, "inode " + id + " was written through too many journals");
     }
     PendingWrite.Builder write =
         PendingWrite.newBuilder()

@@ -1,8 +1,11 @@
 package io.curvefs.metaserver.state;
 
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeOrBuilder;
 import io.curvefs.proto.JournalMark;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.StagedBlocks;
+import io.curvefs.slice.PendingWrites;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -33,6 +36,20 @@ public final class JournalCommitWatermarks {
     return staged.stream()
         .anyMatch(
             blocks -> blocks.getFirst() != 0 && blocks.getFirst() <= of(marks, blocks.getWriter()));
+  }
+
+  /**
+   * Returns whether a file can take a pending mark of a writer. It cannot if the writer's watermark
+   * may have been displaced: the mark's commit may have overtaken it, and then nothing would end
+   * it.
+   */
+  public static boolean acceptsPendingMark(InodeOrBuilder inode, long writer) {
+    List<Long> marked = inode.getPendingList().stream().map(PendingWrite::getWriter).toList();
+    boolean mayBeOvertaken =
+        inode.getJournalMarksCount() == MAX
+            && of(inode.getJournalMarksList(), writer) == 0
+            && marked.stream().noneMatch(other -> PendingWrites.writerOfGap(other) == writer);
+    return marked.contains(writer) || (marked.size() < PendingWrites.MAX && !mayBeOvertaken);
   }
 
   /** Records that the blocks, and all earlier ones, are committed or dropped. */

@@ -29,8 +29,8 @@ record PendingWriteEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater 
     List<PendingWrite> marks = new ArrayList<>(inode.getPendingList());
     int at = marks.stream().map(PendingWrite::getWriter).toList().indexOf(write.getWriter());
     if (at < 0) {
-      if (marks.size() == PendingWrites.MAX) {
-        throw StalePlanException.conflict("too many pending marks");
+      if (!JournalCommitWatermarks.acceptsPendingMark(inode, write.getWriter())) {
+        throw StalePlanException.conflict("written through too many journals");
       }
       marks.add(write.toBuilder().setAge(now).build());
     } else if (write.getSequence() > marks.get(at).getSequence()) {

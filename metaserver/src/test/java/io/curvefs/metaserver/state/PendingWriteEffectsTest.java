@@ -197,6 +197,29 @@ class PendingWriteEffectsTest {
     assertThat(machine.execute(mark(1, 2)).getKind()).isEqualTo(Outcome.Kind.APPLIED);
   }
 
+  private void displaceWatermark() throws Exception {
+    for (int writer = 1; writer <= JournalCommitWatermarks.MAX; writer++) {
+      MutateRequest.Builder other = commit(1, 1);
+      other.getCommitBuilder().getStagedBuilder(0).setWriter(writer);
+      machine.execute(other);
+    }
+  }
+
+  /** Many hosts close one file at once. No commit would ever end that mark. */
+  @Test
+  void a_mark_that_its_commit_may_have_overtaken_is_refused() throws Exception {
+    machine.execute(commit(1, 2));
+    displaceWatermark();
+    assertFails(mark(WRITER, 2), ErrorCode.WRONG_STATE);
+
+    machine.execute(commit(3, 3));
+    machine.execute(mark(WRITER, 4));
+    displaceWatermark();
+    machine.execute(mark(WRITER, 5));
+    machine.execute(mark(PendingWrites.writerOfGap(WRITER), 5));
+    assertThat(inode().getPendingList()).extracting(it -> it.getSequence()).containsExactly(5L, 5L);
+  }
+
   @Test
   void a_removed_file_keeps_its_mark_until_it_is_reclaimed() throws Exception {
     machine.hasTrash = true;

@@ -95,7 +95,11 @@ record PendingMarkSender(
                 .setInode(inode.value())
                 .setMtime(file.getMtime())
                 .setChanged(file.getCtime())
-                .setWrite(mark.toBuilder().setWriter(~writer).clearNextAfter().clearNextAge()),
+                .setWrite(
+                    mark.toBuilder()
+                        .setWriter(PendingWrites.writerOfGap(writer))
+                        .clearNextAfter()
+                        .clearNextAge()),
             AttributesToCommit.NONE);
       }
     }
