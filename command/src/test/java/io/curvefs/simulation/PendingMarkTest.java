@@ -4,7 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.session.RpcFutures;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.writeback.RestoreAfterLossJob;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -31,6 +35,7 @@ import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** How the metaservers answer readers of a file with a pending mark. */
@@ -271,6 +276,59 @@ class PendingMarkTest {
 
           hosts.commit(1);
           test.until("the file is leased again", () -> hosts.on(reader, isLeasedAfterReads));
+        });
+  }
+
+  @Test
+  @Tag("extended")
+  void restore_finds_a_removal_that_a_slower_clock_has_dated_before_the_lost_mark() {
+    ScriptedCluster.run(
+        3,
+        test -> {
+          Hosts hosts = new Hosts(test);
+          InodeId step = InodeId.ROOT;
+          for (int i = 0; test.observer.meta().groupOf(step).equals(hosts.group); i++) {
+            step = test.create(InodeId.ROOT, "step" + i, FileType.DIRECTORY);
+          }
+          InodeId previous = test.create(step, "shard", FileType.REGULAR);
+          RaftGroupId other = test.observer.meta().groupOf(step);
+          while (test.raft.leader(other).equals(test.raft.leader(hosts.group))) {
+            test.raft.depose(other, Uncommitted.LOST);
+            test.until("an election ends", () -> test.raft.leader(other).isPresent());
+          }
+          test.observer.namespace().freshAttributes(step);
+          test.raft.leader(hosts.group).orElseThrow().setWallClockOffset(Duration.ofSeconds(20));
+
+          hosts.mark(1);
+          test.observer.namespace().mutator().unlink(step, ScriptedCluster.name("shard"));
+          hosts.writer.process().kill();
+          test.until("the mark is lost", hosts::isLost);
+          assertThat(
+                  test.observer
+                      .meta()
+                      .reads()
+                      .chunks(previous, 0, 1)
+                      .getInodes(0)
+                      .getTrashed()
+                      .getTime())
+              .isPositive()
+              .isLessThan(
+                  test.observer
+                      .namespace()
+                      .freshAttributes(hosts.file)
+                      .pending()
+                      .get(0)
+                      .getAge()
+                      .getTime());
+
+          TreeServices trees = new DataMount(test.observer).vfs().trees();
+          TreeJobContext job = new TreeJobContext(JobCaller.ROOT, InodeId.ROOT, 1);
+          job.offerInput(ByteString.EMPTY);
+          job.run(context -> new RestoreAfterLossJob(trees, context).run());
+
+          assertThat(
+                  test.observer.namespace().fetchChildOrNull(step, ScriptedCluster.name("shard")))
+              .isEqualTo(previous);
         });
   }
 }

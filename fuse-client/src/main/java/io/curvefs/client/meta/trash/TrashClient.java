@@ -22,6 +22,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 
 /** Lists, restores and empties the file system's trash across all Raft groups. Thread-safe. */
 public final class TrashClient {
@@ -123,17 +124,34 @@ public final class TrashClient {
     long until = Long.MAX_VALUE;
     if (fileSystem.getWriteBack() != FileSystem.WriteBack.UNUSED && limit > 0) {
       for (RaftGroupId group : meta.groups()) {
-        ReadReply usage =
-            meta.reads()
-                .read(
-                    group,
-                    ReadRequest.newBuilder().setGetUsage(GetUsage.newBuilder().setPending(true)),
-                    0);
+        ReadReply usage = pendingUsage(group);
         long age = usage.getPendingMillis() == 0 ? 0 : usage.getPendingMillis() + CLOCK_SKEW_MILLIS;
         until = Math.min(until, usage.getNowMillis() - Math.min(age, limit));
       }
     }
     return until;
+  }
+
+  /**
+   * Returns by how much the clocks of the group leaders certainly differ, and so the times of marks
+   * and removals. What remains unknown is less than a round trip.
+   */
+  public long clockSkewMillis() throws ErrorCodeException {
+    long ahead = Long.MIN_VALUE;
+    long behind = Long.MAX_VALUE;
+    for (RaftGroupId group : meta.groups()) {
+      long sent = TimeUnit.NANOSECONDS.toMillis(meta.scheduler().nanoTime());
+      long now = pendingUsage(group).getNowMillis();
+      long received = TimeUnit.NANOSECONDS.toMillis(meta.scheduler().nanoTime());
+      ahead = Math.max(ahead, now - received);
+      behind = Math.min(behind, now - sent);
+    }
+    return Math.max(0, ahead - behind);
+  }
+
+  private ReadReply pendingUsage(RaftGroupId group) throws ErrorCodeException {
+    GetUsage.Builder usage = GetUsage.newBuilder().setPending(true);
+    return meta.reads().read(group, ReadRequest.newBuilder().setGetUsage(usage), 0);
   }
 
   /** Returns the Raft group that stores an inode. */

@@ -3,6 +3,7 @@ package io.curvefs.client.tree.writeback;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.trash.TrashEntry;
 import io.curvefs.client.trash.TrashPathFinder;
@@ -75,6 +76,8 @@ public final class RestoreAfterLossJob {
     lostInTree.forEach(this::addLost);
     removed.forEach(this::addLost);
     if (!lostInodes.isEmpty()) {
+      // A removal follows its successor's mark within milliseconds, but on another server's clock.
+      sinceMillis -= new TrashClient(namespace.meta()).clockSkewMillis();
       restoreAll();
     }
     if (hasRenamed) {
