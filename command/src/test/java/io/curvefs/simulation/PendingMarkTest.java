@@ -25,7 +25,6 @@ import io.curvefs.proto.MarkPending;
 import io.curvefs.proto.Open;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
-import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.StagedBlocks;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.RpcMethod;
@@ -87,11 +86,7 @@ class PendingMarkTest {
                       .setWriter(WRITER)
                       .setSequence(sequence)
                       .setLength(sequence));
-      assertThat(
-              on(
-                  writer,
-                  () -> writer.namespace().markPending(mark, SetAttributes.getDefaultInstance())))
-          .isNotNull();
+      assertThat(on(writer, () -> writer.namespace().markPending(mark))).isNotNull();
     }
 
     void commit(long sequence) throws Exception {

@@ -7,7 +7,6 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.HeldJournal;
 import io.curvefs.proto.MarkPending;
 import io.curvefs.proto.ReadReply;
-import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.StagedBlocks;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -48,7 +47,7 @@ public final class ManualJournal {
         .setLength(content.length)
         .setHost("gpu7")
         .setMountPoint("/mnt/train");
-    Objects.requireNonNull(mount.namespace.markPending(mark, SetAttributes.getDefaultInstance()));
+    Objects.requireNonNull(mount.namespace.markPending(mark));
   }
 
   /** Commits the oldest marked content, with the objects of a scratch file. */

@@ -50,10 +50,8 @@ public final class MutationPlanner {
           SetAttributesOperation.withAttributes(
               request, CommitObjectDataOperation.plan(request.getCommit(), context));
       case MARK_PENDING ->
-          SetAttributesOperation.withAttributes(
-              request,
-              PendingWriteOperation.plan(
-                  request.getMarkPending(), request.getTarget().getSession(), context));
+          PendingWriteOperation.plan(
+              request.getMarkPending(), request.getTarget().getSession(), context);
       case DISCARD_PENDING -> PendingWriteOperation.plan(request.getDiscardPending(), context);
       case SET_XATTR -> XattrOperation.plan(request.getSetXattr(), context);
       case REMOVE_XATTR -> XattrOperation.plan(request.getRemoveXattr(), context);

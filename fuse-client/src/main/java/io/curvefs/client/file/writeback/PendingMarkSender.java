@@ -1,6 +1,5 @@
 package io.curvefs.client.file.writeback;
 
-import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.object.FileExtentCache;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.object.UncommittedFileWrites;
@@ -61,7 +60,7 @@ record PendingMarkSender(
                     .setSequence(last.position().sequence())
                     .setLength(state.lengthWith(last)));
     chunks.passBornTo(mark::setBorn);
-    Attributes after = namespace.markPending(mark, AttributesToCommit.NONE);
+    Attributes after = namespace.markPending(mark);
     if (after != null) {
       state.marked(last, after);
     }
@@ -99,8 +98,7 @@ record PendingMarkSender(
                     mark.toBuilder()
                         .setWriter(PendingWrites.writerOfGap(writer))
                         .clearNextAfter()
-                        .clearNextAge()),
-            AttributesToCommit.NONE);
+                        .clearNextAge()));
       }
     }
   }

@@ -589,12 +589,10 @@ public final class NamespaceClient implements FileAttributeCache {
   /**
    * Sets a pending mark. Requires {@code PendingWriteClient.isAvailable}.
    *
-   * @param attributes as for a commit
    * @return null if the mark was refused, so that the caller must commit the blocks instead
    */
-  public @Nullable Attributes markPending(MarkPending.Builder mark, SetAttributes attributes)
-      throws ErrorCodeException {
-    MutateRequest.Builder request = with(attributes, mark.getChanged()).setMarkPending(mark);
+  public @Nullable Attributes markPending(MarkPending.Builder mark) throws ErrorCodeException {
+    MutateRequest.Builder request = mutation().setMarkPending(mark);
     try {
       return inodeCache.putMutated(changes.change(new InodeId(mark.getInode()), request));
     } catch (ErrorCodeException e) {

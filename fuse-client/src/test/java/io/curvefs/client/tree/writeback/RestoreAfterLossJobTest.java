@@ -16,7 +16,6 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.HeldJournal;
 import io.curvefs.proto.MarkPending;
 import io.curvefs.proto.RemovedEntry;
-import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
 import io.curvefs.proto.WritebackResult;
@@ -106,7 +105,7 @@ class RestoreAfterLossJobTest {
                       .setWriter(writer)
                       .setSequence(1)
                       .setLength(9));
-      assertThat(mount.namespace.markPending(mark, SetAttributes.getDefaultInstance())).isNotNull();
+      assertThat(mount.namespace.markPending(mark)).isNotNull();
     }
     // A new coordinator reports no loss at first.
     while (writer == LOST_WRITER
