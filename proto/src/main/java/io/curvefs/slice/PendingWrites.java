@@ -18,6 +18,9 @@ public final class PendingWrites {
   /** The most marks that a file can have. */
   public static final int MAX = 4;
 
+  /** The value of {@code FileSystem.restored_millis} from a restore until the first session. */
+  public static final long NOT_MOUNTED_YET = Long.MAX_VALUE;
+
   private PendingWrites() {}
 
   /** Returns how long at most a mark keeps removed files in the trash. */
@@ -25,6 +28,17 @@ public final class PendingWrites {
     return fileSystem.hasWritebackRetentionSeconds()
         ? Duration.ofSeconds(fileSystem.getWritebackRetentionSeconds())
         : Duration.ofDays(1);
+  }
+
+  /**
+   * Returns the age from which marks and removals no longer count. A restore or rebuild starts the
+   * {@link #retention} again, because nobody could use it while the cluster was lost.
+   */
+  public static long limitMillis(FileSystem fileSystem, long nowMillis) {
+    long retention = retention(fileSystem).toMillis();
+    return retention > 0 && nowMillis - fileSystem.getRestoredMillis() < retention
+        ? Long.MAX_VALUE
+        : retention;
   }
 
   /** Whether removed files go to the trash, which marks need even with a retention period of 0. */

@@ -183,7 +183,8 @@ public final class DumpCommand extends FileSystemArgumentCommand {
       new TreeDumper(tree, CheckedDump.counting(lines, inodes -> bar.show(inodes, "inodes")))
           .write();
     }
-    return new DumpSummary(header, writer.end(), rows.trashedInodes(), held, unuploaded);
+    return new DumpSummary(
+        header, writer.end(), rows.trashedInodes() - unuploaded.removed(), held, unuploaded);
   }
 
   private DumpHeader header(BackupHeader snapshotHeader, DumpSnapshotRowStore rows)

@@ -8,7 +8,8 @@ import java.util.List;
 
 /**
  * A line of a dump between the header and the trailer. Entries are in depth-first order: an inode,
- * its extents, its extended attributes, then its children sorted by the bytes of their names.
+ * its extents, its extended attributes, then its children sorted by the bytes of their names. A
+ * removed inode ({@code Inode.trashed}) precedes the next one that had its name.
  */
 public sealed interface DumpEntry {
   /** The path of the root, and the prefix of all other paths. */
@@ -48,6 +49,10 @@ public sealed interface DumpEntry {
 
   static ByteString childPath(ByteString directory, ByteString name) {
     return (directory.equals(ROOT) ? ROOT : directory.concat(ROOT)).concat(name);
+  }
+
+  default boolean isRemoved() {
+    return this instanceof InodeEntry node && node.inode().hasTrashed();
   }
 
   /** Returns the last path component; empty for the root. */

@@ -19,6 +19,7 @@ import org.jspecify.annotations.Nullable;
  * @param nextSession higher than every session ID of the source cluster
  * @param release the ID of the release of its objects; null if the file system still owned them
  * @param sources the import sources
+ * @param writebackRetentionSeconds null for the default
  */
 public record DumpHeader(
     String name,
@@ -31,7 +32,8 @@ public record DumpHeader(
     int backupIntervalSeconds,
     int nextSession,
     @Nullable String release,
-    List<DumpedSource> sources) {
+    List<DumpedSource> sources,
+    @Nullable Integer writebackRetentionSeconds) {
   /** The latest version of the dump format, which adds files with pending marks. */
   static final int VERSION_MAX = 6;
 
@@ -63,7 +65,10 @@ public record DumpHeader(
         parked != null && parked.reason() == UnownedBucketMarker.Reason.RELEASED
             ? parked.token()
             : null,
-        fileSystem.getSourcesList().stream().map(DumpedSource::of).toList());
+        fileSystem.getSourcesList().stream().map(DumpedSource::of).toList(),
+        fileSystem.hasWritebackRetentionSeconds()
+            ? Integer.valueOf(fileSystem.getWritebackRetentionSeconds())
+            : null);
   }
 
   /** Returns the sources whose keys must be given again after a load into this bucket. */

@@ -5,6 +5,7 @@ import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectVersion;
 import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.BucketOptions;
+import io.curvefs.proto.Deleter;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportRecord;
@@ -79,7 +80,10 @@ final class DumpLineParser {
             : 0,
         (int) number("next_session", Integer.MAX_VALUE),
         json.has("release") ? matching(json.path("release"), "release", TOKEN) : null,
-        json.path("sources").valueStream().map(each -> new DumpLineParser(each).source()).toList());
+        json.path("sources").valueStream().map(each -> new DumpLineParser(each).source()).toList(),
+        json.has("writeback_retention_seconds")
+            ? Integer.valueOf((int) number("writeback_retention_seconds", Integer.MAX_VALUE))
+            : null);
   }
 
   private DumpHeader.DumpedBucket bucket() {
@@ -190,6 +194,9 @@ final class DumpLineParser {
     if (type == FileType.SYMLINK) {
       inode.setSymlinkTarget(bytes("target"));
     }
+    if (json.has("removed")) {
+      inode.getTrashedBuilder().setDeleter(new DumpLineParser(json.path("removed")).deleter());
+    }
     InodeExtras extras = extras();
     return (extras.getSerializedSize() == 0 ? inode : inode.setExtras(extras)).build();
   }
@@ -206,6 +213,9 @@ final class DumpLineParser {
           .setBytesMax(number("quota_bytes", Long.MAX_VALUE))
           .setInodesMax(number("quota_inodes", Long.MAX_VALUE));
     }
+    if (json.has("writeback")) {
+      extras.setWriteback(flag("writeback"));
+    }
     for (JsonNode span : json.path("promised")) {
       long begin = number(span.path(0), "promised", ChunkLayout.FILE_BYTES_MAX);
       long length = number(span.path(1), "promised", ChunkLayout.FILE_BYTES_MAX - begin);
@@ -218,6 +228,11 @@ final class DumpLineParser {
       extras.setSnapshot(new DumpLineParser(json.path("snapshot")).snapshotMark());
     }
     return extras.build();
+  }
+
+  private Deleter deleter() {
+    Deleter.Builder deleter = Deleter.newBuilder().setHost(text("host")).setJob(text("job"));
+    return (json.has("uid") ? deleter.setUid((int) number("uid", UNSIGNED_MAX)) : deleter).build();
   }
 
   private PendingWrite pendingMark() {

@@ -25,6 +25,7 @@ import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.SetTrashRequest;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -192,6 +193,14 @@ record DumpLoader(SessionOpener sessions, AdminClient client, String name) {
       SliceIdReuseGuard.require(client, made, dump.objects());
       if (dump.hasSnapshots()) {
         requireSnapshotSupport(made);
+      }
+      Integer retention = dump.header().writebackRetentionSeconds();
+      if (retention != null && meta.routing().getPendingWrites()) {
+        client.callCoordinator(
+            CoordinateRequest.newBuilder()
+                .setSetWritebackRetention(
+                    SetTrashRequest.newBuilder().setFileSystem(name).setSeconds(retention)),
+            CommandTimeouts.LONG);
       }
       for (DumpedSource source : dump.header().sources()) {
         SourceRegistryClient.restore(client, name, source.toSource());

@@ -30,8 +30,10 @@ final class DumpOrderValidator {
    * A directory that is being read.
    *
    * @param lastName the last entry name seen in it
+   * @param isNameFree whether that entry is removed, so the next one may have its name
    */
-  private record OpenDirectory(ByteString path, ByteString lastName) {}
+  private record OpenDirectory(
+      ByteString path, boolean isRemoved, ByteString lastName, boolean isNameFree) {}
 
   /**
    * Accepts the next entry.
@@ -61,12 +63,15 @@ final class DumpOrderValidator {
     boolean isDirectory = node.inode().getType() == FileType.DIRECTORY;
     if (directoryStack.isEmpty()) {
       require(isDirectory && node.path().equals(DumpEntry.ROOT), "the root directory is missing");
+      require(!node.isRemoved(), "the root directory is removed");
     } else {
       addName(node);
     }
     if (isDirectory) {
-      directoryStack.push(new OpenDirectory(node.path(), ByteString.EMPTY));
+      directoryStack.push(
+          new OpenDirectory(node.path(), node.isRemoved(), ByteString.EMPTY, false));
     } else if (node.inode().getNlink() > 1) {
+      require(!node.isRemoved(), "it is removed and has hard links");
       linked.put(node.path(), node.inode().getNlink() - 1);
     }
     last = node;
@@ -84,11 +89,12 @@ final class DumpOrderValidator {
       directoryStack.pop();
     }
     require(!directoryStack.isEmpty(), "it does not follow its directory");
+    OpenDirectory parent = directoryStack.pop();
+    int order = ByteString.unsignedLexicographicalComparator().compare(parent.lastName, name);
     require(
-        ByteString.unsignedLexicographicalComparator().compare(directoryStack.pop().lastName, name)
-            < 0,
-        "its name is duplicated or out of order");
-    directoryStack.push(new OpenDirectory(directory, name));
+        order < 0 || (order == 0 && parent.isNameFree), "its name is duplicated or out of order");
+    require(entry.isRemoved() || !parent.isRemoved, "its directory is removed");
+    directoryStack.push(new OpenDirectory(directory, parent.isRemoved, name, entry.isRemoved()));
   }
 
   private static boolean isName(ByteString name) {

@@ -6,6 +6,7 @@ import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.bulk.BatchWriter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.error.ErrorCode;
@@ -24,6 +25,8 @@ import io.curvefs.proto.Promise;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetRights;
 import io.curvefs.proto.SetXattr;
+import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -44,7 +47,9 @@ import org.jspecify.annotations.Nullable;
  * client's scheduler.
  *
  * <p>Invariant: the last request that changes an inode sets its permissions and times, so nothing
- * inherits or overwrites them. For most files that is the batch that creates them.
+ * inherits or overwrites them. For most files that is the batch that creates them. A removed inode
+ * is created like any other, and then moved to the trash before its name is used again. The trash
+ * of a loading file system does not expire, so the marks hold it whenever they are created.
  */
 public final class DumpTreeImporter {
   /** Disables caching, because the load never rereads metadata. */
@@ -77,6 +82,9 @@ public final class DumpTreeImporter {
           ErrorCode.ENOSPC,
           ErrorCode.EOPNOTSUPP);
 
+  /** Marks are this much older than the file system, and so than its trash, despite clock skew. */
+  private static final Duration MARK_AGE = Duration.ofSeconds(5);
+
   private static final CompletableFuture<?> NOTHING = CompletableFuture.completedFuture(null);
 
   private final NamespaceClient namespace;
@@ -97,6 +105,7 @@ public final class DumpTreeImporter {
   /** An inode for which more steps may be scheduled. */
   private static class PendingInode {
     final ByteString path;
+    final ByteString name;
     final Inode inode;
 
     /** Null once the entry is in a batch. */
@@ -110,6 +119,7 @@ public final class DumpTreeImporter {
 
     PendingInode(DumpEntry.InodeEntry node) {
       path = node.path();
+      name = node.lastName();
       inode = node.inode();
       entry = new DumpedInodeEntry(node);
     }
@@ -124,13 +134,16 @@ public final class DumpTreeImporter {
     /** The directory in whose next batch the file is; null once that is scheduled. */
     @Nullable PendingDirectory waitingIn;
 
+    final PendingDirectory parent;
     int linksLeft;
 
     /** Whether the batch leaves attributes that {@link #finish} must set. */
     boolean needsFinish;
 
-    PendingFile(DumpEntry.InodeEntry node) {
+    PendingFile(DumpEntry.InodeEntry node, PendingDirectory parent) {
       super(node);
+      this.parent = parent;
+      waitingIn = parent;
       linksLeft = inode.getNlink() - 1;
       needsFinish = linksLeft > 0 || inode.getExtras().getPromisedCount() > 0;
     }
@@ -147,6 +160,9 @@ public final class DumpTreeImporter {
 
     /** Collected, because each link may need its target's batch to be sent before it is full. */
     final List<DumpEntry.HardLinkEntry> links = new ArrayList<>();
+
+    /** The name of the last removed entry; null if there is none. */
+    @Nullable ByteString removedName;
 
     PendingDirectory(DumpEntry.InodeEntry node) {
       super(node);
@@ -229,7 +245,26 @@ public final class DumpTreeImporter {
     while (!directoryStack.element().path.equals(directory)) {
       leaveDirectory();
     }
-    return directoryStack.element();
+    PendingDirectory parent = directoryStack.element();
+    if (parent.removedName != null && parent.removedName.equals(entry.lastName())) {
+      flushBatch(parent);
+      parent.created = parent.steps;
+    }
+    if (entry.isRemoved()) {
+      parent.removedName = entry.lastName();
+    }
+    return parent;
+  }
+
+  /** Makes a file's marks hold the trash from this load on, however old the dump is. */
+  private DumpEntry.InodeEntry withNewMarks(DumpEntry.InodeEntry node) {
+    if (node.inode().getPendingCount() == 0) {
+      return node;
+    }
+    WallClock created = namespace.meta().fileSystem()::getCreated;
+    Inode.Builder file = PendingWrites.withLostMark(node.inode()).toBuilder();
+    file.getPendingBuilder(0).getAgeBuilder().setTime(created.millis() - MARK_AGE.toMillis());
+    return new DumpEntry.InodeEntry(node.path(), file.build());
   }
 
   private void addDirectory(DumpEntry.InodeEntry node) throws IOException {
@@ -251,8 +286,7 @@ public final class DumpTreeImporter {
     if (parent.size.isFull()) {
       scheduleBatch(parent, null);
     }
-    PendingFile file = new PendingFile(node);
-    file.waitingIn = parent;
+    PendingFile file = new PendingFile(withNewMarks(node), parent);
     file.needsFinish |= !batchesSetChangeTimes;
     if (file.linksLeft > 0) {
       linked.put(file.path, file);
@@ -314,7 +348,35 @@ public final class DumpTreeImporter {
   private void leaveDirectory() throws IOException {
     PendingDirectory directory = directoryStack.pop();
     scheduleLinks(directory);
+    if (directory.removedName != null) {
+      flushBatch(directory); // removals change the directory's times
+    }
     scheduleBatch(directory, Objects.requireNonNull(directory.entry).build(true));
+    if (directory.inode.hasTrashed()) {
+      scheduleRemoval(directory, directoryStack.element());
+    }
+  }
+
+  private void flushBatch(PendingDirectory directory) throws IOException {
+    if (!directory.batch.isEmpty()) {
+      scheduleBatch(directory, null);
+    }
+  }
+
+  private void scheduleRemoval(PendingInode node, PendingDirectory parent) throws IOException {
+    schedule(
+        node,
+        SMALL_WEIGHT,
+        () -> DeleterScope.run(node.inode.getTrashed().getDeleter(), () -> remove(node, parent)));
+    parent.steps = CompletableFuture.allOf(parent.steps, node.steps);
+  }
+
+  private void remove(PendingInode node, PendingDirectory parent) throws ErrorCodeException {
+    if (node instanceof PendingDirectory) {
+      namespace.mutator().removeDirectory(parent.id(), node.name);
+    } else {
+      namespace.mutator().unlink(parent.id(), node.name);
+    }
   }
 
   /**
@@ -370,6 +432,9 @@ public final class DumpTreeImporter {
     if (file.needsFinish && file.linksLeft <= 0) {
       schedule(file, SMALL_WEIGHT, () -> finish(file));
     }
+    if (file.inode.hasTrashed()) {
+      scheduleRemoval(file, file.parent);
+    }
   }
 
   private void end() throws IOException {
@@ -418,6 +483,13 @@ public final class DumpTreeImporter {
     InodeExtras extras = directory.inode.getExtras();
     if (extras.hasQuota()) {
       new QuotaClient(namespace.meta()).set(id, extras.getQuota());
+    }
+    if (extras.hasWriteback() && namespace.meta().routing().getPendingWrites()) {
+      clientFor(directory)
+          .setAttributes(
+              SetAttributes.newBuilder()
+                  .setInode(id.value())
+                  .setWriteback(InodeExtras.newBuilder().setWriteback(extras.getWriteback())));
     }
     directory.id = id;
   }

@@ -3,6 +3,7 @@ package io.curvefs.cli.dump;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.posix.Acl;
+import io.curvefs.proto.Deleter;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportRecord;
@@ -67,6 +68,9 @@ public final class DumpWriter {
     }
     if (header.backupIntervalSeconds() > 0) {
       line.raw("backup_interval_seconds", header.backupIntervalSeconds());
+    }
+    if (header.writebackRetentionSeconds() != null) {
+      line.raw("writeback_retention_seconds", header.writebackRetentionSeconds());
     }
     if (header.release() != null) {
       line.text("release", header.release());
@@ -187,6 +191,9 @@ public final class DumpWriter {
               .text("host", mark.getHost())
               .text("mount_point", mark.getMountPoint()));
     }
+    if (inode.hasTrashed()) {
+      line.raw("removed", deleter(inode.getTrashed().getDeleter()));
+    }
     if (inode.getType() == FileType.SYMLINK) {
       line.bytes("target", inode.getSymlinkTarget());
     }
@@ -195,6 +202,14 @@ public final class DumpWriter {
     }
     addExtras(line, inode.getExtras(), inode.getMode());
     return line;
+  }
+
+  private static JsonLineBuilder deleter(Deleter deleter) {
+    JsonLineBuilder json = new JsonLineBuilder();
+    if (deleter.hasUid()) {
+      json.raw("uid", Integer.toUnsignedLong(deleter.getUid()));
+    }
+    return json.text("host", deleter.getHost()).text("job", deleter.getJob());
   }
 
   private static void addExtras(JsonLineBuilder line, InodeExtras extras, int mode) {
@@ -210,6 +225,9 @@ public final class DumpWriter {
     if (extras.hasQuota()) {
       line.raw("quota_bytes", extras.getQuota().getBytesMax())
           .raw("quota_inodes", extras.getQuota().getInodesMax());
+    }
+    if (extras.hasWriteback()) {
+      line.raw("writeback", extras.getWriteback());
     }
     if (extras.getPromisedCount() > 0) {
       line.raw(

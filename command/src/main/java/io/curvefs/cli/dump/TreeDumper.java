@@ -26,10 +26,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Walks a file system's metadata from the root and passes on every reachable inode as the entries
- * of a dump. Not thread-safe.
+ * Walks a file system's metadata from the root and passes on every reachable inode, and the {@link
+ * HeldTrash}, as the entries of a dump. Not thread-safe.
  */
 final class TreeDumper {
   private static final int NAMES_PER_PAGE = 1024;
@@ -43,6 +44,7 @@ final class TreeDumper {
   private static final int XATTR_RANGES_MAX = 1 << 16;
 
   private final NamespaceRows rows;
+  private final HeldTrash trash;
   private final CheckedDump.EntryConsumer entries;
   private final Deque<DirectoryCursor> directoryStack = new ArrayDeque<>();
 
@@ -56,6 +58,7 @@ final class TreeDumper {
 
   TreeDumper(NamespaceRows rows, CheckedDump.EntryConsumer entries) {
     this.rows = rows;
+    this.trash = new HeldTrash(rows);
     this.entries = entries;
   }
 
@@ -63,8 +66,12 @@ final class TreeDumper {
     write(DumpEntry.ROOT, inode(DumpEntry.ROOT, InodeId.ROOT.value()));
     while (!directoryStack.isEmpty()) {
       DirectoryCursor directory = directoryStack.element();
-      DirectoryEntry entry = directory.entries.poll();
-      if (entry == null) {
+      DirectoryEntry entry = directory.next != null ? directory.next : directory.entries.poll();
+      Inode removed = directory.removed.pollUpTo(entry == null ? null : entry.getName());
+      directory.next = removed == null ? null : entry;
+      if (removed != null) {
+        write(DumpEntry.childPath(directory.path, removed.getTrashed().getName()), removed);
+      } else if (entry == null) {
         directoryStack.pop();
       } else {
         ByteString path = DumpEntry.childPath(directory.path, entry.getName());
@@ -105,7 +112,7 @@ final class TreeDumper {
       entries.accept(new DumpEntry.XattrEntry(path, name, ByteString.copyFrom(value)));
     }
     if (inode.getType() == FileType.DIRECTORY) {
-      directoryStack.push(new DirectoryCursor(path, id));
+      directoryStack.push(new DirectoryCursor(path, inode));
     } else {
       trackLinks(inode, new PendingLinks(path, inode.getNlink() - 1));
     }
@@ -182,9 +189,15 @@ final class TreeDumper {
     /** The first chunks of some files of the page, by inode. */
     final Map<Long, RowView.Row> firstChunks = new HashMap<>();
 
-    DirectoryCursor(ByteString path, InodeId id) {
+    final HeldTrash.Cursor removed;
+
+    /** An entry that was read, and follows removed ones. */
+    @Nullable DirectoryEntry next;
+
+    DirectoryCursor(ByteString path, Inode directory) {
       this.path = path;
-      this.id = id;
+      this.id = new InodeId(directory.getId());
+      this.removed = trash.of(directory);
     }
 
     private ReadReply list(ByteString after) {

@@ -14,9 +14,12 @@ import java.util.List;
 final class UnuploadedFiles {
   private final List<String> paths = new ArrayList<>();
   private long count;
+  private long removed;
 
   void add(DumpEntry entry) {
-    if (entry instanceof DumpEntry.InodeEntry node
+    if (entry.isRemoved()) {
+      removed++;
+    } else if (entry instanceof DumpEntry.InodeEntry node
         && node.inode().getPendingCount() > 0
         && ++count <= DumpLoader.INCOMPLETE_FILES_LISTED_MAX) {
       paths.add(FileNameCodec.of(node.path()));
@@ -24,11 +27,19 @@ final class UnuploadedFiles {
   }
 
   boolean isEmpty() {
-    return count == 0;
+    return count == 0 && removed == 0;
+  }
+
+  /** Returns the number of inodes of the {@link HeldTrash}. */
+  long removed() {
+    return removed;
   }
 
   JsonObject addTo(JsonObject report) {
-    return report.with("unuploaded_files", count).with("unuploaded_paths", paths);
+    return report
+        .with("unuploaded_files", count)
+        .with("unuploaded_paths", paths)
+        .with("restorable_inodes", removed);
   }
 
   void print(PrintStream out) {
@@ -39,6 +50,13 @@ final class UnuploadedFiles {
               + " discard':%n",
           count);
       paths.forEach(path -> out.println("  " + TerminalEscaper.escape(path)));
+    }
+    if (removed > 0) {
+      out.printf(
+          "%d files and directories that were removed or replaced during uploads are kept in the"
+              + " trash; their owners get them back with 'curvefs writeback restore DIR', by"
+              + " default for a day after a load or recovery%n",
+          removed);
     }
   }
 }

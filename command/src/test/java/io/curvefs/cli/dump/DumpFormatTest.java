@@ -80,7 +80,8 @@ class DumpFormatTest {
           0,
           77,
           "00112233aabbccdd",
-          List.of());
+          List.of(),
+          null);
 
   private static final ByteString ACL =
       ByteString.fromHex(
@@ -184,7 +185,8 @@ class DumpFormatTest {
             0,
             77,
             null,
-            List.of());
+            List.of(),
+            null);
 
     byte[] dump = write(header, List.of(ROOT));
 
@@ -219,7 +221,8 @@ class DumpFormatTest {
             0,
             77,
             null,
-            sources);
+            sources,
+            null);
 
     byte[] dump = write(header, List.of(ROOT));
 
@@ -251,7 +254,8 @@ class DumpFormatTest {
             0,
             77,
             null,
-            List.of(DumpedSource.of(source.build())));
+            List.of(DumpedSource.of(source.build())),
+            null);
 
     assertThat(reader(write(header, List.of(ROOT))).header().sources())
         .map(DumpedSource::toSource)
@@ -278,7 +282,8 @@ class DumpFormatTest {
             0,
             77,
             null,
-            List.of(source));
+            List.of(source),
+            null);
     Inode.Builder file = inode(FileType.REGULAR).setLength(70 << 20);
     file.getExtrasBuilder().getImportedBuilder().setKeyHash(-2).setVersionHash(3).setModified(true);
     Extent.Builder imported = piece(1, 0, SLICE + 1).extent().toBuilder();

@@ -190,7 +190,8 @@ class DumpSnapshotRowStoreTest {
                   0,
                   0,
                   null,
-                  List.of()));
+                  List.of(),
+                  null));
       new TreeDumper(cut.resolveTransactions(), writer::add).write();
       writer.end();
     }

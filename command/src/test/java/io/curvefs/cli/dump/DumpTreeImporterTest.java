@@ -123,6 +123,49 @@ class DumpTreeImporterTest extends InspectionFixture {
   }
 
   @Test
+  void what_was_removed_during_an_upload_returns_to_the_trash() throws IOException {
+    Inode.Builder top = inode(FileType.DIRECTORY);
+    top.getExtrasBuilder().setWriteback(true);
+    add("/", top);
+    addFile("/last", removed(FileType.REGULAR), 1);
+    Inode.Builder lost = inode(FileType.REGULAR);
+    lost.addPendingBuilder().setLength(4096);
+    add("/last", lost);
+    add("/step-1", removed(FileType.DIRECTORY));
+    add("/step-1/rank", removed(FileType.DIRECTORY));
+    addFile("/step-1/rank/large", removed(FileType.REGULAR), 25_000);
+    addFile("/step-1/shard", removed(FileType.REGULAR), 2);
+    add("/step-1", inode(FileType.DIRECTORY));
+    addFile("/z", removed(FileType.REGULAR), 1);
+
+    load(true);
+
+    succeeds(curvefs("fs", "set", fileSystem, "--writeback-retention", "3d"));
+    Said dumped = succeeds(curvefs("dump", fileSystem, directory.resolve("again"), "--json"));
+    assertThat(dumped.json().get("restorable_inodes").asInt()).isEqualTo(6);
+    assertThat(dumped.json().get("trashed_inodes").asInt()).isZero();
+    assertThat(withoutTimesOfRemovals("again"))
+        .isEqualTo(withoutTimesOfRemovals("loaded"))
+        .anyMatch(line -> line.contains("\"removed\":{\"uid\":5,\"host\":\"gpu7\",\"job\":\"42\"}"))
+        .anyMatch(line -> line.contains("\"writeback\":true"));
+    DumpHeader header = CheckedDump.ofFile("it", directory.resolve("again"), inodes -> {}).header();
+    assertThat(header.writebackRetentionSeconds()).isEqualTo(3 * 86_400);
+    assertThat(curvefs("trash", "list", fileSystem).out()).contains("/last", "/step-1", "/z");
+  }
+
+  private Inode.Builder removed(FileType type) {
+    Inode.Builder inode = inode(type);
+    inode.getTrashedBuilder().getDeleterBuilder().setUid(5).setHost("gpu7").setJob("42");
+    return inode;
+  }
+
+  private List<String> withoutTimesOfRemovals(String dump) throws IOException {
+    return body(dump).stream()
+        .map(line -> line.replaceFirst("\"ctime\":\"[^\"]*\"(?=.*\"removed\")", ""))
+        .toList();
+  }
+
+  @Test
   void a_rejected_batch_names_its_invalid_file() {
     add("/", inode(FileType.DIRECTORY));
     add("/a", inode(FileType.FIFO));

@@ -100,7 +100,7 @@ final class TrashExpiry {
       throws ErrorCodeException {
     long now = clock.earliestMillis();
     long until = now - 1000L * fileSystem.getTrashSeconds();
-    long limit = now - PendingWrites.retention(fileSystem).toMillis();
+    long limit = PendingWrites.limitMillis(fileSystem, now);
     QueueScanner.QueuePage oldest =
         queues.next(
             group.id(), group.rows(), RowKeys.trashedTimes(fileSystem.getId()), INODES_PER_STEP);
@@ -108,7 +108,8 @@ final class TrashExpiry {
     for (RowView.Row row : oldest.rows()) {
       long removed = RowKeys.timeOfTrashed(row.key());
       InodeId inode = new InodeId(RowKeys.inodeOfTrashed(row.key()));
-      if (removed > until || (removed > limit && awaitsUploads(group, fileSystem, inode))) {
+      if (removed > until
+          || (now - removed < limit && awaitsUploads(group, fileSystem, inode, limit))) {
         break;
       }
       add(empty, group, fileSystem, inode);
@@ -123,7 +124,8 @@ final class TrashExpiry {
   }
 
   /** Whether the uploads that were pending at an item's removal may still be. */
-  private boolean awaitsUploads(MetadataRaftGroup group, FileSystem fileSystem, InodeId id) {
+  private boolean awaitsUploads(
+      MetadataRaftGroup group, FileSystem fileSystem, InodeId id, long limitMillis) {
     Inode item = new NamespaceRows(group.rows(), fileSystem.getId()).inode(id);
     if (item == null || item.getTrashed().getIndex() == 0) {
       return false;
@@ -135,7 +137,7 @@ final class TrashExpiry {
                 known != null && known.isValidFor(fileSystem)
                     ? known
                     : new UploadBarrier(scheduler, groups, nanoTime, fileSystem));
-    return !barrier.hasPassed(item.getTrashed().getIndex(), group.rows());
+    return !barrier.hasPassed(item.getTrashed().getIndex(), group.rows(), limitMillis);
   }
 
   /**

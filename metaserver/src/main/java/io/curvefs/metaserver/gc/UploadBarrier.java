@@ -79,12 +79,13 @@ final class UploadBarrier {
    *
    * @param index see {@code Trashed.index}
    * @param rows of this group
+   * @param limitMillis see {@link PendingWrites#limitMillis}
    */
-  boolean hasPassed(long index, RowView rows) {
+  boolean hasPassed(long index, RowView rows, long limitMillis) {
     if (index > passed && round.values().stream().allMatch(CompletableFuture::isDone)) {
       finishRound();
       if (index > passed && isRoundDue()) {
-        startRound(rows);
+        startRound(rows, limitMillis);
       }
     }
     return index <= passed;
@@ -97,20 +98,20 @@ final class UploadBarrier {
             >= Math.min(PAUSE_NANOS_MAX, (roundNanos - oldest.nanos) / 10);
   }
 
-  private void startRound(RowView rows) {
+  private void startRound(RowView rows, long limitMillis) {
     roundIndex =
         ByteBuffer.wrap(Objects.requireNonNull(rows.get(RowKeys.appliedIndex()))).getLong();
     roundNanos = nanoTime.getAsLong();
     for (int group : fileSystem.getPartitionGroupsList()) {
-      round.computeIfAbsent(group, this::ask);
+      round.computeIfAbsent(group, id -> ask(id, limitMillis));
     }
   }
 
-  private CompletableFuture<ParticipateReply> ask(int group) {
+  private CompletableFuture<ParticipateReply> ask(int group, long limitMillis) {
     AskPendingAges.Builder ask =
         AskPendingAges.newBuilder()
             .setFileSystem(fileSystem.getId())
-            .setLimitMillis(PendingWrites.retention(fileSystem).toMillis())
+            .setLimitMillis(limitMillis)
             .setFrom(latest.getOrDefault(group, PendingAges.getDefaultInstance()).getOldest());
     return groups.send(
         new RaftGroupId(group),

@@ -110,9 +110,11 @@ record GroupReconciler(WriteSet coordinator, Map<Integer, RebuiltGroup> groups, 
       }
     }
     for (FileSystem fileSystem : fileSystems()) {
-      coordinator.put(
-          RowKeys.fileSystem(fileSystem.getId()),
-          fileSystem.toBuilder().setHasEarlierHistory(true));
+      FileSystem.Builder rebuilt = fileSystem.toBuilder().setHasEarlierHistory(true);
+      if (fileSystem.getWriteBack() != FileSystem.WriteBack.UNUSED) {
+        rebuilt.setRestoredMillis(clock.millis());
+      }
+      coordinator.put(RowKeys.fileSystem(fileSystem.getId()), rebuilt);
     }
   }
 

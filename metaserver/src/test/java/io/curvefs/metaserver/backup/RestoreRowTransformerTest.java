@@ -2,10 +2,15 @@ package io.curvefs.metaserver.backup;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.metaserver.coordinator.table.CoordinatorStateMachine;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.metaserver.store.WriteSet;
+import io.curvefs.metaserver.testing.MemoryRows;
 import io.curvefs.proto.Cluster;
+import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.PendingWrite;
 import io.curvefs.runtime.time.WallClock;
 import java.time.Instant;
@@ -34,6 +39,32 @@ class RestoreRowTransformerTest {
 
     assertThat(Objects.requireNonNull(restored).parse(Inode.parser()).getPendingList())
         .containsExactly(PendingWrite.newBuilder().setRestoredWriter(7).build());
+  }
+
+  @Test
+  void the_first_session_after_a_restore_starts_the_writeback_retention() {
+    FileSystem.Builder saved =
+        FileSystem.newBuilder()
+            .setId(1)
+            .setState(FileSystem.State.ACTIVE)
+            .setWriteBack(FileSystem.WriteBack.ENABLED);
+    Row restored =
+        Objects.requireNonNull(
+            RestoreRowTransformer.transform(
+                new Row(RowKeys.fileSystem(1), saved.build().toByteArray()), WallClock.SYSTEM));
+    WriteSet rows = new WriteSet(new MemoryRows());
+    rows.put(restored.key(), restored.value());
+    rows.put(RowKeys.cluster(), Cluster.newBuilder().setNextSession(1));
+
+    for (long seconds : new long[] {500, 900}) {
+      LogEntry.Builder entry = LogEntry.newBuilder();
+      entry.getTimeBuilder().setSeconds(seconds);
+      entry.getCoordinatorBuilder().getOpenSessionBuilder().getSessionBuilder().setFileSystem(1);
+      new CoordinatorStateMachine().apply(entry.build(), seconds, rows);
+    }
+
+    assertThat(rows.get(restored.key(), FileSystem.parser()))
+        .returns(500_000L, FileSystem::getRestoredMillis);
   }
 
   private static int restoredOffset(int nextSession, int offset, int takenSeconds) {

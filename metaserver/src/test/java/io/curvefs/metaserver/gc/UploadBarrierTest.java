@@ -24,6 +24,7 @@ import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -232,6 +233,22 @@ class UploadBarrierTest {
     long later = removedFile(Duration.ZERO);
     expire();
     assertThat(isKept(later)).isTrue();
+  }
+
+  @Test
+  void the_limit_starts_again_with_the_first_mount_after_a_restore() throws Exception {
+    markedFile(BEYOND_LIMIT);
+    long removed = removedFile(BEYOND_LIMIT);
+    long now = WallClock.SYSTEM.millis();
+    for (long restored : List.of(PendingWrites.NOT_MOUNTED_YET, now)) {
+      fileSystem.setRestoredMillis(restored);
+      expire();
+      assertThat(isKept(removed)).isTrue();
+    }
+
+    fileSystem.setRestoredMillis(now - BEYOND_LIMIT.toMillis());
+    expire();
+    assertThat(isKept(removed)).isFalse();
   }
 
   @Test

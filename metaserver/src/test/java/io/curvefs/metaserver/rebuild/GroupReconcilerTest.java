@@ -147,6 +147,19 @@ class GroupReconcilerTest {
   }
 
   @Test
+  void a_rebuild_starts_the_writeback_retention_again() {
+    byte[] key = RowKeys.fileSystem(FS);
+    survive(history.size(), history.size(), history.size());
+    FileSystem saved = Objects.requireNonNull(coordinator.get(key, FileSystem.parser()));
+    coordinator.put(key, saved.toBuilder().setWriteBack(FileSystem.WriteBack.ENABLED));
+
+    new GroupReconciler(coordinator, survivor, CLOCK).skipInodeNumbers(List.of());
+
+    assertThat(coordinator.get(key, FileSystem.parser()))
+        .returns(CLOCK.millis(), FileSystem::getRestoredMillis);
+  }
+
+  @Test
   void replicas_that_stopped_together_need_no_repair_even_within_a_transaction()
       throws IOException {
     int first = history.size();

@@ -41,7 +41,7 @@ public final class DeleterScope {
         || request.hasRename()
         || request.hasRemoveEntries()
         || request.hasCreateBatch()) { // an import's batch replaces outdated files
-      request.setDeleter(CURRENT.get().toBuilder().setHost(host));
+      request.setDeleter(Deleter.newBuilder().setHost(host).mergeFrom(CURRENT.get()));
     }
   }
 }

@@ -120,12 +120,13 @@ public final class TrashClient {
    */
   public long unprotectedUntil() throws ErrorCodeException {
     FileSystem fileSystem = meta.latestFileSystem();
-    long limit = PendingWrites.retention(fileSystem).toMillis();
     long until = Long.MAX_VALUE;
-    if (fileSystem.getWriteBack() != FileSystem.WriteBack.UNUSED && limit > 0) {
+    if (fileSystem.getWriteBack() != FileSystem.WriteBack.UNUSED
+        && !PendingWrites.retention(fileSystem).isZero()) {
       for (RaftGroupId group : meta.groups()) {
         ReadReply usage = pendingUsage(group);
         long age = usage.getPendingMillis() == 0 ? 0 : usage.getPendingMillis() + CLOCK_SKEW_MILLIS;
+        long limit = PendingWrites.limitMillis(fileSystem, usage.getNowMillis());
         until = Math.min(until, usage.getNowMillis() - Math.min(age, limit));
       }
     }

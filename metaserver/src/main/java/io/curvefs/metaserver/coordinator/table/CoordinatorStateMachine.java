@@ -25,6 +25,8 @@ import io.curvefs.proto.SetObjectStore;
 import io.curvefs.proto.SetTrash;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.auth.ClusterKey;
+import io.curvefs.runtime.time.WallClock;
+import io.curvefs.slice.PendingWrites;
 import java.util.Arrays;
 import java.util.Objects;
 
@@ -65,7 +67,7 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       }
       case FORGET_FILE_SYSTEM ->
           removeFileSystem(change.getForgetFileSystem().getId(), tables, rows);
-      case OPEN_SESSION -> open(change.getOpenSession(), tables, rows);
+      case OPEN_SESSION -> open(change.getOpenSession(), entry::getTime, tables, rows);
       case CLOSE_SESSION -> close(change.getCloseSession().getId(), rows);
       case FORGET_SESSION -> {
         rows.delete(RowKeys.endedSession(change.getForgetSession().getId()));
@@ -284,7 +286,7 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
   }
 
   private static CoordinatorOutcome open(
-      OpenSession open, CoordinatorTables tables, WriteSet rows) {
+      OpenSession open, WallClock clock, CoordinatorTables tables, WriteSet rows) {
     Session session = open.getSession();
     FileSystem fileSystem = tables.fileSystem(session.getFileSystem());
     if (fileSystem == null) {
@@ -295,6 +297,9 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
     }
     if (!SmallWritesChanges.admits(fileSystem, session.getInlineBlocks())) {
       return outcome(CoordinatorOutcome.Kind.NOT_DRAINED);
+    }
+    if (fileSystem.getRestoredMillis() == PendingWrites.NOT_MOUNTED_YET) {
+      put(rows, fileSystem.toBuilder().setRestoredMillis(clock.millis()));
     }
     Cluster cluster = tables.cluster();
     int id = Math.max(cluster.getNextSession(), open.getIdMin());
