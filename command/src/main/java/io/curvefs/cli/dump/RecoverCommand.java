@@ -220,7 +220,7 @@ public final class RecoverCommand extends MetaServerRequestCommand {
               result.incompleteFiles(),
               result.withoutKeys(),
               dryRun ? DumpedImports.check(dump, name, config) : null);
-      long trashed = backup.rows().trashedInodes();
+      long trashed = backup.rows().trashedInodes() - dump.unuploaded().removed();
       FileSystem settings = backup.settings();
       if (json) {
         JsonObject described = new JsonObject().with("backup", chosen.name());

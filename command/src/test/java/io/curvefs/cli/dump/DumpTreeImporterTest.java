@@ -127,9 +127,10 @@ class DumpTreeImporterTest extends InspectionFixture {
     Inode.Builder top = inode(FileType.DIRECTORY);
     top.getExtrasBuilder().setWriteback(true);
     add("/", top);
-    addFile("/last", removed(FileType.REGULAR), 1);
     Inode.Builder lost = inode(FileType.REGULAR);
     lost.addPendingBuilder().setLength(4096);
+    add("/first", lost); // unlike that of a real load, this trash expires until a mark holds it
+    addFile("/last", removed(FileType.REGULAR), 1);
     add("/last", lost);
     add("/step-1", removed(FileType.DIRECTORY));
     add("/step-1/rank", removed(FileType.DIRECTORY));

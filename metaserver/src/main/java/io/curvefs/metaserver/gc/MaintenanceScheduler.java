@@ -3,7 +3,6 @@ package io.curvefs.metaserver.gc;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
-import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
 import io.curvefs.metaserver.group.CompactionBacklog;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
@@ -186,10 +185,6 @@ public final class MaintenanceScheduler implements AutoCloseable {
   /** A step under a shorter retention would purge what is deleted after the setting has changed. */
   private boolean expireTrash(MetadataRaftGroup group, LeaderState leadership, FileSystem row)
       throws ErrorCodeException {
-    UnownedBucketMarker unowned = UnownedBucketMarker.of(row);
-    if (unowned != null && unowned.reason() == UnownedBucketMarker.Reason.LOADING) {
-      return false; // the marks that hold its trash may not be loaded yet
-    }
     try (RunningWork.Work step =
         running.begin(() -> expiresAlike(fileSystems.get().getOrDefault(row.getId(), row), row))) {
       return step.isCurrent() && trash.expire(group, leadership, row);

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.gc;
 
+import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
@@ -98,6 +99,10 @@ final class TrashExpiry {
    */
   boolean expire(MetadataRaftGroup group, LeaderState leadership, FileSystem fileSystem)
       throws ErrorCodeException {
+    UnownedBucketMarker unowned = UnownedBucketMarker.of(fileSystem);
+    if (unowned != null && unowned.reason() == UnownedBucketMarker.Reason.LOADING) {
+      return false; // the marks that hold its trash may not be loaded yet
+    }
     long now = clock.earliestMillis();
     long until = now - 1000L * fileSystem.getTrashSeconds();
     long limit = PendingWrites.limitMillis(fileSystem, now);

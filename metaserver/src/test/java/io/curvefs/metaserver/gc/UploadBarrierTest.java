@@ -2,6 +2,7 @@ package io.curvefs.metaserver.gc;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.state.NamespaceRows;
@@ -249,6 +250,20 @@ class UploadBarrierTest {
     fileSystem.setRestoredMillis(now - BEYOND_LIMIT.toMillis());
     expire();
     assertThat(isKept(removed)).isFalse();
+  }
+
+  @Test
+  void a_load_may_create_the_marks_after_the_removals() throws Exception {
+    fileSystem
+        .getObjectStoreBuilder()
+        .setBucket(
+            new UnownedBucketMarker(UnownedBucketMarker.Reason.LOADING, "0".repeat(16), "b").text());
+    long removed = removedFile(Duration.ZERO);
+    expire();
+    markedFile(Duration.ZERO);
+    fileSystem.clearObjectStore();
+    expire();
+    assertThat(isKept(removed)).isTrue();
   }
 
   @Test
