@@ -12,7 +12,7 @@ import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.localcluster.ShutdownCloser;
-import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
+import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.CoordinateRequest;

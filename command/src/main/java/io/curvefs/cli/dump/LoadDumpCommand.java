@@ -13,7 +13,7 @@ import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.metaserver.backup.BucketBackups;
-import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
+import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.ObjectStore;

@@ -5,7 +5,7 @@ import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.volume.VolumeProvisioner;
 import io.curvefs.localcluster.ChildProcesses;
-import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
+import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.DeleteFsRequest;

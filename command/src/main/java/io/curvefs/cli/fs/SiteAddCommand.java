@@ -5,7 +5,7 @@ import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.support.ServerVersions;
 import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
-import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
+import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.BucketProbe;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;

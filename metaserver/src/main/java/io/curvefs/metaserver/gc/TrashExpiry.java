@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.gc;
 
-import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
@@ -13,6 +12,7 @@ import io.curvefs.metaserver.state.TrashRowReader;
 import io.curvefs.metaserver.state.VolumeFileSearch;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.EmptyTrash;

@@ -2,10 +2,10 @@ package io.curvefs.metaserver.gc;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
 import io.curvefs.proto.ChangeLinks;
@@ -257,7 +257,8 @@ class UploadBarrierTest {
     fileSystem
         .getObjectStoreBuilder()
         .setBucket(
-            new UnownedBucketMarker(UnownedBucketMarker.Reason.LOADING, "0".repeat(16), "b").text());
+            new UnownedBucketMarker(UnownedBucketMarker.Reason.LOADING, "0".repeat(16), "b")
+                .text());
     long removed = removedFile(Duration.ZERO);
     expire();
     markedFile(Duration.ZERO);

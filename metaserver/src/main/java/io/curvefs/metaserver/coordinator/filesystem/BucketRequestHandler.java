@@ -8,7 +8,7 @@ import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
 import io.curvefs.metaserver.coordinator.table.BucketOptionsGate;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
 import io.curvefs.metaserver.coordinator.table.ReadOnlyKeyChanges;
-import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
+import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;

@@ -7,7 +7,7 @@ import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
 import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
 import io.curvefs.metaserver.coordinator.table.ResourceNames;
-import io.curvefs.metaserver.coordinator.table.UnownedBucketMarker;
+import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.coordinator.table;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;

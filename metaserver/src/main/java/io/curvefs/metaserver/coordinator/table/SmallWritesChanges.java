@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.coordinator.table;
 
 import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.AdvanceSmallWrites;
 import io.curvefs.proto.CoordinatorOutcome;

@@ -1,4 +1,4 @@
-package io.curvefs.metaserver.coordinator.table;
+package io.curvefs.metaserver.store;
 
 import io.curvefs.proto.FileSystem;
 import java.util.Locale;
