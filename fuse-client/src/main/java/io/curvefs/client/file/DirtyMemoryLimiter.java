@@ -1,7 +1,6 @@
 package io.curvefs.client.file;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.error.ErrorCode;
@@ -31,15 +30,6 @@ public final class DirtyMemoryLimiter {
 
   /** Sealed data that may always be in flight or queued, however small the upload window. */
   private static final long SENDING_BYTES_MIN = 96L << 20;
-
-  /** With fewer cores, filling the disk cache slows a save by a quarter. */
-  private static final int CACHING_CORES_MIN = 8;
-
-  /** How much of a save such a host caches. */
-  private static final long CACHED_BYTES_MAX = 256L << 20;
-
-  @GuardedBy("this")
-  private final SaveDetector saves = new SaveDetector(CACHED_BYTES_MAX + 1, Duration.ofDays(1));
 
   private final PagePool pool;
   private final int pagesMax;
@@ -279,16 +269,6 @@ public final class DirtyMemoryLimiter {
   /** Pages that had {@link #failed} are uploaded or dropped; {@link #sendCompleted} follows. */
   public synchronized void retried(int count) {
     pagesFailing -= count;
-  }
-
-  /** Records an uploaded block, and returns whether to offer it to the cache. */
-  public synchronized boolean admitsToCache(int blockBytes, int cores) {
-    if (blockBytes < SliceBlockId.BYTES_MAX || cores >= CACHING_CORES_MIN) {
-      return true;
-    }
-    long now = nanoTime.getAsLong();
-    saves.onWritten(blockBytes, now);
-    return saves.remainingNanos(now) == 0;
   }
 
   /** Returns unneeded pages to the pool. */

@@ -104,9 +104,7 @@ public final class BlockUploader implements BlockSink {
   private void cacheOrRelease(
       PendingBlock block, DirtyBlock window, boolean good, @Nullable UnitChecksums checksums) {
     List<BufferPage> pages = window.pages();
-    if (good
-        && window.isDense()
-        && store.buffer().admitsToCache(block.id().length(), store.scheduler().cores())) {
+    if (good && window.isDense()) {
       PagedBytes content = PagedBytes.adopt(pages, block.id().length(), checksums);
       try {
         store.cache().offer(block.id(), content);

@@ -4,7 +4,6 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
-import io.curvefs.client.file.SaveDetector;
 import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.journal.Journal;
@@ -63,8 +62,6 @@ final class JournalUploadQueue implements AutoCloseable {
 
   /** During a save, one block is in flight for this many cores, so none on a small host. */
   private static final int CORES_PER_BLOCK_WHILE_SAVING = 8;
-
-  static final int SAVE_BYTES_MIN = 64 << 20;
 
   /** The longest time for which uploads yield to one save, unless the deadline is short. */
   private static final Duration SAVE_DURATION_MAX = Duration.ofSeconds(15);
@@ -242,8 +239,7 @@ final class JournalUploadQueue implements AutoCloseable {
     this.clock = clock;
     this.deadline = deadline;
     this.saves =
-        new SaveDetector(
-            SAVE_BYTES_MIN, Collections.min(List.of(SAVE_DURATION_MAX, deadline.dividedBy(2))));
+        new SaveDetector(Collections.min(List.of(SAVE_DURATION_MAX, deadline.dividedBy(2))));
     this.backoffMillis = new ExponentialBackoff(pauseMin.toMillis(), PAUSE_MILLIS_MAX);
     this.timer = timer;
     this.scheduler = scheduler;
@@ -261,7 +257,7 @@ final class JournalUploadQueue implements AutoCloseable {
   void onJournaled(int bytes) {
     boolean isHalfFull = journal.isHalfFull();
     synchronized (this) {
-      saves.onWritten(bytes, scheduler.nanoTime());
+      saves.onJournaled(bytes, scheduler.nanoTime());
       needsSpace = isHalfFull;
     }
   }

@@ -292,7 +292,7 @@ class StagedUploadsTest {
             (Scheduler)
                 Proxy.newProxyInstance(
                     getClass().getClassLoader(), new Class<?>[] {Scheduler.class}, frozen));
-    uploads.onJournaled(JournalUploadQueue.SAVE_BYTES_MIN);
+    uploads.onJournaled((int) SaveDetector.BYTES_MIN);
     for (long slice = 1; slice <= UNDER_WAY_MAX; slice++) {
       uploads.add(commits, staged(slice));
     }
