@@ -46,9 +46,9 @@ public final class RecentRefusals {
     };
   }
 
-  /** Ignores a lock's grace period, which the leader clears once it has passed. */
+  /** Ignores a lock's grace period and its request for a delegation, which the leader may clear. */
   private static int hash(MutateRequest request) {
-    return request.toBuilder().clearLockGraceMillis().build().hashCode();
+    return request.toBuilder().clearLockGraceMillis().clearDelegate().build().hashCode();
   }
 
   /** Fails if the request was refused before, or is older than one that was. */

@@ -6,6 +6,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.EmptyTrash;
+import io.curvefs.proto.LockDelegation;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.SetLock;
 import io.curvefs.proto.Target;
@@ -54,6 +55,15 @@ class RecentRefusalsTest {
 
     assertThat(refusal(REQUEST.toBuilder().setLockGraceMillis(20).build()))
         .contains(ErrorCode.EAGAIN);
+  }
+
+  @Test
+  void a_refused_lock_stays_refused_without_its_request_for_a_delegation() {
+    refusals.record(
+        REQUEST.toBuilder().setDelegate(LockDelegation.newBuilder().setId(3)).build(),
+        new ErrorCodeException(ErrorCode.EAGAIN));
+
+    assertThat(refusal(REQUEST)).contains(ErrorCode.EAGAIN);
   }
 
   @Test
