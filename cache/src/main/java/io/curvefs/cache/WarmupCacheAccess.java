@@ -82,8 +82,17 @@ public interface WarmupCacheAccess {
    */
   void releaseAndEvict(SliceBlockId id, PersistentCacheTier tier, int job) throws IOException;
 
-  /** Releases all holds of a job. Blocks that it pinned stay pinned. */
+  /** Releases a job's hold on a block in the disk cache, and leaves the block there. */
+  void releaseHold(SliceBlockId id, int job) throws IOException;
+
+  /** Releases all holds of a job that continues. */
+  void releaseHolds(int job);
+
+  /** Releases all holds and counts of a job that has ended. Blocks that it pinned stay pinned. */
   void release(int job);
+
+  /** Returns the space that a job holds. A block that it has warmed twice may count twice. */
+  HeldSpace heldBy(int job);
 
   /**
    * Removes all pins, including those of blocks that no file references any more. The unpinned

@@ -185,7 +185,8 @@ final class CacheDirectoryLimits {
 
   /** Returns a message that explains why a block does not fit. */
   String fullMessage(SliceBlockId id) {
-    String giveUp = ", or release some with 'curvefs warmup evict' or 'curvefs warmup unpin'";
+    String giveUp =
+        ", wait for running warmups, or release some with 'curvefs warmup evict' or 'curvefs warmup unpin'";
     int filesMax = filesMax();
     if (index.heldFiles() >= filesMax) {
       return "%s is full: all of its %s files are pinned or being warmed; mount with a larger cache_files%s"

@@ -4,6 +4,7 @@ import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheTierCounters;
 import io.curvefs.cache.DiskCacheEntryId;
 import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.HeldSpace;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.WarmupHold;
@@ -530,6 +531,10 @@ final class DiskCacheDirectory implements AutoCloseable {
   boolean releaseAndCheckHeld(SliceBlockId id, int job) throws IOException {
     index.releaseAllHolds(unitOf(id), job);
     return isHeld(id) || isPinned(id);
+  }
+
+  HeldSpace heldBy(int job) {
+    return isWritable() ? index.heldBy(job) : HeldSpace.NONE;
   }
 
   void release(int job) {

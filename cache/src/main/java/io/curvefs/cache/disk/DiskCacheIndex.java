@@ -3,6 +3,7 @@ package io.curvefs.cache.disk;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.DiskCacheEntryId;
 import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.HeldSpace;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupHold;
 import io.curvefs.cache.disk.AccessBuffer.Access;
@@ -539,7 +540,7 @@ final class DiskCacheIndex {
     applyAccesses();
     WarmupHeldBlockList held = heldByJob.get(job);
     DiskIndexEntry entry = find(id);
-    if (held != null && entry != null && held.entries.remove(entry)) {
+    if (held != null && entry != null && held.remove(entry)) {
       endHold(entry);
       if (held.entries.isEmpty()) {
         heldByJob.remove(job);
@@ -679,6 +680,11 @@ final class DiskCacheIndex {
 
   synchronized long heldBytes() {
     return heldBytes;
+  }
+
+  synchronized HeldSpace heldBy(int job) {
+    WarmupHeldBlockList held = heldByJob.get(job);
+    return held == null ? HeldSpace.NONE : held.space();
   }
 
   /** Returns the number of recorded holds, including those on removed blocks. For tests. */

@@ -5,6 +5,7 @@ import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheTierCounters;
 import io.curvefs.cache.DiskCacheEntryId;
 import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.HeldSpace;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.TierStatistics;
@@ -422,12 +423,20 @@ public final class DiskTier implements AutoCloseable {
    *
    * @return whether the block is still held or pinned
    */
+  @CanIgnoreReturnValue
   public boolean releaseAndCheckHeld(SliceBlockId id, int job) throws IOException {
     boolean kept = false;
     for (DiskCacheDirectory store : stores.all()) {
       kept |= store.releaseAndCheckHeld(id, job);
     }
     return kept;
+  }
+
+  /** Returns the space that a warmup job holds in the directories in service. */
+  public HeldSpace heldBy(int job) {
+    return stores.all().stream()
+        .map(store -> store.heldBy(job))
+        .reduce(HeldSpace.NONE, HeldSpace::plus);
   }
 
   /** Releases all holds of a warmup job, but not its pins. */

@@ -3,6 +3,7 @@ package io.curvefs.cache.tier;
 import static java.util.stream.Collectors.toSet;
 
 import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.HeldSpace;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierSpace;
@@ -238,13 +239,26 @@ final class TieredWarmupCache implements WarmupCacheAccess {
   }
 
   @Override
-  public void release(int job) {
+  public void releaseHold(SliceBlockId id, int job) throws IOException {
+    disk().releaseAndCheckHeld(id, job);
+  }
+
+  @Override
+  public void releaseHolds(int job) {
     if (disk != null) {
       disk.release(job);
     }
-    if (memcached != null) {
-      memcached.release(job);
-    }
+  }
+
+  @Override
+  public void release(int job) {
+    releaseHolds(job);
+    resetJobUsage(job);
+  }
+
+  @Override
+  public HeldSpace heldBy(int job) {
+    return disk == null ? HeldSpace.NONE : disk.heldBy(job);
   }
 
   @Override

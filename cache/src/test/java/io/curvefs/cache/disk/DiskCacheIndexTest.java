@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cache.DiskCacheEntryId;
 import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.HeldSpace;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.WarmupHold;
@@ -48,6 +49,25 @@ class DiskCacheIndexTest {
                 || (asking.get() != null && asking.get().getState() == Thread.State.WAITING));
     assertThat(answer.isDone()).as("it does not wait").isFalse();
     return answer;
+  }
+
+  @Test
+  void the_space_of_a_job_counts_a_whole_file_once_for_all_its_blocks() {
+    FileContentVersionId file = new FileContentVersionId(7, 1, 64 << 20);
+    long fileBytes = DiskCacheIndex.chargedBytes(file);
+    for (DiskCacheEntryId id : List.of(file, file, small(1))) {
+      assertThat(index.hold(id, JOB)).isTrue();
+    }
+    assertThat(index.hold(small(2), JOB + 1)).isTrue();
+    HeldSpace both = new HeldSpace(fileBytes + 4096, DiskCacheIndex.weight(file) + 1);
+
+    assertThat(index.heldBy(JOB)).isEqualTo(both);
+    index.releaseHold(file, JOB);
+    assertThat(index.heldBy(JOB)).isEqualTo(both);
+    index.releaseHold(file, JOB);
+    assertThat(index.heldBy(JOB)).isEqualTo(new HeldSpace(4096, 1));
+    index.release(JOB);
+    assertThat(index.heldBy(JOB)).isEqualTo(HeldSpace.NONE);
   }
 
   @Test

@@ -97,8 +97,8 @@ final class WarmupAddCommand implements Callable<Integer> {
       paramLabel = "FILE",
       description = {
         "A list of files in the order in which this mount will read them, for datasets"
-            + " larger than the cache. The job prefetches ahead of the reader and evicts files"
-            + " after they are read. The reader fetches failed files itself. The job ends"
+            + " larger than the cache. The job prefetches ahead of the reader and evicts the files"
+            + " that it fetched after they are read. The reader fetches failed files itself. The job ends"
             + " after three hours without a read."
       })
   private @Nullable String order;

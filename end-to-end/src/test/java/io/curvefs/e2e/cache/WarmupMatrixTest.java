@@ -168,7 +168,7 @@ class WarmupMatrixTest {
 
   /**
    * A job that has begun and takes its time, whether what it is to fetch fits or not: its one
-   * thread fetches nothing before the last block was paid for.
+   * thread waits for the bandwidth limit before each block.
    */
   private static String begin(Mount mount, Target target, String tree) {
     String job = add(mount, target, tree);

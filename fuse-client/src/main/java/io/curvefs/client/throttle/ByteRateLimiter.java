@@ -44,7 +44,7 @@ public final class ByteRateLimiter {
     this.nextFreeAt = nanoTime.getAsLong();
   }
 
-  boolean isUnlimited() {
+  public boolean isUnlimited() {
     return bytesPerSecond == 0;
   }
 

@@ -40,6 +40,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
    */
   private final boolean helpedByReaders;
 
+  private final WarmupHoldLimiter.JobHolds holds;
   private final WarmupHold hold;
   private final InFlightByteLimiter inFlight;
   private final ByteRateLimiter bandwidth;
@@ -66,7 +67,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
   BlockWarmer(
       WarmupCacheAccess tiers,
       WarmupJobRequest request,
-      int job,
+      WarmupHoldLimiter.JobHolds holds,
       InFlightByteLimiter inFlight,
       ByteRateLimiter bandwidth,
       WarmupResults outcomes,
@@ -76,7 +77,8 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
     this.wanted = request.storage().tiers();
     this.share = request.share();
     this.helpedByReaders = request.bytesPerSecond() == 0;
-    this.hold = new WarmupHold(job, request.pin());
+    this.holds = holds;
+    this.hold = holds.hold();
     this.inFlight = inFlight;
     this.bandwidth = bandwidth;
     this.outcomes = outcomes;
@@ -87,7 +89,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
     this.waiting = new Semaphore(waitingMax);
     this.threads =
         Executors.newFixedThreadPool(
-            request.threads(), new DefaultThreadFactory("warmup-" + job, true));
+            request.threads(), new DefaultThreadFactory("warmup-" + hold.job(), true));
   }
 
   /**
@@ -263,11 +265,11 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
 
     private void move(SliceBlockId block, BlockPresence inMemcached, int version) {
       String failed = null;
+      int moved = 0;
       try {
         if (!cancellation.isCancelled()) {
-          int moved = cacheBlock(block, inMemcached);
+          moved = cacheBlock(block, inMemcached);
           done(block.length(), moved, version);
-          bandwidth.throttle(moved);
         }
       } catch (IOException e) {
         failed = WarmupFailureReasons.of(e);
@@ -278,6 +280,9 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
         throw e;
       } finally {
         try {
+          if (moved == 0 && window != null && ahead != null) {
+            window.markNotFetched(ahead);
+          }
           ended(failed, null);
         } finally {
           if (closed) {
@@ -363,6 +368,8 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
       throws IOException, InterruptedException {
     int moved = 0;
     IOException failure = null;
+    int charged = !bandwidth.isUnlimited() && isMissing(block, inMemcached) ? block.length() : 0;
+    bandwidth.throttle(charged);
     inFlight.acquire(block.length(), cancellation);
     try {
       for (PersistentCacheTier tier : wanted) {
@@ -375,18 +382,36 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
     } finally {
       inFlight.release(block.length());
     }
+    bandwidth.throttle(Math.max(0, moved - charged)); // the block was evicted after the check
     if (failure != null) {
       outcomes.addDone(0, moved);
-      bandwidth.throttle(moved);
       throw failure;
     }
     return moved;
   }
 
+  /** Whether a target tier is known to lack the block. */
+  private boolean isMissing(SliceBlockId block, BlockPresence inMemcached) {
+    for (PersistentCacheTier tier : wanted) {
+      boolean isKnown =
+          tier == PersistentCacheTier.MEMCACHED && inMemcached != BlockPresence.UNKNOWN;
+      try {
+        if (isKnown
+            ? inMemcached == BlockPresence.ABSENT
+            : tiers.present(tier, List.of(block)).isEmpty()) {
+          return true;
+        }
+      } catch (IOException e) {
+        // the transfer reports the tier's failure
+      }
+    }
+    return false;
+  }
+
   private int cacheBlock(SliceBlockId block, PersistentCacheTier tier, BlockPresence inMemcached)
       throws IOException {
     if (tier == PersistentCacheTier.DISK) {
-      return tiers.warm(block, tier, hold);
+      return holds.warmDisk(block);
     }
     return switch (inMemcached) {
       case THERE -> {

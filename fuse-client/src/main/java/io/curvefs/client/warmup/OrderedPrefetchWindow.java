@@ -26,10 +26,10 @@ import org.jspecify.annotations.Nullable;
 /**
  * Prefetches into the disk cache ahead of a reader that reads files in a known order. Data that is
  * prefetched but unread, plus data that is read but not yet evicted, is limited to a window of
- * bytes. Files that were read are evicted to free space, because their next use is furthest away.
- * The reader's position is inferred from opens and closes. The reader may have many workers that
- * each read a batch of consecutive files, as in a PyTorch DataLoader; a single open far ahead may
- * come from an unrelated process. Thread-safe.
+ * bytes. Files that were read are evicted to free space, because their next use is furthest away,
+ * but only if the job itself has fetched them. The reader's position is inferred from opens and
+ * closes. The reader may have many workers that each read a batch of consecutive files, as in a
+ * PyTorch DataLoader; a single open far ahead may come from an unrelated process. Thread-safe.
  */
 final class OrderedPrefetchWindow {
   /**
@@ -155,6 +155,15 @@ final class OrderedPrefetchWindow {
     private boolean transfersDone;
 
     private boolean passed;
+
+    /**
+     * Whether the job did not fetch one of its blocks. The whole file then stays, because the disk
+     * cache may keep it as one unit.
+     */
+    private boolean notFetched;
+
+    /** Whether the job fetched the file for an earlier position in the order. */
+    private boolean fetchedEarlier;
 
     private WindowEntry(InodeId inode, long length) {
       this.inode = inode;
@@ -347,6 +356,11 @@ final class OrderedPrefetchWindow {
     file.blocks.addAll(blocks);
   }
 
+  /** Records that one of the file's blocks was already cached, or has failed. */
+  synchronized void markNotFetched(WindowEntry file) {
+    file.notFetched = true;
+  }
+
   /** Records that no block of the file is, or will be, in flight. */
   synchronized void markTransfersDone(WindowEntry file) {
     file.transfersDone = true;
@@ -432,17 +446,25 @@ final class OrderedPrefetchWindow {
 
   private void evict(WindowEntry file) {
     Set<SliceBlockId> needed = Set.of();
+    boolean fetched;
     synchronized (this) {
+      fetched = !file.notFetched || file.fetchedEarlier;
       TreeSet<Long> of = positions.get(file.inode);
       @Nullable WindowEntry again = of == null ? null : ahead.get(of.first());
       if (again != null) { // its next occurrence is already in the window
         needed = Set.copyOf(again.blocks);
+        again.fetchedEarlier = fetched && file.blocks.equals(again.blocks);
       }
     }
     for (SliceBlockId block : file.blocks) {
       try {
-        if (!needed.contains(block)) {
+        if (needed.contains(block)) {
+          continue;
+        }
+        if (fetched) {
           tiers.releaseAndEvict(block, PersistentCacheTier.DISK, job);
+        } else {
+          tiers.releaseHold(block, job);
         }
       } catch (IOException e) {
         break; // the tier evicts the block when it needs the space

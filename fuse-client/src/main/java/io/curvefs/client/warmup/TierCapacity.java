@@ -1,6 +1,7 @@
 package io.curvefs.client.warmup;
 
 import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.HeldSpace;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.WarmupCacheAccess;
@@ -28,7 +29,17 @@ record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, lo
     return charge(need) <= room.bytesObtainable() && need.blocks() <= blocksObtainable();
   }
 
-  private long blocksObtainable() {
+  /** Returns the capacity after the release of some holds. */
+  TierCapacity without(HeldSpace released) {
+    HeldSpace held = new HeldSpace(room.bytesHeld(), blocksHeld).minus(released);
+    return new TierCapacity(
+        tier,
+        new TierSpace(room.bytesMax(), room.bytesUsed(), held.bytes()),
+        blocksMax,
+        held.blocks());
+  }
+
+  long blocksObtainable() {
     return Math.max(0, blocksMax - blocksHeld);
   }
 
@@ -52,6 +63,20 @@ record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, lo
     return room.bytesMax() == 0
         ? noCapacityMessage()
         : charge(need) > room.bytesObtainable() ? tooSmallFor(charge(need)) : tooFewBlocksFor(need);
+  }
+
+  /** Like {@link #rejectionMessage}, for data that will fit once running jobs have ended. */
+  String heldByJobsMessage(WarmupSpaceEstimate need) {
+    String lack =
+        charge(need) > room.bytesObtainable()
+            ? "needs %s, the disk cache can take %s"
+                .formatted(text(charge(need)), text(room.bytesObtainable()))
+            : "needs %s files in the disk cache, which can take %s"
+                .formatted(need.blocks(), blocksObtainable());
+    return lack
+        + " while running warmup jobs hold their space: wait until they end, cancel one ('curvefs"
+        + " warmup list' shows your jobs, and root sees all), warm less data, or continue with"
+        + " --force";
   }
 
   private String noCapacityMessage() {

@@ -28,9 +28,9 @@ public record WarmupCaller(
    */
   WarmupOwner asOwner() {
     JobCaller user = credentials.get();
+    boolean manages = managesCache.getAsBoolean();
     return WarmupOwner.of(
-        user,
-        managesCache.getAsBoolean() || (user.groups() == null && writesDirectory.getAsBoolean()));
+        user, manages || (user.groups() == null && writesDirectory.getAsBoolean()), manages);
   }
 
   /** Whether the caller may see a job's paths, counts and messages. */

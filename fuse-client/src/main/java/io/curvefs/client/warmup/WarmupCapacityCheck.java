@@ -61,12 +61,19 @@ final class WarmupCapacityCheck {
   /**
    * Returns why the job would not fit, or an empty string if there is no known problem.
    *
+   * @param uid the job's user
    * @param probe called only if its result could change the decision
    */
-  String rejectionMessage(HeldSpaceProbe probe) throws IOException, InterruptedException {
+  String rejectionMessage(WarmupHoldLimiter holds, int uid, HeldSpaceProbe probe)
+      throws IOException, InterruptedException {
     StringJoiner why = new StringJoiner("; ");
     for (PersistentCacheTier tier : request.storage().tiers()) {
       TierCapacity room = TierCapacity.of(tier, tiers);
+      TierCapacity afterJobs = room;
+      if (tier == PersistentCacheTier.DISK) {
+        afterJobs = room.without(holds.held());
+        room = room.without(holds.revocableFor(uid, room));
+      }
       WarmupSpaceEstimate need =
           tier == PersistentCacheTier.DISK ? onDisk.times(residentFraction()) : inMemcached;
       if (tier == PersistentCacheTier.DISK && !room.fits(need) && room.blocksHeld() > 0) {
@@ -74,7 +81,8 @@ final class WarmupCapacityCheck {
         need = onDisk.minus(probe.held()).times(residentFraction());
       }
       if (!room.fits(need)) {
-        why.add(room.rejectionMessage(need));
+        why.add(
+            afterJobs.fits(need) ? room.heldByJobsMessage(need) : afterJobs.rejectionMessage(need));
       }
     }
     return why.toString();

@@ -64,6 +64,7 @@ final class WarmupJob {
   private volatile boolean cancelled;
   private volatile @Nullable OrderedPrefetchWindow window;
   private volatile @Nullable WarmupCheckOrEvictSink inspector;
+  private volatile WarmupHoldLimiter.@Nullable JobHolds holds;
 
   /** The dependencies shared by all jobs of a mount. */
   record WarmupContext(
@@ -71,6 +72,7 @@ final class WarmupJob {
       WarmupPathResolver paths,
       WarmupCacheAccess tiers,
       WarmupJobStore store,
+      WarmupHoldLimiter holds,
       InFlightByteLimiter inFlight,
       WarmupResults.WarmupCounters counters,
       InstantSource clock,
@@ -159,8 +161,14 @@ final class WarmupJob {
         outcomes.bytesMoved.get(),
         outcomes.filesFailed.get(),
         outcomes.filesSkipped.get(),
-        text,
+        withHoldNotice(text),
         currentInspector == null ? List.of() : currentInspector.counts());
+  }
+
+  private String withHoldNotice(String text) {
+    WarmupHoldLimiter.JobHolds current = holds;
+    String notice = current == null ? "" : current.notice();
+    return text.isEmpty() || notice.isEmpty() ? text + notice : text + "; " + notice;
   }
 
   private long millisSince(long nanos) {
@@ -285,7 +293,7 @@ final class WarmupJob {
       return "";
     }
     awaitTierScans();
-    return room.rejectionMessage(this::held);
+    return room.rejectionMessage(context.holds, owner.uid(), this::held);
   }
 
   /**
@@ -410,16 +418,18 @@ final class WarmupJob {
     }
     ByteRateLimiter bandwidth =
         new ByteRateLimiter(request.bytesPerSecond(), context.nanoTime, cancellation::pause);
-    try (BlockWarmer warmer =
-        new BlockWarmer(
-            context.tiers,
-            request,
-            id,
-            context.inFlight,
-            bandwidth,
-            outcomes,
-            cancellation,
-            window)) {
+    try (WarmupHoldLimiter.JobHolds limited = context.holds.begin(id, request, owner);
+        BlockWarmer warmer =
+            new BlockWarmer(
+                context.tiers,
+                request,
+                limited,
+                context.inFlight,
+                bandwidth,
+                outcomes,
+                cancellation,
+                window)) {
+      holds = limited;
       int filesPerRequest = ordered ? ORDERED_FILES_PER_REQUEST : FILES_PER_REQUEST;
       BlockListFetcher parts = fetcher(filesPerRequest, warmer);
       passAndRetry(parts, warmer);

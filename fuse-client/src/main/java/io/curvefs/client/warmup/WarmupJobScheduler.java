@@ -131,6 +131,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
             new WarmupPathResolver(tree, mountPoint),
             tiers,
             store,
+            new WarmupHoldLimiter(tiers, nanoTime),
             new InFlightByteLimiter(bytesInFlightMax),
             new WarmupResults.WarmupCounters(registry),
             clock,

@@ -9,6 +9,7 @@ import org.jspecify.annotations.Nullable;
  * credentials.
  *
  * @param usesUnreadableFiles whether the user may use files without read permission
+ * @param managesCache whether the user may pin; null for a job of release 0.5
  */
 public record WarmupOwner(
     int uid,
@@ -16,17 +17,23 @@ public record WarmupOwner(
     @Nullable Set<Integer> groups,
     long capabilities,
     boolean acls,
-    boolean usesUnreadableFiles) {
-  static final WarmupOwner ROOT = of(JobCaller.ROOT, true);
+    boolean usesUnreadableFiles,
+    @Nullable Boolean managesCache) {
+  static final WarmupOwner ROOT = of(JobCaller.ROOT, true, true);
 
-  static WarmupOwner of(JobCaller user, boolean usesUnreadableFiles) {
+  static WarmupOwner of(JobCaller user, boolean usesUnreadableFiles, boolean managesCache) {
     return new WarmupOwner(
         user.uid(),
         user.gid(),
         user.groups(),
         user.capabilities(),
         user.acls(),
-        usesUnreadableFiles);
+        usesUnreadableFiles,
+        managesCache);
+  }
+
+  boolean mayPin() {
+    return managesCache == null ? usesUnreadableFiles : managesCache;
   }
 
   JobCaller credentials() {

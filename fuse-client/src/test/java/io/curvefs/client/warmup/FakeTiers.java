@@ -2,6 +2,7 @@ package io.curvefs.client.warmup;
 
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.HeldSpace;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierSpace;
@@ -185,14 +186,31 @@ final class FakeTiers implements WarmupCacheAccess {
   }
 
   @Override
+  public synchronized void releaseHold(SliceBlockId id, int job) {
+    tiers.get(PersistentCacheTier.DISK).computeIfPresent(id, (same, hold) -> without(hold, job));
+  }
+
+  private static WarmupHold without(WarmupHold hold, int job) {
+    return hold.job() == job && !hold.pinned() ? NOBODY : hold;
+  }
+
+  @Override
+  public synchronized void releaseHolds(int job) {
+    tiers.values().forEach(there -> there.replaceAll((id, hold) -> without(hold, job)));
+  }
+
+  @Override
   public void release(int job) {
     releasing.accept(job);
-    synchronized (this) {
-      for (Map<SliceBlockId, WarmupHold> there : tiers.values()) {
-        there.replaceAll((id, hold) -> hold.job() == job && !hold.pinned() ? NOBODY : hold);
-      }
-    }
+    releaseHolds(job);
     releases.release();
+  }
+
+  @Override
+  public synchronized HeldSpace heldBy(int job) {
+    Set<SliceBlockId> held = held(PersistentCacheTier.DISK);
+    held.removeIf(id -> tiers.get(PersistentCacheTier.DISK).get(id).job() != job);
+    return new HeldSpace(room(held), held.size());
   }
 
   @Override

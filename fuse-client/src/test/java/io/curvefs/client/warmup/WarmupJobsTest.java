@@ -277,7 +277,7 @@ class WarmupJobsTest extends JobsInMemory {
           new BlockWarmer(
               tiers,
               add(),
-              7,
+              new WarmupHoldLimiter(tiers, System::nanoTime).begin(7, add(), WarmupOwner.ROOT),
               new InFlightByteLimiter(32 * MIB),
               new ByteRateLimiter(0, System::nanoTime, nanos -> {}),
               outcomes,

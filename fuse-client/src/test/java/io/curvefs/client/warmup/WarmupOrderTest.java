@@ -54,6 +54,33 @@ class WarmupOrderTest extends JobsInMemory {
   }
 
   @Test
+  void only_files_that_the_job_fetched_are_evicted() throws Exception {
+    InodeId warmed = tree.file(root, "warmed", MIB);
+    InodeId cold = tree.file(root, "cold", MIB);
+    InodeId last = tree.file(root, "last", MIB);
+    run(add(), "/warmed");
+    WarmupJobScheduler jobs = opened.get(0);
+
+    int id = begin(jobs, with(false, false, WarmupShare.ALL, MIB), "/warmed", "/cold", "/last");
+    int cached = 0;
+    for (InodeId file : List.of(warmed, cold)) {
+      cached++;
+      while (jobs.find(id).orElseThrow().status().filesCached() < cached) {
+        pause();
+      }
+      assertThat(tiers.held(PersistentCacheTier.DISK))
+          .containsExactly(new SliceBlockId(file.value(), 0, MIB));
+      jobs.opened(file);
+      jobs.closed(file);
+    }
+
+    assertThat(end(jobs, id).filesCached()).isEqualTo(3);
+    assertThat(tiers.blocks(PersistentCacheTier.DISK))
+        .map(SliceBlockId::slice)
+        .containsExactlyInAnyOrder(warmed.value(), last.value());
+  }
+
+  @Test
   void a_reader_that_is_faster_is_overtaken_in_turn() throws Exception {
     List<InodeId> files = new ArrayList<>();
     StringBuilder paths = new StringBuilder();
