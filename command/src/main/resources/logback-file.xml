@@ -11,7 +11,7 @@
     <triggeringPolicy class="ch.qos.logback.core.rolling.SizeBasedTriggeringPolicy">
       <maxFileSize>32MB</maxFileSize>
     </triggeringPolicy>
-    <encoder><pattern>%d{yyyy-MM-dd'T'HH:mm:ss.SSS} %-5level %logger{0} %msg%n</pattern></encoder>
+    <encoder class="io.curvefs.cli.support.EscapingLogEncoder"/>
   </appender>
   <include resource="logback-levels.xml"/>
   <root level="${curvefs.log.level:-INFO}"><appender-ref ref="FILE"/></root>

@@ -1,7 +1,6 @@
 package io.curvefs.csi;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.csi.proto.Csi.Nothing;
 import io.grpc.MethodDescriptor;
 import io.grpc.ServerServiceDefinition;
@@ -52,7 +51,7 @@ final class CsiServiceBuilder {
                     "{}: {}: {}",
                     method.getBareMethodName(),
                     status.getCode(),
-                    TerminalEscaper.escape(String.valueOf(status.getDescription())));
+                    status.getDescription());
                 response.onError(status.asException());
               }
             }));

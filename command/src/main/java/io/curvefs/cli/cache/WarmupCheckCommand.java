@@ -3,6 +3,7 @@ package io.curvefs.cli.cache;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.client.text.ByteSize;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.warmup.WarmupJobKind;
 import io.curvefs.client.warmup.WarmupJobStatus;
 import io.curvefs.client.warmup.WarmupTierSelection;
@@ -49,7 +50,8 @@ final class WarmupCheckCommand implements Callable<Integer> {
             ByteSize.text(count.bytes()),
             percent(job, count));
         if (!count.problem().isEmpty()) {
-          System.err.println("curvefs: the counts are incomplete: " + count.problem());
+          System.err.println(
+              "curvefs: the counts are incomplete: " + TerminalEscaper.escape(count.problem()));
         }
       }
       if (job.filesFailed() > 0) {

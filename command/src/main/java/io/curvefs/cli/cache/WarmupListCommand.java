@@ -4,6 +4,7 @@ import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.WarmupControlClient;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.warmup.WarmupJobStatus;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -45,7 +46,8 @@ final class WarmupListCommand implements Callable<Integer> {
     }
     all.forEach(
         (mount, jobs) -> {
-          System.out.println(mount + (jobs.isEmpty() ? ": no warmups" : ":"));
+          System.out.println(
+              TerminalEscaper.escape(mount) + (jobs.isEmpty() ? ": no warmups" : ":"));
           jobs.forEach(job -> System.out.println("  " + WarmupStatusPrinter.line(job)));
         });
     return exit;

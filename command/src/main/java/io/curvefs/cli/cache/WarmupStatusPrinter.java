@@ -152,7 +152,8 @@ final class WarmupStatusPrinter {
     int named = Math.min(NAMED_MAX, records.paths().size());
     for (int i = 0; i < named; i++) {
       byte[] path = paths.toHostPath(records.paths().get(i).toByteArray());
-      System.err.println("failed: " + text(path) + ": " + records.reasons().get(i));
+      System.err.println(
+          "failed: " + text(path) + ": " + TerminalEscaper.escape(records.reasons().get(i)));
     }
     if (job.filesFailed() > named) {
       System.err.println(
@@ -181,7 +182,7 @@ final class WarmupStatusPrinter {
         job,
         mount::skipped,
         (path, reason) -> {
-          System.out.println("skipped: " + text(path) + ": " + reason);
+          System.out.println("skipped: " + text(path) + ": " + TerminalEscaper.escape(reason));
           return true;
         });
   }

@@ -32,7 +32,7 @@ final class ReportText {
       text.append('\n').append(jobs(report));
     }
     for (Finding finding : report.findings()) {
-      text.append('\n').append(finding.title()).append('\n');
+      text.append('\n').append(TerminalEscaper.escape(finding.title())).append('\n');
       text.append(wrap("  ", finding.evidence()));
       // A final command stays on one line, so that it can be pasted.
       String[] fix = adviceAndCommand(finding);

@@ -1,6 +1,6 @@
 package io.curvefs.cli.support;
 
-import java.util.regex.Pattern;
+import io.curvefs.client.text.TerminalEscaper;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.SerializationFeature;
 import tools.jackson.databind.json.JsonMapper;
@@ -9,12 +9,6 @@ import tools.jackson.databind.json.JsonMapper;
 public final class JsonOutput {
   private static final JsonMapper MAPPER =
       JsonMapper.builder().enable(SerializationFeature.INDENT_OUTPUT).build();
-
-  /**
-   * Matches an escaped byte of a name that is not valid UTF-8; see {@link
-   * io.curvefs.client.text.FileNameCodec}.
-   */
-  private static final Pattern ESCAPED_BYTE = Pattern.compile("[\\x{DC80}-\\x{DCFF}]");
 
   private JsonOutput() {}
 
@@ -26,8 +20,20 @@ public final class JsonOutput {
   public static String text(Object value) {
     JsonNode document = MAPPER.valueToTree(value);
     LegacyJsonKeys.addStandardKeys(document);
-    return ESCAPED_BYTE
-        .matcher(MAPPER.writeValueAsString(document))
-        .replaceAll(b -> "\\\\u%04x".formatted((int) b.group().charAt(0)));
+    StringBuilder text = new StringBuilder();
+    MAPPER.writeValueAsString(document).codePoints().forEach(c -> append(text, c));
+    return text.toString();
+  }
+
+  /**
+   * Escapes what Jackson leaves raw: controls above C0, and the bytes of a name that are not valid
+   * UTF-8; see {@link io.curvefs.client.text.FileNameCodec}.
+   */
+  private static void append(StringBuilder text, int c) {
+    if ((c >= ' ' && TerminalEscaper.needsEscape(c)) || (c >= 0xdc80 && c <= 0xdcff)) {
+      text.append("\\u%04x".formatted(c));
+    } else {
+      text.appendCodePoint(c);
+    }
   }
 }

@@ -32,7 +32,17 @@ public final class SubcommandRunner {
     Locale.setDefault(Locale.ROOT); // scripts parse the numbers
     System.setOut(rawPrintStream(FileDescriptor.out));
     System.setErr(rawPrintStream(FileDescriptor.err));
+    JdkLogForwarder.selectByDefault();
+    Thread.setDefaultUncaughtExceptionHandler(SubcommandRunner::printUncaught);
     System.exit(run(rawArguments(args)));
+  }
+
+  /** Standard error is the log of a server. */
+  private static void printUncaught(Thread thread, Throwable failure) {
+    System.err.print(
+        "Exception in thread \"%s\" %s"
+            .formatted(
+                TerminalEscaper.escape(thread.getName()), EscapingLogEncoder.stackTrace(failure)));
   }
 
   /** Returns a stream that prints file names as their raw bytes. */
@@ -134,7 +144,8 @@ public final class SubcommandRunner {
               } else if (failure instanceof IllegalArgumentException) {
                 command.getErr().println("curvefs: " + text(failure));
               } else {
-                failure.printStackTrace(command.getErr());
+                command.getErr().print(EscapingLogEncoder.stackTrace(failure));
+                command.getErr().flush();
               }
               return CommandLine.ExitCode.SOFTWARE;
             })

@@ -16,11 +16,13 @@ class DeferredLoggingTest {
   static final class Program {
     public static void main(String[] args) {
       DeferredLogging.selectByDefault();
+      JdkLogForwarder.selectByDefault();
       Logger log = LoggerFactory.getLogger("io.curvefs.Example");
       System.setProperty("logback.configurationFile", "logback.xml"); // not that of the tests
       log.info("routine work");
       log.warn("{} of {} failed", 1, 2, new IOException("the cause"));
       log.error("no arguments");
+      java.util.logging.Logger.getLogger("io.grpc.Library").severe("a\033\nERROR b");
       LoggerFactory.getLogger("com.alipay.sofa.jraft.rpc.Example").error("switched off");
       LoggerFactory.getLogger("io.curvefs.metaserver.auth.AdminRequestLog").info("always");
     }
@@ -46,6 +48,7 @@ class DeferredLoggingTest {
             "WARN  Example 1 of 2 failed",
             "java.io.IOException: the cause",
             "ERROR Example no arguments",
+            "ERROR Library a\\x1b\\nERROR b",
             "INFO  AdminRequestLog always");
   }
 }

@@ -30,6 +30,14 @@ class JsonOutputTest {
   }
 
   @Test
+  void controls_are_escaped_in_keys_and_values() {
+    String name = "\033\177\u009b\u2028\u202eé💛";
+
+    assertThat(compact(new JsonObject().with(name, name)))
+        .isEqualTo("{'%1$s':'%1$s'}".formatted("\\u001B\\u007f\\u009b\\u2028\\u202eé💛"));
+  }
+
+  @Test
   void other_keys_numbers_and_names_of_any_bytes_stay_as_they_are() {
     JsonObject document =
         new JsonObject()

@@ -12,20 +12,19 @@ public final class TerminalEscaper {
    * {@code \x1b}.
    */
   public static String escape(String text) {
-    if (text.chars().noneMatch(TerminalEscaper::needsEscape)) {
+    if (text.codePoints().noneMatch(TerminalEscaper::needsEscape)) {
       return text;
     }
     StringBuilder escaped = new StringBuilder();
-    for (int i = 0; i < text.length(); i++) {
-      char c = text.charAt(i);
+    for (int c : text.codePoints().toArray()) {
       if (!needsEscape(c)) {
-        escaped.append(c);
+        escaped.appendCodePoint(c);
       } else if (c == '\n') {
         escaped.append("\\n");
       } else if (c == '\t') {
         escaped.append("\\t");
       } else {
-        escaped.append((c < 0x100 ? "\\x%02x" : "\\u%04x").formatted((int) c));
+        escaped.append((c < 0x100 ? "\\x%02x" : "\\u%04x").formatted(c));
       }
     }
     return escaped.toString();
@@ -33,9 +32,11 @@ public final class TerminalEscaper {
 
   /**
    * Whether a character is a control character, a line separator or a bidirectional text control.
+   * That includes a C1 control as a single byte; see {@link FileNameCodec}.
    */
-  private static boolean needsEscape(int c) {
+  public static boolean needsEscape(int c) {
     return Character.isISOControl(c)
+        || (c >= 0xdc80 && c <= 0xdc9f)
         || c == 0x2028
         || c == 0x2029
         || (c >= 0x202a && c <= 0x202e)

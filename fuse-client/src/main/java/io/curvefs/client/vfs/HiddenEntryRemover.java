@@ -8,7 +8,6 @@ import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -121,9 +120,9 @@ final class HiddenEntryRemover {
           "cannot remove the directory '{}' (inode {}): it contains the hidden snapshot directory"
               + " '{}'; find its snapshots with 'curvefs snapshot list --recursive', delete them,"
               + " and remove any other entries there",
-          TerminalEscaper.escape(FileNameCodec.of(name)),
+          FileNameCodec.of(name),
           directory.value(),
-          TerminalEscaper.escape(FileNameCodec.of(blocker)));
+          FileNameCodec.of(blocker));
     }
   }
 }

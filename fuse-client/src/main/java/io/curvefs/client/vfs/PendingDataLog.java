@@ -8,7 +8,6 @@ import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.namespace.UploadWaiter.Upload;
 import io.curvefs.client.paths.DirectoryPathResolver;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -65,10 +64,7 @@ final class PendingDataLog {
 
   void onWaiting(InodeId inode, Upload upload) {
     if (isFirst(inode, upload)) {
-      log.info(
-          "{} {}: its readers wait for that",
-          locate(inode).file,
-          TerminalEscaper.escape(upload.describe()));
+      log.info("{} {}: its readers wait for that", locate(inode).file, upload.describe());
     }
   }
 
@@ -79,7 +75,7 @@ final class PendingDataLog {
     }
     Location location = locate(inode);
     ErrorCodeException error = upload.error(location.file, location.directory);
-    log.error("{}", TerminalEscaper.escape(String.valueOf(error.getMessage())));
+    log.error("{}", error.getMessage());
     return error;
   }
 
@@ -99,8 +95,7 @@ final class PendingDataLog {
     String directory = name == null ? null : pathOf(name.parent);
     return name == null || directory == null
         ? new Location("inode " + inode, mountPoint)
-        : new Location(
-            TerminalEscaper.escape(directory + "/" + FileNameCodec.of(name.name)), directory);
+        : new Location(directory + "/" + FileNameCodec.of(name.name), directory);
   }
 
   private @Nullable String pathOf(InodeId directory) {

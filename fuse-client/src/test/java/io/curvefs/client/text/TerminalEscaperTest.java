@@ -12,4 +12,11 @@ class TerminalEscaperTest {
     assertThat(TerminalEscaper.escape("名前 with ünïcode \\ and 👩‍🚀"))
         .isEqualTo("名前 with ünïcode \\ and 👩‍🚀");
   }
+
+  @Test
+  void a_c1_byte_is_escaped_but_not_the_half_of_a_character_that_resembles_one() {
+    String name = FileNameCodec.of(new byte[] {(byte) 0x9b}) + "💛";
+
+    assertThat(TerminalEscaper.escape(name)).isEqualTo("\\udc9b💛");
+  }
 }

@@ -5,6 +5,7 @@ import io.curvefs.client.accesslog.AccessRecord;
 import io.curvefs.client.activity.JobAccounting;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.NativeCallback;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.nio.charset.StandardCharsets;
@@ -109,6 +110,6 @@ final class AccessLoggingFuseCallbacks {
         quoted.append(next);
       }
     }
-    return quoted.append('\'').toString();
+    return TerminalEscaper.escape(quoted.append('\'').toString()); // bidi and line separators
   }
 }
