@@ -1,5 +1,7 @@
 package io.curvefs.client.vfs;
 
+import java.util.function.Supplier;
+import io.curvefs.client.job.JobCaller;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.ListingFilter;
@@ -92,14 +94,26 @@ public final class EntryOperations {
 
   public void removeDirectory(InodeId parent, ByteString name) throws ErrorCodeException {
     options.requireWritable();
-    hidden.run(parent, name, () -> namespace.mutator().removeDirectory(parent, name));
+    namespace.mutator().removeDirectory(parent, name);
+  }
+
+  /** rmdir(2), which also removes empty hidden directories; see {@link HiddenEntryRemover}. */
+  public void removeDirectory(Supplier<JobCaller> caller, InodeId parent, ByteString name)
+      throws IOException {
+    hidden.run(caller, parent, name, () -> removeDirectory(parent, name));
   }
 
   public void rename(InodeId parent, ByteString name, InodeId newParent, ByteString newName)
       throws IOException {
     prepareRename(parent, name, newParent);
-    hidden.run(
-        newParent, newName, () -> namespace.mutator().rename(parent, name, newParent, newName));
+    namespace.mutator().rename(parent, name, newParent, newName);
+  }
+
+  /** rename(2), which also removes the empty hidden directories of a replaced directory. */
+  public void rename(
+      Supplier<JobCaller> caller, InodeId parent, ByteString name, InodeId newParent, ByteString newName)
+      throws IOException {
+    hidden.run(caller, newParent, newName, () -> rename(parent, name, newParent, newName));
   }
 
   /** Renames unless the new name exists: renameat2(2) with RENAME_NOREPLACE. */

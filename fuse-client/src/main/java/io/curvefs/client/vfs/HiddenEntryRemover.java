@@ -1,5 +1,9 @@
 package io.curvefs.client.vfs;
 
+import java.io.IOException;
+import java.util.function.Supplier;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.job.JobCaller;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
@@ -24,7 +28,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Handles the removal of a directory that appears empty but contains hidden snapshot directories.
- * Empty ones are removed with it. Any other blocks the removal, and is named in the log, because
+ * Empty ones are removed with it, if the caller could remove them. Any other blocks the removal, and is named in the log, because
  * ENOTEMPTY cannot explain it. Thread-safe.
  */
 final class HiddenEntryRemover {
@@ -45,7 +49,7 @@ final class HiddenEntryRemover {
   /** A mutation that removes or replaces an entry. */
   @FunctionalInterface
   interface Removal {
-    void run() throws ErrorCodeException;
+    void run() throws IOException;
   }
 
   HiddenEntryRemover(NamespaceClient namespace, ListingFilter filter) {
@@ -54,30 +58,35 @@ final class HiddenEntryRemover {
   }
 
   /** Runs the removal of an entry, and repeats it if only empty hidden directories prevented it. */
-  void run(InodeId parent, ByteString name, Removal removal) throws ErrorCodeException {
+  void run(Supplier<JobCaller> caller, InodeId parent, ByteString name, Removal removal) throws IOException {
     try {
       removal.run();
     } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.ENOTEMPTY || !tryClear(parent, name)) {
+      if (e.errorCode() != ErrorCode.ENOTEMPTY || !tryClear(caller, parent, name)) {
         throw e;
       }
       removal.run();
     }
   }
 
-  private boolean tryClear(InodeId parent, ByteString name) {
+  private boolean tryClear(Supplier<JobCaller> caller, InodeId parent, ByteString name) {
     try {
-      return clear(name, namespace.fetchChild(parent, name));
+      return clear(caller, name, namespace.fetchChild(parent, name));
     } catch (ErrorCodeException e) {
       return false; // for example after a concurrent change; ENOTEMPTY was still the right result
     }
   }
 
   /** Removes the entries of a directory if all are hidden and empty, and returns whether it did. */
-  private boolean clear(ByteString name, InodeId directory) throws ErrorCodeException {
+  private boolean clear(Supplier<JobCaller> caller, ByteString name, InodeId directory) throws ErrorCodeException {
     List<NamedInode> hidden = entriesIfAllHidden(directory);
+    if (hidden.isEmpty()) {
+      return false;
+    }
+    JobCaller user = caller.get();
+    Attributes attributes = namespace.freshAttributes(directory);
     for (NamedInode entry : hidden) {
-      if (entry.inode().getEntries() > 0) {
+      if (entry.inode().getEntries() > 0 || !user.mayUnlink(attributes, entry.inode().getUid())) {
         report(name, directory, entry.name());
         return false;
       }
@@ -85,7 +94,7 @@ final class HiddenEntryRemover {
     for (NamedInode entry : hidden) {
       namespace.remover().remove(directory, List.of(entry));
     }
-    return !hidden.isEmpty();
+    return true;
   }
 
   /** Returns no entries if a listing shows any. */
@@ -119,7 +128,7 @@ final class HiddenEntryRemover {
       log.warn(
           "cannot remove the directory '{}' (inode {}): it contains the hidden snapshot directory"
               + " '{}'; find its snapshots with 'curvefs snapshot list --recursive', delete them,"
-              + " and remove any other entries there",
+              + " and remove that directory",
           FileNameCodec.of(name),
           directory.value(),
           FileNameCodec.of(blocker));

@@ -1,5 +1,9 @@
 package io.curvefs.client.fuse.jnr;
 
+import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
+import io.curvefs.client.tree.control.CallerProcess;
+import java.util.function.Supplier;
+import io.curvefs.client.job.JobCaller;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
@@ -32,6 +36,7 @@ final class FuseNameCallbacks {
   private final FuseReplies replies;
   private final WallClock clock;
   private final boolean noOpen;
+  private final boolean acls;
   private final FuseOpcodeTranslator opcodeShim;
   private final MappedPageSync pageSync;
   private final Consumer<Attributes> beforeReply;
@@ -46,6 +51,7 @@ final class FuseNameCallbacks {
       FuseReplies replies,
       WallClock clock,
       boolean noOpen,
+      boolean acls,
       FuseOpcodeTranslator opcodeShim,
       MappedPageSync pageSync,
       Consumer<Attributes> beforeReply) {
@@ -54,6 +60,7 @@ final class FuseNameCallbacks {
     this.replies = replies;
     this.clock = clock;
     this.noOpen = noOpen;
+    this.acls = acls;
     this.opcodeShim = opcodeShim;
     this.pageSync = pageSync;
     this.beforeReply = beforeReply;
@@ -177,6 +184,14 @@ final class FuseNameCallbacks {
     DeleterScope.run(replies.credentials(request).asDeleter(), removal);
   }
 
+  /** Root keeps its privileges in another pid namespace, where they cannot be verified. */
+  private Supplier<JobCaller> credentials(long request) {
+    return () -> {
+      CallerCredentials caller = replies.credentials(request);
+      return CallerProcess.of(caller, caller.uid() == 0, acls).credentials();
+    };
+  }
+
   private void unlink(long request, long parent, long nameAddress) throws IOException {
     ByteString name = FuseRequestRunner.name(nameAddress);
     asCaller(request, () -> vfs.entries().unlink(nodes.inodeOf(parent), name));
@@ -186,7 +201,7 @@ final class FuseNameCallbacks {
 
   private void rmdir(long request, long parent, long nameAddress) throws IOException {
     ByteString name = FuseRequestRunner.name(nameAddress);
-    asCaller(request, () -> vfs.entries().removeDirectory(nodes.inodeOf(parent), name));
+    asCaller(request, () -> vfs.entries().removeDirectory(credentials(request), nodes.inodeOf(parent), name));
     nodes.onRemoved(parent, name);
     vfs.paths().awaitOtherNodes(parent);
     replies.done(request);
@@ -201,7 +216,7 @@ final class FuseNameCallbacks {
     int flags = opcodeShim.renameFlags();
     KernelNodes.NameChange change =
         switch (flags) {
-          case 0 -> () -> asCaller(request, () -> vfs.entries().rename(from, source, to, target));
+          case 0 -> () -> asCaller(request, () -> vfs.entries().rename(credentials(request), from, source, to, target));
           case NO_REPLACE -> () -> vfs.entries().renameNoReplace(from, source, to, target);
           case EXCHANGE -> () -> vfs.entries().exchange(from, source, to, target);
           default -> throw new ErrorCodeException(ErrorCode.EINVAL);

@@ -222,8 +222,9 @@ public final class SnapshotCreateJob implements TreeJob {
     job.count(SnapshotCounts.OTHER_SERIES, all.size() - series.size());
     for (Inode top : series.subList(0, Math.max(0, series.size() - request.getKeep()))) {
       ByteString name = SnapshotLayout.infoOf(top).getName();
-      if (!snapshots.mayDelete(top)) {
-        job.skip(name, ErrorCode.EPERM, "it belongs to another user");
+      ErrorCodeException denial = snapshots.deletionDenial(top);
+      if (denial != null) {
+        job.skip(name, denial.errorCode(), String.valueOf(denial.getMessage()));
       } else if (!name.equals(request.getName()) && snapshots.delete(job, name)) {
         job.report(
             TreeProblem.newBuilder()

@@ -17,7 +17,7 @@ public record SnapshotDeleteJob(TreeServices mount, DeleteSnapshot request) impl
         SnapshotDirectory.find(
             mount.namespace(), mount, job.caller(), job.directory(), request.getSource());
     Inode top = snapshots == null ? null : snapshots.get(request.getName());
-    if (snapshots != null && top != null && snapshots.mayDelete(top)) {
+    if (snapshots != null && top != null && snapshots.deletionDenial(top) == null) {
       snapshots.hide(); // otherwise deleting the last snapshot of release 0.4 would reveal it
     }
     if (snapshots == null || !snapshots.delete(job, request.getName())) {

@@ -307,13 +307,7 @@ public final class SnapshotDirectory {
       throw new ErrorCodeException(ErrorCode.EROFS, "snapshots are read-only");
     }
     if (!caller.may(directory, MODIFY)) {
-      throw new ErrorCodeException(
-          ErrorCode.EACCES,
-          "no permission to write to the "
-              + SnapshotLayout.SUFFIX
-              + " directory: ask its owner (uid "
-              + Integer.toUnsignedString(directory.uid())
-              + ") for write access");
+      throw notWritable(directory);
     }
     if (child(namespace, id, name) != null) {
       throw new ErrorCodeException(
@@ -353,9 +347,33 @@ public final class SnapshotDirectory {
     }
   }
 
-  /** Whether the caller is root, the creator of a snapshot or the owner of its top directory. */
-  public boolean mayDelete(Inode top) {
-    return caller.owns(top.getUid()) || caller.owns(SnapshotLayout.infoOf(top).getCreator());
+  /** Returns why the caller may not delete a snapshot, or null if it may. */
+  @Nullable ErrorCodeException deletionDenial(Inode top) throws ErrorCodeException {
+    if (!caller.owns(ownerOf(top))) {
+      return new ErrorCodeException(
+          ErrorCode.EPERM,
+          "only its creator, the owner of its top directory and root may delete a snapshot");
+    }
+    Attributes directory = namespace.freshAttributes(id);
+    return caller.mayUnlink(directory, ownerOf(top)) ? null : notWritable(directory);
+  }
+
+  /** A snapshot keeps the owner of its tree, but also belongs to its creator. */
+  private int ownerOf(Inode top) {
+    boolean isCreator =
+        top.getExtras().getSnapshot().hasInfo()
+            && SnapshotLayout.infoOf(top).getCreator() == caller.uid();
+    return isCreator ? caller.uid() : top.getUid();
+  }
+
+  private static ErrorCodeException notWritable(Attributes directory) {
+    return new ErrorCodeException(
+        ErrorCode.EACCES,
+        "no permission to write to the "
+            + SnapshotLayout.SUFFIX
+            + " directory: ask its owner (uid "
+            + Integer.toUnsignedString(directory.uid())
+            + ") for write access");
   }
 
   /**
@@ -366,16 +384,18 @@ public final class SnapshotDirectory {
   @CanIgnoreReturnValue
   public boolean delete(TreeJobContext job, ByteString name) throws IOException {
     Inode top = get(name);
-    if (top != null && !mayDelete(top)) {
-      throw new ErrorCodeException(
-          ErrorCode.EPERM,
-          "only its creator, the owner of its top directory and root may delete a snapshot");
+    ErrorCodeException denial = top == null ? null : deletionDenial(top);
+    if (denial != null) {
+      throw denial;
     }
     boolean deleted = top != null && remove(job, name);
     return removeAbandoned(job).contains(name) || deleted;
   }
 
-  /** Removes what interrupted jobs have left, and returns the names that those snapshots had. */
+  /**
+   * Removes what interrupted jobs have left, if the caller may remove those entries, and returns the
+   * names that those snapshots had.
+   */
   @CanIgnoreReturnValue
   public List<ByteString> removeAbandoned(TreeJobContext job) throws IOException {
     List<ByteString> removed = new ArrayList<>();
@@ -385,6 +405,7 @@ public final class SnapshotDirectory {
       if (top != null
           && top.getExtras().hasSnapshot()
           && !namespace.attributes(id).isInSnapshot()
+          && caller.mayUnlink(namespace.freshAttributes(id), ownerOf(top))
           && remove(job, name)) {
         removed.add(SnapshotLayout.infoOf(top).getName());
       }

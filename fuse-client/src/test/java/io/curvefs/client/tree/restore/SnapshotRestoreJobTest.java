@@ -3,6 +3,7 @@ package io.curvefs.client.tree.restore;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import java.util.function.Supplier;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
@@ -455,17 +456,34 @@ class SnapshotRestoreJobTest {
   @Test
   void only_a_hidden_directory_with_entries_blocks_rmdir_and_rename() throws IOException {
     snapshot(tree, "", "v1");
-    assertThatThrownBy(() -> mount.vfs.entries().removeDirectory(parent, name("tree")))
+    Supplier<JobCaller> root = () -> JobCaller.ROOT;
+    assertThatThrownBy(() -> mount.vfs.entries().removeDirectory(root, parent, name("tree")))
         .hasMessageContaining(ErrorCode.ENOTEMPTY.text());
     deleteSnapshot(tree, "");
     InodeId next = directory(parent, "next");
     snapshot(next, "", "v1");
     deleteSnapshot(next, "");
 
-    mount.vfs.entries().rename(parent, name("next"), parent, name("tree"));
-    mount.vfs.entries().removeDirectory(parent, name("tree"));
+    mount.vfs.entries().rename(root, parent, name("next"), parent, name("tree"));
+    mount.vfs.entries().removeDirectory(root, parent, name("tree"));
 
     assertThat(names(parent)).isEmpty();
+  }
+
+  @Test
+  void an_empty_hidden_directory_stays_unless_the_caller_may_remove_it() throws IOException {
+    snapshot(tree, "", "v1");
+    deleteSnapshot(tree, "");
+    mount.namespace.setAttributes(SetAttributes.newBuilder().setInode(tree.value()).setMode(0755));
+    Supplier<JobCaller> stranger = () -> new JobCaller(77, 77, Set.of(), 0, true);
+    directory(parent, "next");
+
+    assertThatThrownBy(() -> mount.vfs.entries().removeDirectory(stranger, parent, name("tree")))
+        .hasMessageContaining(ErrorCode.ENOTEMPTY.text());
+    assertThatThrownBy(
+            () -> mount.vfs.entries().rename(stranger, parent, name("next"), parent, name("tree")))
+        .hasMessageContaining(ErrorCode.ENOTEMPTY.text());
+    assertThat(names(tree)).containsExactly(".snapshots");
   }
 
   @Test

@@ -401,6 +401,7 @@ class SnapshotDirectoryTest {
   @Test
   @Tag("extended")
   void the_creator_and_the_owner_delete_a_snapshot_without_the_trash() throws IOException {
+    setDirectoryMode(01777);
     for (int uid : List.of(OWNER, CREATOR)) {
       publish();
       assertFail(ErrorCode.EPERM, () -> as(7).delete(job, V1));
@@ -411,6 +412,29 @@ class SnapshotDirectoryTest {
     assertThat(job.status().getCountsMap())
         .containsEntry(SnapshotDirectory.REMOVED, 2 * (FILES + 2L));
     assertThat(new TrashClient(namespace.meta()).directories()).isEmpty();
+  }
+
+  private void setDirectoryMode(int mode) throws IOException {
+    namespace.setAttributes(
+        SetAttributes.newBuilder().setInode(snapshots.id().value()).setMode(mode));
+  }
+
+  @Test
+  void no_name_is_removed_from_a_directory_that_the_caller_may_not_change() throws IOException {
+    publish();
+    try (StagingName abandoned = snapshots.stage(NEW)) {
+      build(abandoned);
+    }
+    setDirectoryMode(0755);
+
+    assertFail(
+        ErrorCode.EACCES, () -> as(OWNER).delete(job, V1), () -> as(CREATOR).delete(job, V1));
+    assertThat(as(OWNER).delete(job, NEW)).isFalse();
+    setDirectoryMode(01777);
+    assertThat(as(7).removeAbandoned(job)).isEmpty();
+    assertThat(entries()).isEqualTo(2);
+
+    assertThat(as(OWNER).removeAbandoned(job)).hasSize(1);
   }
 
   @Test
