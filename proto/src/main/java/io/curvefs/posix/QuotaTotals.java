@@ -32,6 +32,7 @@ public final class QuotaTotals {
     return (one.hasQuota() ? one : other)
         .toBuilder()
             .setBytes(one.getBytes() + other.getBytes())
+            .setSnapshotBytes(one.getSnapshotBytes() + other.getSnapshotBytes())
             .setInodes(one.getInodes() + other.getInodes())
             .build();
   }

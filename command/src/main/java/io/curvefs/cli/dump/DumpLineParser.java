@@ -213,6 +213,9 @@ final class DumpLineParser {
           .setBytesMax(number("quota_bytes", Long.MAX_VALUE))
           .setInodesMax(number("quota_inodes", Long.MAX_VALUE));
     }
+    if (json.has("quota_snapshot_bytes")) {
+      extras.getQuotaBuilder().setSnapshotBytesMax(number("quota_snapshot_bytes", Long.MAX_VALUE));
+    }
     if (json.has("writeback")) {
       extras.setWriteback(flag("writeback"));
     }
@@ -253,7 +256,8 @@ final class DumpLineParser {
           .setCreator((int) number("creator_uid", UNSIGNED_MAX))
           .setFiles(number("files", Long.MAX_VALUE))
           .setDirectories(number("directories", Long.MAX_VALUE))
-          .setBytes(number("length_bytes", Long.MAX_VALUE));
+          .setBytes(number("length_bytes", Long.MAX_VALUE))
+          .setCharged(json.has("charged") && flag("charged"));
     }
     return mark.build();
   }

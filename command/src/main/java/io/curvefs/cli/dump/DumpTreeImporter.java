@@ -472,6 +472,9 @@ public final class DumpTreeImporter {
             .setType(FileType.DIRECTORY)
             .setUid(inode.getUid())
             .setGid(inode.getGid());
+    if (inode.getExtras().getSnapshot().getInfo().getCharged()) {
+      namespace.meta().enableSnapshotLimits();
+    }
     if (inode.getExtras().hasSnapshot()) {
       create.setSnapshot(DumpedInodeEntry.snapshotMark(inode));
     }

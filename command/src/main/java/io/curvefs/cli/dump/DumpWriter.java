@@ -225,6 +225,9 @@ public final class DumpWriter {
     if (extras.hasQuota()) {
       line.raw("quota_bytes", extras.getQuota().getBytesMax())
           .raw("quota_inodes", extras.getQuota().getInodesMax());
+      if (extras.getQuota().hasSnapshotBytesMax()) {
+        line.raw("quota_snapshot_bytes", extras.getQuota().getSnapshotBytesMax());
+      }
     }
     if (extras.hasWriteback()) {
       line.raw("writeback", extras.getWriteback());
@@ -257,13 +260,14 @@ public final class DumpWriter {
       return new JsonLineBuilder();
     }
     SnapshotInfo info = mark.getInfo();
-    return new JsonLineBuilder()
+    JsonLineBuilder line = new JsonLineBuilder()
         .bytes("name", info.getName())
         .text("time", DumpTextCodec.of(info.getTime()))
         .raw("creator_uid", Integer.toUnsignedLong(info.getCreator()))
         .raw("files", info.getFiles())
         .raw("directories", info.getDirectories())
         .raw("length_bytes", info.getBytes());
+    return info.getCharged() ? line.raw("charged", true) : line;
   }
 
   /** Joins the string forms of the converted elements, which must be valid JSON. */

@@ -1,5 +1,7 @@
 package io.curvefs.cli.quota;
 
+import java.util.stream.Stream;
+import java.util.ArrayList;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.tree.JobResults;
@@ -105,20 +107,34 @@ final class GetQuotaCommand extends AbstractQuotaCommand {
     if (uses.isEmpty()) {
       throw new IOException("no quota limits " + name + ": 'df' shows the available space");
     }
+    boolean hasSnapshotQuota = found.hasSnapshots() && !uses.contains(found.getSnapshots());
     if (json) {
       JsonObject described = toJson(mount, real, uses.get(0), found.getRecounting());
       if (uses.size() > 1) {
         described.put("inode_quota", toJson(mount, real, uses.get(1), found.getRecounting()));
       }
+      if (hasSnapshotQuota) {
+        described.put(
+            "snapshot_quota", toJson(mount, real, found.getSnapshots(), found.getRecounting()));
+      }
       JsonOutput.print(described);
       return;
     }
     Map<String, QuotaUse> rows = new LinkedHashMap<>();
-    for (QuotaUse use : uses) {
+    List<QuotaUse> shown = new ArrayList<>(uses);
+    if (hasSnapshotQuota) {
+      shown.add(found.getSnapshots());
+    }
+    for (QuotaUse use : shown) {
       String label = locate(mount, real, use);
       if (label == null) {
         String above = " above " + FileNameCodec.of(mount.point()) + ")";
-        label = (rows.containsKey("(a directory" + above) ? "(another" : "(a directory") + above;
+        label =
+            Stream.of("(a directory", "(another", "(a third")
+                .map(start -> start + above)
+                .filter(text -> !rows.containsKey(text))
+                .findFirst()
+                .orElseThrow();
       }
       rows.put(label, use);
     }

@@ -1,5 +1,7 @@
 package io.curvefs.cli.quota;
 
+import io.curvefs.client.tree.snapshot.SnapshotLimits;
+import io.curvefs.cli.terminal.ProgressLine;
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
@@ -50,6 +52,7 @@ public final class QuotaCommand {
 
   static void print(Map<String, QuotaUse> uses, boolean isCounting) {
     TextTable table = new TextTable("PATH", "BYTES", "LIMIT", "INODES", "LIMIT", "");
+    StringBuilder snapshots = new StringBuilder();
     uses.forEach(
         (path, use) -> {
           Quota quota = use.getQuota();
@@ -60,14 +63,24 @@ public final class QuotaCommand {
               use.getInodes(),
               quota.getInodesMax() == 0 ? "-" : Long.toString(quota.getInodesMax()),
               isOver(use) ? "over" : "");
+          if (quota.hasSnapshotBytesMax()) {
+            snapshots.append(
+                "users' snapshots in %s: %s, limit %s%n"
+                    .formatted(
+                        TerminalEscaper.escape(path),
+                        ByteSize.text(use.getSnapshotBytes()),
+                        ByteSize.text(quota.getSnapshotBytesMax())));
+          }
         });
     System.out.print(table);
+    System.out.print(snapshots);
     if (isCounting) {
       System.out.println("the metaservers are still counting: the totals may change");
     }
   }
 
   static JsonObject toJson(String path, QuotaUse use, boolean isCounting) {
+    boolean limitsSnapshots = use.getQuota().hasSnapshotBytesMax();
     return new JsonObject()
         .with("path", path)
         .with("inode", use.getDirectory())
@@ -75,6 +88,8 @@ public final class QuotaCommand {
         .with("bytes_max", use.getQuota().getBytesMax())
         .with("inodes", use.getInodes())
         .with("inodes_max", use.getQuota().getInodesMax())
+        .withIf(limitsSnapshots, "snapshot_bytes", use.getSnapshotBytes())
+        .withIf(limitsSnapshots, "snapshot_bytes_max", use.getQuota().getSnapshotBytesMax())
         .with("over", isOver(use))
         .with("counting", isCounting);
   }
@@ -83,7 +98,7 @@ public final class QuotaCommand {
       name = "set",
       description = {
         "Set or change a directory's quota, and wait until its usage is counted.",
-        "An omitted limit is unchanged; 0 removes a limit. Ctrl-C stops the wait, but"
+        "An omitted limit is unchanged; 0 removes that of --bytes or --inodes. Ctrl-C stops the wait, but"
             + " counting continues."
       },
       footerHeading = "%nExamples:%n",
@@ -107,12 +122,24 @@ public final class QuotaCommand {
         description = "Limit on the number of files, directories and links.")
     private @Nullable Long inodes;
 
+    @Option(
+        names = "--snapshot-bytes",
+        paramLabel = "SIZE|off",
+        description =
+            "Separate limit on the summed sizes of the snapshots that users take. 0 forbids them;"
+                + " off removes the limit.")
+    private @Nullable String snapshotBytes;
+
     @Override
     public Integer call() throws IOException {
       Long bytesMax = bytes == null ? null : ByteSize.parse("--bytes", bytes);
-      if (bytesMax == null && inodes == null) {
+      Long snapshotBytesMax =
+          snapshotBytes == null || snapshotBytes.equals("off")
+              ? null
+              : ByteSize.parse("--snapshot-bytes", snapshotBytes);
+      if (bytesMax == null && inodes == null && snapshotBytes == null) {
         throw new IllegalArgumentException(
-            "no limit given: pass --bytes SIZE, --inodes N, or both");
+            "no limit given: pass --bytes SIZE, --inodes N or --snapshot-bytes SIZE");
       }
       if (inodes != null && inodes < 0) {
         throw new IllegalArgumentException("option --inodes must not be negative");
@@ -127,7 +154,18 @@ public final class QuotaCommand {
         if (inodes != null) {
           quota.setInodesMax(inodes);
         }
+        if (snapshotBytesMax != null) {
+          quota.setSnapshotBytesMax(snapshotBytesMax);
+        } else if (snapshotBytes != null) {
+          quota.clearSnapshotBytesMax();
+        }
         new QuotaClient(meta).set(directory, quota.build());
+        if (snapshotBytesMax != null) {
+          try (ProgressLine progress = new ProgressLine()) {
+            progress.show("searching for existing snapshots; if interrupted, run the command again");
+            SnapshotLimits.chargeExisting(namespace(meta), directory);
+          }
+        }
 
         QuotaUse use = requireQuota(awaitUsage(meta, directory).get(directory), path);
         print(Map.of(displayPath(path), use), false);

@@ -2,6 +2,7 @@ package io.curvefs.e2e.command;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.InProcessCommand;
@@ -113,6 +114,38 @@ class SnapshotLifecycleTest {
     assertThat(top).doesNotExist();
     assertThat(top.getParent()).isEmptyDirectory();
     mount.unmount();
+  }
+
+  @Test
+  void a_snapshot_limit_binds_a_user_and_survives_a_load(@TempDir Path local) {
+    Mount mount = cluster.mount(SharedCluster.newFileSystem());
+    String name = mount.fileSystem();
+    // Like root in a container.
+    String create =
+        "setpriv --bounding-set=-all --inh-caps=-all " + Checkout.CURVEFS + " snapshot create ann/set ";
+    Shell.bash(mount.root(), "mkdir -p ann/set; head -c 1M /dev/zero > ann/set/f");
+    admin("quota", "set", name, "/ann", "--snapshot-bytes", "1536K").ok();
+    Shell.bash(mount.root(), create + "v1");
+    assertThat(Shell.tryBash(mount.root(), create + "v2").oneLineError()).contains("do not fit");
+    assertThat(InProcessCommand.curvefs("quota", "get", mount.path("ann/set")).ok().out())
+        .contains("/ann: 1.0 MiB, limit 1.5 MiB");
+    mount.unmount();
+
+    admin("dump", name, local.resolve("dump"), "--release").ok();
+    cluster.fs("delete", name, "--yes").ok();
+    admin(
+            "load",
+            name,
+            local.resolve("dump"),
+            "--access-key",
+            Cluster.ACCESS_KEY,
+            "--secret-key",
+            Cluster.SECRET_KEY)
+        .ok();
+
+    assertThat(admin("quota", "get", name, "/ann").ok().out()).contains("1.0 MiB, limit 1.5 MiB");
+    assertThat(admin("quota", "set", name, "/ann", "--snapshot-bytes", "off").ok().out())
+        .doesNotContain("snapshots");
   }
 
   @Test

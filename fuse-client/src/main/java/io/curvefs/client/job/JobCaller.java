@@ -117,6 +117,11 @@ public record JobCaller(
     return has(CAP_DAC_OVERRIDE);
   }
 
+  /** Whether the caller has CAP_SYS_ADMIN, which root lacks in an ordinary container. */
+  public boolean isAdmin() {
+    return has(CAP_SYS_ADMIN);
+  }
+
   public boolean mayChangeOwners() {
     return has(CAP_CHOWN);
   }

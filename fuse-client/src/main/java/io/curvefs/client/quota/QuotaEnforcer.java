@@ -1,5 +1,6 @@
 package io.curvefs.client.quota;
 
+import io.curvefs.proto.InodeExtras;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
@@ -141,29 +142,46 @@ public final class QuotaEnforcer {
   /**
    * Charges an entry that is about to move to another directory. The contents of a moved directory
    * are counted afterwards.
+   *
+   * @throws ErrorCodeException EXDEV if a directory would leave a quota with a snapshot limit,
+   *     because it may contain snapshots. mv(1) then copies it without them
    */
   public void chargeMove(InodeId parent, ByteString name, InodeId newParent)
       throws ErrorCodeException {
     List<Long> entered = new ArrayList<>(treesOf(newParent));
-    if (!entered.isEmpty()) {
+    boolean leavesLimit = false;
+    for (long directory : treesOf(parent)) {
+      leavesLimit |=
+          !entered.contains(directory)
+              && extrasOf(new InodeId(directory)).getQuota().hasSnapshotBytesMax();
+    }
+    if (!entered.isEmpty() || leavesLimit) {
       Attributes moved = namespace.attributes(namespace.child(parent, name));
+      if (moved.isDirectory() && leavesLimit) {
+        throw new ErrorCodeException(ErrorCode.EXDEV);
+      }
       entered.removeAll(moved.extras().getTreesList());
       charge(entered, moved.quotaBytes(), 1, null);
     }
   }
 
-  /**
-   * Returns the quota directories that cover an inode. The inode may be gone: the kernel or a
-   * process can hold it longer than this mount caches its attributes.
-   */
+  /** Returns the quota directories that cover an inode. */
   private List<Long> treesOf(InodeId inode) throws ErrorCodeException {
+    return extrasOf(inode).getTreesList();
+  }
+
+  /**
+   * The inode may be gone: the kernel or a process can hold it longer than this mount caches its
+   * attributes.
+   */
+  private InodeExtras extrasOf(InodeId inode) throws ErrorCodeException {
     try {
-      return namespace.lastKnown(inode).extras().getTreesList();
+      return namespace.lastKnown(inode).extras();
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;
       }
-      return List.of(); // the operation itself will fail with ENOENT
+      return InodeExtras.getDefaultInstance(); // the operation itself will fail with ENOENT
     }
   }
 

@@ -139,6 +139,7 @@ final class AdminRequestLog {
           PUT_VOLUMES,
           SET_TRASH,
           SET_WRITEBACK_RETENTION,
+          ENABLE_SNAPSHOT_LIMITS,
           SET_BACKUP_INTERVAL,
           BACK_UP_NOW,
           SET_SMALL_WRITES,

@@ -56,6 +56,7 @@ final class CoordinatorAccessPolicy {
               && mayChange(grant, request.getPutSource().getFileSystem(), tables);
       case REMOVE_SOURCE -> mayChange(grant, request.getRemoveSource().getFileSystem(), tables);
       case MOVE_SOURCES -> mayChange(grant, request.getMoveSources().getFileSystem(), tables);
+      case ENABLE_SNAPSHOT_LIMITS -> mayChange(grant, request.getEnableSnapshotLimits(), tables);
       case VIEW ->
           !grant.getReadOnly() && GrantChecks.covers(grant, request.getView().getFileSystem());
       case LIST_BLOCK_GROUPS ->

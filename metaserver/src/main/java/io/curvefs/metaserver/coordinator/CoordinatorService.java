@@ -205,6 +205,8 @@ public final class CoordinatorService {
       case SET_TRASH -> fileSystems.setTrash(leaderTerm, request.getSetTrash());
       case SET_WRITEBACK_RETENTION ->
           fileSystems.setWritebackRetention(leaderTerm, request.getSetWritebackRetention());
+      case ENABLE_SNAPSHOT_LIMITS ->
+          fileSystems.enableSnapshotLimits(leaderTerm, request.getEnableSnapshotLimits());
       case SET_BACKUP_INTERVAL -> backups.setInterval(leaderTerm, request.getSetBackupInterval());
       case BACK_UP_NOW ->
           coordinator.query(tables -> backups.backUpNow(tables, request.getBackUpNow()));

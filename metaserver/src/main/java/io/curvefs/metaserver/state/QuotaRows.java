@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.state;
 
+import io.curvefs.proto.SnapshotInfo;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
@@ -26,12 +27,15 @@ public final class QuotaRows {
     if (inode.getNlink() == 0) {
       return;
     }
+    SnapshotInfo snapshot = inode.getExtras().getSnapshot().getInfo();
+    long snapshotBytes = snapshot.getCharged() ? snapshot.getBytes() : 0;
     for (long directory : inode.getExtras().getTreesList()) {
       byte[] key = RowKeys.quotaUse(fileSystem, directory);
       QuotaUse before = rows.get(key, QuotaUse.parser());
       QuotaUse.Builder use =
           before == null ? QuotaUse.newBuilder().setDirectory(directory) : before.toBuilder();
       use.setInodes(use.getInodes() + sign)
+          .setSnapshotBytes(use.getSnapshotBytes() + sign * snapshotBytes)
           .setBytes(use.getBytes() + sign * InodeRowUpdater.bytesOf(inode));
       if (use.getInodes() == 0) {
         rows.delete(key);

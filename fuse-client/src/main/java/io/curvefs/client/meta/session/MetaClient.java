@@ -1,5 +1,7 @@
 package io.curvefs.client.meta.session;
 
+import io.curvefs.error.ErrorCode;
+import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
@@ -434,6 +436,20 @@ public final class MetaClient implements AutoCloseable {
   /** Sets the source of the counters that are added to the site's. The supplier must not block. */
   public void reportSiteReads(Supplier<SiteReads> counters) {
     sessions.reportSiteReads(counters);
+  }
+
+  /** Raises the cluster to the format version that snapshot limits and charged snapshots need. */
+  public void enableSnapshotLimits() throws ErrorCodeException {
+    if (!routing().getPendingWrites()) {
+      throw new ErrorCodeException(
+          ErrorCode.EOPNOTSUPP,
+          "snapshot limits need all metaservers to support format version 9: upgrade them");
+    }
+    CoordinateRequest.Builder request =
+        CoordinateRequest.newBuilder()
+            .setCluster(ClusterIdTag.of(cluster()))
+            .setEnableSnapshotLimits(fileSystem().getName());
+    RpcFutures.await(scheduler(), leaders.coordinate(request, Duration.ofMinutes(1)));
   }
 
   public MetadataReader reads() {

@@ -45,8 +45,15 @@ public record QuotaLookupJob(MetaClient meta) implements TreeJob {
             .flatMap(Optional::stream)
             .distinct()
             .toList();
+    QuotaLimits.Builder result = QuotaLimits.newBuilder();
+    innermostFirst.stream()
+        .filter(use -> use.getQuota().hasSnapshotBytesMax())
+        .min(
+            Comparator.comparingLong(
+                use -> use.getQuota().getSnapshotBytesMax() - use.getSnapshotBytes()))
+        .ifPresent(result::setSnapshots);
     job.sendResult(
-        QuotaLimits.newBuilder()
+        result
             .addAllQuotas(limiting.isEmpty() ? innermostFirst.stream().limit(1).toList() : limiting)
             .setRecounting(all.isRecounting())
             .build());

@@ -58,6 +58,7 @@ record SnapshotCloneMode(
     TreeServices mount,
     TreeJobContext job,
     InodeId snapshots,
+    SnapshotLimits limits,
     Map<InodeId, String> unflushed)
     implements CloneMode {
 
@@ -120,6 +121,7 @@ record SnapshotCloneMode(
   @Override
   public InodeId makeDirectory(InodeId parent, ByteString name, Inode original)
       throws ErrorCodeException {
+    limits.admitSubdirectory(original);
     mount.quotas().chargeInode(parent);
     Create.Builder create =
         Create.newBuilder()

@@ -168,16 +168,18 @@ public final class SnapshotCreateJob implements TreeJob {
       }
       step.count(SnapshotCounts.PAUSE_MILLIS, view.pause().toMillis());
       step.count(CloneCounts.FOUND, 1);
+      SnapshotLimits limits = new SnapshotLimits(namespace, job.caller(), step.directory());
+      limits.admit(found.get(0).getInode());
       CloneMode mode =
           new SnapshotCloneMode(
-              view, namespace.forSnapshotJob(), mount, step, ownSnapshots(step), unflushed);
+              view, namespace.forSnapshotJob(), mount, step, ownSnapshots(step), limits, unflushed);
       InodeId top = mode.makeDirectory(step.directory(), staging.name(), found.get(0).getInode());
       new TreeClone(mode, step, top, Set.of())
           .fill(found.get(0), new CloneDirectory(top, ByteString.EMPTY, false), 0);
       view.finish();
       step.checkCancelled(); // also fails if an entry was skipped
       TreeStatus totals = step.status();
-      return SnapshotInfo.newBuilder()
+      SnapshotInfo info = SnapshotInfo.newBuilder()
           .setName(request.getName())
           .setTime(view.time())
           .setCreator(job.caller().uid())
@@ -185,6 +187,7 @@ public final class SnapshotCreateJob implements TreeJob {
           .setDirectories(totals.getCountsOrDefault(CloneCounts.DIRECTORIES, 0))
           .setBytes(totals.getCountsOrDefault(CloneCounts.BYTES, 0))
           .build();
+      return limits.charge(top, info);
     }
   }
 

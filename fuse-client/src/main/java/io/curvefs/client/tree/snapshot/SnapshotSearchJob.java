@@ -15,7 +15,6 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.SnapshotInfo;
 import io.curvefs.proto.TreeProblem;
 import java.io.IOException;
 import java.util.HashMap;
@@ -27,7 +26,7 @@ import java.util.Objects;
  * Reports the published snapshots below the job's directory, in no particular order. Enters only
  * directories that the caller may list and search, and reports the others as skipped.
  */
-public record SnapshotSearchJob(NamespaceClient namespace) implements TreeJob {
+public record SnapshotSearchJob(NamespaceClient namespace, Listener listener) implements TreeJob {
   /** The count of visited directories. */
   public static final String DIRECTORIES = "directories";
 
@@ -35,6 +34,21 @@ public record SnapshotSearchJob(NamespaceClient namespace) implements TreeJob {
   private static final int LEAF_LINKS = 2;
 
   private static final ByteString SLASH = ByteString.copyFromUtf8("/");
+
+  /** Receives the top directory of each snapshot, from several threads. */
+  @FunctionalInterface
+  public interface Listener {
+    void found(TreeJobContext job, ByteString path, Inode top) throws IOException;
+  }
+
+  /** Reports the snapshots to the job's command. */
+  public SnapshotSearchJob(NamespaceClient namespace) {
+    this(
+        namespace,
+        (job, path, top) ->
+            job.report(
+                TreeProblem.newBuilder().setPath(path).setSnapshot(SnapshotLayout.infoOf(top)).build()));
+  }
 
   @Override
   public void run(TreeJobContext job) throws IOException {
@@ -76,9 +90,8 @@ public record SnapshotSearchJob(NamespaceClient namespace) implements TreeJob {
       for (Inode child : namespace.remover().inodes(names.keySet()).values()) {
         ByteString name = Objects.requireNonNull(names.get(new InodeId(child.getId())));
         ByteString below = path.isEmpty() ? name : path.concat(SLASH).concat(name);
-        SnapshotInfo info = SnapshotLayout.infoOf(child);
-        if (info.getName().equals(name)) {
-          job.report(TreeProblem.newBuilder().setPath(below).setSnapshot(info).build());
+        if (SnapshotLayout.infoOf(child).getName().equals(name)) {
+          listener.found(job, below, child);
         } else {
           tasks.run(() -> search(job, child, below));
         }

@@ -4,6 +4,9 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.client.vfs.EntryOperations;
+import io.curvefs.proto.Quota;
+import io.curvefs.client.meta.usage.QuotaClient;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
@@ -472,5 +475,98 @@ class SnapshotCreateJobTest {
     assertThat(mount.requests("SHARE_FILES")).isEqualTo(4);
     assertThat(mount.requests("CREATE_BATCH")).isEqualTo(4 + 1);
     assertThat(mount.requests("DRAIN_INLINE_BLOCKS")).isZero();
+  }
+
+  private void limitSnapshots(InodeId directory, long bytes) throws Exception {
+    QuotaClient quotas = new QuotaClient(other.meta);
+    quotas.set(directory, Quota.newBuilder().setSnapshotBytesMax(bytes).build());
+    // A recount moves between groups, so one report without it is not conclusive.
+    for (int idle = 0; idle < 5; ) {
+      Thread.sleep(20);
+      idle = quotas.count(List.of(), Duration.ofMinutes(1)).isRecounting() ? 0 : idle + 1;
+    }
+  }
+
+  private long snapshotBytes(InodeId directory) throws IOException {
+    return new QuotaClient(other.meta)
+        .count(List.of(directory.value()), Duration.ofMinutes(1))
+        .uses()
+        .get(directory)
+        .getSnapshotBytes();
+  }
+
+  private void assertOverLimit(String name, String message) {
+    assertThatThrownBy(() -> snapshot(context(USER), name, 0))
+        .isInstanceOfSatisfying(
+            TreeJobException.class,
+            e -> assertThat(e.problem().getErrno()).isEqualTo(ErrorCode.EDQUOT.code()))
+        .hasMessageContaining(message);
+  }
+
+  @Test
+  @Tag("extended")
+  void a_snapshot_limit_counts_users_earlier_snapshots_and_exempts_root() throws Exception {
+    file("f", 0, "0123456789");
+    snapshot(context(USER), "v1", 0);
+    snapshot(context(JobCaller.ROOT), "nightly1", 0);
+    limitSnapshots(InodeId.ROOT, 25);
+    SnapshotLimits.chargeExisting(other.namespace, InodeId.ROOT);
+    CoordinateRequest.Builder routing = CoordinateRequest.newBuilder();
+    routing.getGetRoutingBuilder();
+    assertThat(cluster.coordinate(routing).getRouting().getFormatVersion()).isGreaterThanOrEqualTo(9);
+    assertThat(snapshotBytes(InodeId.ROOT)).isEqualTo(10);
+
+    snapshot(context(USER), "v2", 0);
+    assertOverLimit("v3", "limits the snapshots here to 25 B, and the others already have 20 B");
+    snapshot(context(JobCaller.ROOT), "nightly2", 0);
+    assertThat(list("src.snapshots")).containsExactly("nightly1", "nightly2", "v1", "v2");
+    assertThat(snapshotBytes(InodeId.ROOT)).isEqualTo(20);
+
+    new SnapshotDirectory(mount.namespace, null, USER, resolve("src.snapshots"))
+        .delete(context(USER), name("v1"));
+    snapshot(context(USER), "v3", 0);
+    limitSnapshots(InodeId.ROOT, 0);
+    assertOverLimit("v4", "forbids");
+  }
+
+  @Test
+  @Tag("extended")
+  void a_snapshot_that_another_job_has_overtaken_does_not_exceed_the_limit() throws Exception {
+    file("f", 0, "0123456789");
+    limitSnapshots(InodeId.ROOT, 15);
+    SnapshotTree first = SnapshotTree.newBuilder().setSource(name("src")).setName(name("w")).build();
+
+    assertThatThrownBy(
+            () ->
+                snapshotAround(
+                    context(USER),
+                    () -> context(USER).run(new SnapshotCreateJob(other.vfs.trees(), first))))
+        .hasMessageContaining("do not fit");
+
+    assertThat(list("src.snapshots")).containsExactly("w");
+    assertThat(snapshotBytes(InodeId.ROOT)).isEqualTo(10);
+  }
+
+  @Test
+  @Tag("extended")
+  void snapshots_are_neither_stored_nor_moved_outside_their_limit() throws Exception {
+    file("f", 0, "0123456789");
+    InodeId inner = make(source, "inner", FileType.DIRECTORY, 0777);
+    limitSnapshots(inner, 100);
+    assertOverLimit("v1", "stored outside");
+    new QuotaClient(other.meta).set(inner, null);
+    limitSnapshots(source, 100);
+    assertOverLimit("v1", "stored outside");
+
+    limitSnapshots(resolve("src.snapshots"), 15);
+    snapshot(context(USER), "v1", 0);
+    assertOverLimit("v2", "do not fit");
+
+    EntryOperations entries = mount.vfs.entries();
+    mount.dropCaches();
+    assertThatThrownBy(() -> entries.rename(source, name("inner"), InodeId.ROOT, name("out")))
+        .hasMessage(ErrorCode.EXDEV.text());
+    entries.rename(source, name("f"), InodeId.ROOT, name("out"));
+    entries.rename(source, name("inner"), source, name("renamed"));
   }
 }

@@ -247,6 +247,19 @@ public final class FileSystemRequestHandler {
         });
   }
 
+  /** Keeps out the metaservers that would not count the bytes of snapshots. */
+  public CompletableFuture<CoordinateReply> enableSnapshotLimits(LeaderTerm leaderTerm, String name) {
+    return coordinator.read(
+        tables ->
+            coordinator.change(
+                leaderTerm,
+                FormatVersionGate.VERSION_9.raising(
+                    CoordinatorChange.newBuilder().setRaiseFormatVersion(true),
+                    tables,
+                    "snapshots can be limited"),
+                outcome -> coordinator.tables().noSuchFileSystem(name)));
+  }
+
   /** Validates a trash retention period, which may be at most ten years. */
   private static void validateTrashSeconds(int seconds) throws ErrorCodeException {
     if (seconds < 0 || seconds > TRASH_SECONDS_MAX) {

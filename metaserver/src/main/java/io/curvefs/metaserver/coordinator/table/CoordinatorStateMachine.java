@@ -86,6 +86,7 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       case SET_TRASH -> setTrash(change.getSetTrash(), tables, rows);
       case SET_WRITEBACK_RETENTION ->
           setWritebackRetention(change.getSetWritebackRetention(), tables, rows);
+      case RAISE_FORMAT_VERSION -> outcome(CoordinatorOutcome.Kind.DONE);
       case ADVANCE_WRITE_BACK -> advanceWriteBack(change.getAdvanceWriteBack(), tables, rows);
       case SET_SMALL_WRITES -> SmallWritesChanges.set(change.getSetSmallWrites(), tables, rows);
       case ADVANCE_SMALL_WRITES ->
