@@ -1,4 +1,4 @@
-/** The {@code warmup} and {@code cachecluster} commands. */
+/** The {@code warmup}, {@code job} and {@code cachecluster} commands. */
 @NullMarked
 package io.curvefs.cli.cache;
 

@@ -260,13 +260,14 @@ public final class DumpWriter {
       return new JsonLineBuilder();
     }
     SnapshotInfo info = mark.getInfo();
-    JsonLineBuilder line = new JsonLineBuilder()
-        .bytes("name", info.getName())
-        .text("time", DumpTextCodec.of(info.getTime()))
-        .raw("creator_uid", Integer.toUnsignedLong(info.getCreator()))
-        .raw("files", info.getFiles())
-        .raw("directories", info.getDirectories())
-        .raw("length_bytes", info.getBytes());
+    JsonLineBuilder line =
+        new JsonLineBuilder()
+            .bytes("name", info.getName())
+            .text("time", DumpTextCodec.of(info.getTime()))
+            .raw("creator_uid", Integer.toUnsignedLong(info.getCreator()))
+            .raw("files", info.getFiles())
+            .raw("directories", info.getDirectories())
+            .raw("length_bytes", info.getBytes());
     return info.getCharged() ? line.raw("charged", true) : line;
   }
 

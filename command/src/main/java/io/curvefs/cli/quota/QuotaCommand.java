@@ -1,10 +1,9 @@
 package io.curvefs.cli.quota;
 
-import io.curvefs.client.tree.snapshot.SnapshotLimits;
-import io.curvefs.cli.terminal.ProgressLine;
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.usage.QuotaClient;
@@ -12,6 +11,7 @@ import io.curvefs.client.meta.usage.QuotaClient.QuotaUsageReport;
 import io.curvefs.client.paths.DirectoryPathResolver;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.tree.snapshot.SnapshotLimits;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.QuotaUse;
@@ -162,7 +162,8 @@ public final class QuotaCommand {
         new QuotaClient(meta).set(directory, quota.build());
         if (snapshotBytesMax != null) {
           try (ProgressLine progress = new ProgressLine()) {
-            progress.show("searching for existing snapshots; if interrupted, run the command again");
+            progress.show(
+                "searching for existing snapshots; if interrupted, run the command again");
             SnapshotLimits.chargeExisting(namespace(meta), directory);
           }
         }

@@ -30,7 +30,8 @@ final class CommandList {
                   "remove",
                   "summary",
                   "trash",
-                  "writeback")),
+                  "writeback",
+                  "job")),
           Map.entry(
               "Manage file systems",
               List.of("fs", "volume", "quota", "source", "cachecluster", "site")),

@@ -3,6 +3,7 @@ package io.curvefs.client.cli;
 import io.curvefs.cli.backup.BackupCommand;
 import io.curvefs.cli.bench.BenchCommand;
 import io.curvefs.cli.cache.CacheClusterCommand;
+import io.curvefs.cli.cache.JobCommand;
 import io.curvefs.cli.cache.WarmupCommand;
 import io.curvefs.cli.check.CompactCommand;
 import io.curvefs.cli.check.FsckCommand;
@@ -87,6 +88,7 @@ import picocli.CommandLine.Command;
       MountCommand.class,
       UmountCommand.class,
       UpgradeCommand.class,
+      JobCommand.class,
       CsiCommand.class,
       DoctorCommand.class,
       StatsCommand.class,

@@ -2,8 +2,8 @@ package io.curvefs.e2e.command;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
@@ -122,7 +122,9 @@ class SnapshotLifecycleTest {
     String name = mount.fileSystem();
     // Like root in a container.
     String create =
-        "setpriv --bounding-set=-all --inh-caps=-all " + Checkout.CURVEFS + " snapshot create ann/set ";
+        "setpriv --bounding-set=-all --inh-caps=-all "
+            + Checkout.CURVEFS
+            + " snapshot create ann/set ";
     Shell.bash(mount.root(), "mkdir -p ann/set; head -c 1M /dev/zero > ann/set/f");
     admin("quota", "set", name, "/ann", "--snapshot-bytes", "1536K").ok();
     Shell.bash(mount.root(), create + "v1");

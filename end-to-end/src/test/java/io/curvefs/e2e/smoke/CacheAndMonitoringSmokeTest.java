@@ -9,22 +9,27 @@ import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Covers;
 import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.OrdinaryUser;
 import io.curvefs.e2e.fixture.Scrape;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import java.io.IOException;
+import java.io.RandomAccessFile;
 import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Random;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
@@ -106,6 +111,65 @@ class CacheAndMonitoringSmokeTest {
     assertThat(curvefs("warmup", "unpin", reader.root()).ok().out()).contains("1.0 MiB unpinned");
     curvefs("warmup", "evict", file).ok();
     assertThat(getsToRead(file)).isPositive();
+  }
+
+  @Test
+  @Covers({"job list", "job cancel"})
+  void root_lists_and_cancels_all_jobs_and_a_user_only_her_own(@TempDir Path local)
+      throws Exception {
+    Path directory = uncached("jobs/0").getParent();
+    Shell.bash(writer.path("jobs"), "chmod 777 .; for i in 1 2; do cp 0 $i; done");
+    Shell.run("chmod", "711", local, cluster.directory()).ok();
+    Shell.bash(local, "mkfifo -m 666 input");
+    String[] warm = {
+      "warmup", "add", directory.toString(), "--threads=1", "--bandwidth=4K", "--detached"
+    };
+    String ofRoot = curvefs((Object[]) warm).ok().out().strip();
+    String root = reader.root().toString();
+    try (OrdinaryUser user =
+            new OrdinaryUser(61001, 61001, local.resolve("user"), cluster, reader);
+        RandomAccessFile input = new RandomAccessFile(local.resolve("input").toFile(), "rw")) {
+      String warmup =
+          user.run(Stream.concat(Stream.of("curvefs"), Stream.of(warm)).toList())
+              .ok()
+              .out()
+              .strip();
+      assertThat(
+              json(user.run(List.of("curvefs", "job", "list", "--json"))).findValuesAsString("id"))
+          .containsExactly(warmup);
+      assertThat(user.run(List.of("curvefs", "job", "cancel", ofRoot)).exit()).isOne();
+
+      // The copy waits for the rest of its archive.
+      Shell.bash(local, "head -c 1M /dev/zero > f; tar cf tar f");
+      input.write(Files.readAllBytes(local.resolve("tar")), 0, 32 << 10);
+      CompletableFuture<Shell.Result> copy =
+          CompletableFuture.supplyAsync(
+              () -> user.run(List.of("curvefs", "copy", local + "/input", directory + "/copy")));
+      Await.until("the copy", TIMEOUT, () -> curvefs("job", "list", root).out().contains("copy"));
+      JsonNode jobs = json(curvefs("job", "list", root, "--json"));
+      JsonNode job =
+          jobs.valueStream()
+              .filter(one -> one.get("kind").asString().equals("copy"))
+              .findFirst()
+              .orElseThrow();
+      String id = job.get("id").asString();
+      assertThat(jobs.findValuesAsString("id")).contains(ofRoot, warmup);
+      assertThat(job.get("uid").asInt()).isEqualTo(61001);
+      assertThat(job.get("pid").asLong()).isPositive();
+      assertThat(job.get("path").asString()).isEqualTo(directory + "/copy");
+      String stranger =
+          "setpriv --reuid 61002 --regid 61002 --clear-groups getfattr --only-values -n"
+              + " system.curvefs.tree.jobs.%s .";
+      assertThat(Shell.bash(reader.root(), stranger.formatted("list."))).isEmpty();
+      assertThat(Shell.tryBash(reader.root(), stranger.formatted("cancel." + id)).exit()).isOne();
+
+      curvefs("job", "cancel", id, warmup, ofRoot, "--mount", root).ok();
+
+      assertThat(copy.get().out()).contains("cancelled by root");
+      Await.until("no jobs", TIMEOUT, () -> curvefs("job", "list", root).out().contains("no jobs"));
+      assertThat(user.run(List.of("curvefs", "warmup", "status", warmup)).out())
+          .contains("cancelled by root");
+    }
   }
 
   @Test

@@ -2,11 +2,14 @@ package io.curvefs.client.mount;
 
 import io.curvefs.client.activity.MountActivity;
 import io.curvefs.client.mount.MountTable.MountEntry;
+import io.curvefs.proto.MountJob;
+import io.curvefs.proto.MountJobPage;
 import io.curvefs.runtime.libc.Errno;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -117,6 +120,29 @@ public final class MountControlClient {
   /** Whether the mount uses a token. False also if its version is too old to tell. */
   public boolean isAuthenticated() throws IOException {
     return channel.find(MountControlHandler.AUTHENTICATED, Errno.EOPNOTSUPP, Errno.ENODATA) != null;
+  }
+
+  /** Returns the running tree jobs and warmups that this user may see. */
+  public List<MountJob> jobs() throws IOException {
+    List<MountJob> jobs = new ArrayList<>();
+    MountJobPage page;
+    do {
+      String after = jobs.isEmpty() ? "" : jobs.get(jobs.size() - 1).getId();
+      byte[] value = channel.find(MountJobs.LIST + after, Errno.EOPNOTSUPP, Errno.ENODATA);
+      if (value == null) {
+        throw new IOException(
+            "the mount at " + root + " runs an older version, which cannot list its jobs");
+      }
+      page = MountJobPage.parseFrom(value);
+      jobs.addAll(page.getJobsList());
+    } while (page.getMore());
+    return jobs;
+  }
+
+  /** Cancels a tree job. Returns false if the mount has no such job that this user may cancel. */
+  public boolean cancelTreeJob(String id) throws IOException {
+    return channel.find(MountJobs.CANCEL + id, Errno.ENOENT, Errno.EOPNOTSUPP, Errno.ENODATA)
+        != null;
   }
 
   /** Returns the endpoint and bucket. */

@@ -54,6 +54,7 @@ final class MountControlHandler implements ControlXattrs {
   private final MountControlAuthorizer authorizer;
   private final ControlXattrs warmup;
   private final ControlXattrs trees;
+  private final MountJobs jobs;
   private final CacheDropper dropper;
   private final Runnable leaveBacklog;
   private final WorkerSuccession succession;
@@ -90,6 +91,7 @@ final class MountControlHandler implements ControlXattrs {
       MountControlAuthorizer authorizer,
       ControlXattrs warmup,
       ControlXattrs trees,
+      MountJobs jobs,
       CacheDropper dropper,
       Runnable leaveBacklog,
       WorkerSuccession succession) {
@@ -103,6 +105,7 @@ final class MountControlHandler implements ControlXattrs {
     this.authorizer = authorizer;
     this.warmup = warmup;
     this.trees = trees;
+    this.jobs = jobs;
     this.dropper = dropper;
     this.leaveBacklog = leaveBacklog;
   }
@@ -112,6 +115,9 @@ final class MountControlHandler implements ControlXattrs {
       throws IOException {
     String name = WarmupProtocol.canonicalName(given);
     authorizer.check(caller, inode, name, false);
+    if (name.startsWith(MountJobs.PREFIX)) {
+      return jobs.get(caller, inode, name);
+    }
     if (TreeJobs.serves(name, false)) {
       return trees.get(caller, inode, name);
     }

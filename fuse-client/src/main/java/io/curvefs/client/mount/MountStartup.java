@@ -314,6 +314,7 @@ public final class MountStartup {
             authorizer,
             warmup,
             trees,
+            new MountJobs(namespace, root, authorizer, trees, warmup),
             memoryOnly -> drop(path, Objects.requireNonNull(controlled.get()), memoryOnly),
             () -> leaveBacklog.set(true),
             succession);

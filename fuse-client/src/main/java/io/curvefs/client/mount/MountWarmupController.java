@@ -26,6 +26,7 @@ import io.curvefs.client.warmup.WarmupXattrs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.MountJob;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
@@ -33,6 +34,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.InstantSource;
+import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -234,8 +236,17 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
         .set(scope(caller, inode), name.substring(WarmupProtocol.PREFIX.length()), value);
   }
 
+  /** Returns the unfinished jobs that a caller may see. */
+  List<MountJob> list(CallerCredentials caller, InodeId inode) {
+    ActiveWarmup opened = open;
+    return opened == null ? List.of() : opened.attributes.list(scope(caller, inode));
+  }
+
   private Scope scope(CallerCredentials caller, InodeId inode) {
-    return new Scope(inode.equals(root) ? null : inode, warmupCaller(caller, inode));
+    return new Scope(
+        inode.equals(root) ? null : inode,
+        warmupCaller(caller, inode),
+        () -> CallerProcess.of(caller, false, acls).handle());
   }
 
   /** Root keeps its privileges in another pid namespace, where they cannot be verified. */

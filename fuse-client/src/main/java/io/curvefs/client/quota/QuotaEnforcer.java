@@ -1,6 +1,5 @@
 package io.curvefs.client.quota;
 
-import io.curvefs.proto.InodeExtras;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
@@ -15,6 +14,7 @@ import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.QuotaUse;
 import io.netty.util.concurrent.DefaultThreadFactory;

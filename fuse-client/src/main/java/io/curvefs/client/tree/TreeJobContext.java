@@ -305,11 +305,17 @@ public final class TreeJobContext {
     return done;
   }
 
+  /** Returns the counters and the reason for waiting. Unlike {@link #status}, consumes nothing. */
+  public TreeStatus.Builder progress() {
+    TreeStatus.Builder status = TreeStatus.newBuilder().setWaiting(waiting.get());
+    counts.forEach((name, count) -> status.putCounts(name, count.sum()));
+    return status;
+  }
+
   /** Returns the progress, and the skipped entries that no earlier call has returned. */
   public TreeStatus status() {
     boolean ended = done;
-    TreeStatus.Builder status = TreeStatus.newBuilder().setWaiting(waiting.get());
-    counts.forEach((name, count) -> status.putCounts(name, count.sum()));
+    TreeStatus.Builder status = progress();
     for (int bytes = 0; bytes < STATUS_BYTES; ) {
       TreeProblem next = unreported.poll();
       if (next == null) {

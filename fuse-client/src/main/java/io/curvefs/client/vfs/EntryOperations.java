@@ -1,8 +1,7 @@
 package io.curvefs.client.vfs;
 
-import java.util.function.Supplier;
-import io.curvefs.client.job.JobCaller;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -12,6 +11,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
+import java.util.function.Supplier;
 
 /**
  * Creates, removes, renames and links directory entries. Rename and link first commit the file's
@@ -111,7 +111,11 @@ public final class EntryOperations {
 
   /** rename(2), which also removes the empty hidden directories of a replaced directory. */
   public void rename(
-      Supplier<JobCaller> caller, InodeId parent, ByteString name, InodeId newParent, ByteString newName)
+      Supplier<JobCaller> caller,
+      InodeId parent,
+      ByteString name,
+      InodeId newParent,
+      ByteString newName)
       throws IOException {
     hidden.run(caller, newParent, newName, () -> rename(parent, name, newParent, newName));
   }

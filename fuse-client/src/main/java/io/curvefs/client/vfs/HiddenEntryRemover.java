@@ -1,12 +1,10 @@
 package io.curvefs.client.vfs;
 
-import java.io.IOException;
-import java.util.function.Supplier;
-import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.job.JobCaller;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.namespace.ListingFilter;
@@ -19,17 +17,19 @@ import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * Handles the removal of a directory that appears empty but contains hidden snapshot directories.
- * Empty ones are removed with it, if the caller could remove them. Any other blocks the removal, and is named in the log, because
- * ENOTEMPTY cannot explain it. Thread-safe.
+ * Empty ones are removed with it, if the caller could remove them. Any other blocks the removal,
+ * and is named in the log, because ENOTEMPTY cannot explain it. Thread-safe.
  */
 final class HiddenEntryRemover {
   private static final Logger log = LoggerFactory.getLogger(HiddenEntryRemover.class);
@@ -58,7 +58,8 @@ final class HiddenEntryRemover {
   }
 
   /** Runs the removal of an entry, and repeats it if only empty hidden directories prevented it. */
-  void run(Supplier<JobCaller> caller, InodeId parent, ByteString name, Removal removal) throws IOException {
+  void run(Supplier<JobCaller> caller, InodeId parent, ByteString name, Removal removal)
+      throws IOException {
     try {
       removal.run();
     } catch (ErrorCodeException e) {
@@ -78,7 +79,8 @@ final class HiddenEntryRemover {
   }
 
   /** Removes the entries of a directory if all are hidden and empty, and returns whether it did. */
-  private boolean clear(Supplier<JobCaller> caller, ByteString name, InodeId directory) throws ErrorCodeException {
+  private boolean clear(Supplier<JobCaller> caller, ByteString name, InodeId directory)
+      throws ErrorCodeException {
     List<NamedInode> hidden = entriesIfAllHidden(directory);
     if (hidden.isEmpty()) {
       return false;

@@ -10,10 +10,13 @@ import io.curvefs.client.warmup.WarmupProtocol.AddResponse;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.MountJob;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
+import java.util.Locale;
 import java.util.Optional;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** The mount's side of the {@link WarmupProtocol} protocol. Thread-safe. */
@@ -34,13 +37,23 @@ public final class WarmupControlHandler {
   private final Cache<Upload, ByteString> heads =
       Caffeine.newBuilder().maximumSize(RESPONSES_MAX).build();
 
+  /** The command that submitted each recent job, if this worker has seen it. */
+  private final Cache<Integer, ProcessHandle> submitters =
+      Caffeine.newBuilder().maximumSize(RESPONSES_MAX).build();
+
   /**
    * The scope and permissions of a request.
    *
    * @param directory the inode that received the request, or null for the mount's root. Other
    *     inodes expose only the jobs that were submitted through them.
+   * @param process finds the caller's process; null if the mount cannot see it
    */
-  public record Scope(@Nullable InodeId directory, WarmupCaller caller) {
+  public record Scope(
+      @Nullable InodeId directory, WarmupCaller caller, Supplier<@Nullable ProcessHandle> process) {
+    Scope(@Nullable InodeId directory, WarmupCaller caller) {
+      this(directory, caller, () -> null);
+    }
+
     private Optional<WarmupJobStatus> view(SavedWarmupJob job) {
       WarmupSubtree subtree = job.status().request().subtree();
       return directory == null || (subtree != null && subtree.inode() == directory.value())
@@ -119,6 +132,33 @@ public final class WarmupControlHandler {
     return null;
   }
 
+  /** Returns the unfinished jobs whose details the caller may see. */
+  public List<MountJob> list(Scope scope) {
+    return jobs.all().stream()
+        .filter(job -> !job.status().state().isEnd())
+        .filter(job -> scope.caller.seesDetailsOf(job) && scope.view(job).isPresent())
+        .map(this::describe)
+        .toList();
+  }
+
+  private MountJob describe(SavedWarmupJob saved) {
+    WarmupJobStatus job = saved.status();
+    ProcessHandle submitter = submitters.getIfPresent(job.id());
+    return MountJob.newBuilder()
+        .setPid(submitter != null && submitter.isAlive() ? submitter.pid() : 0)
+        .setId(Integer.toString(job.id()))
+        .setUid(saved.user().uid())
+        .setKind("warmup_" + job.request().kind().name().toLowerCase(Locale.ROOT))
+        .setPath(ByteString.copyFromUtf8(job.request().title()))
+        .setStartedSeconds(job.createdSeconds())
+        .putCounts("files", job.filesEndedOfTotal())
+        .putCounts("total_files", job.filesTotal())
+        .putCounts("bytes", job.bytesDone())
+        .putCounts("total_bytes", job.bytesTotal())
+        .setWaiting(job.state() == WarmupJobState.WAITING ? "it is queued" : "")
+        .build();
+  }
+
   private SavedWarmupJob requireVisible(Scope scope, int id) throws ErrorCodeException {
     return jobs.find(id)
         .filter(job -> scope.view(job).isPresent())
@@ -176,7 +216,8 @@ public final class WarmupControlHandler {
       case WarmupProtocol.PART -> part(scope, value);
       case WarmupProtocol.ADD -> add(scope, scope.upload(value.toStringUtf8()));
       case WarmupProtocol.CANCEL -> {
-        if (!jobs.cancel(requireVisible(scope, number(value.toStringUtf8(), "")).status().id())) {
+        int id = requireVisible(scope, number(value.toStringUtf8(), "")).status().id();
+        if (!jobs.cancel(id, scope.caller.uid())) {
           throw new ErrorCodeException(ErrorCode.ENODATA);
         }
       }
@@ -235,6 +276,10 @@ public final class WarmupControlHandler {
       answer =
           new AddResponse(
               jobs.add(scope.confine(request), scope.caller.asOwner(), upload.token(), null), "");
+      ProcessHandle submitter = scope.process.get();
+      if (submitter != null) {
+        submitters.put(answer.job(), submitter);
+      }
     } catch (IOException e) {
       jobs.discardUpload(upload);
       answer = new AddResponse(0, String.valueOf(e.getMessage()));

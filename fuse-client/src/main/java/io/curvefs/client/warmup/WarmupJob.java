@@ -3,6 +3,7 @@ package io.curvefs.client.warmup;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.WarmupCacheAccess;
+import io.curvefs.client.job.JobMessages;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.client.warmup.WarmupEntry.Kind;
@@ -13,6 +14,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
@@ -61,7 +63,10 @@ final class WarmupJob {
   private volatile WarmupJobState state = WarmupJobState.WAITING;
   private volatile String message = "";
   private volatile long beganNanos;
-  private volatile boolean cancelled;
+
+  /** Null unless a user has cancelled the job. */
+  private volatile @Nullable String cancelReason;
+
   private volatile @Nullable OrderedPrefetchWindow window;
   private volatile @Nullable WarmupCheckOrEvictSink inspector;
   private volatile WarmupHoldLimiter.@Nullable JobHolds holds;
@@ -113,8 +118,9 @@ final class WarmupJob {
     return new SavedWarmupJob(status, origin, owner);
   }
 
-  void cancel() {
-    cancelled = true;
+  /** Cancels the job on behalf of a user, whom its result names unless it is the job's own. */
+  void cancel(int uid) {
+    cancelReason = uid == uid() ? "" : JobMessages.cancelledBy(uid);
     cancellation.cancel();
   }
 
@@ -208,7 +214,7 @@ final class WarmupJob {
                 + " hours";
         return Optional.of(end(WarmupJobState.CANCELLED, why));
       }
-      return cancelled ? Optional.of(end(WarmupJobState.CANCELLED, "")) : Optional.empty();
+      return Optional.ofNullable(cancelReason).map(why -> end(WarmupJobState.CANCELLED, why));
     } catch (IOException | RuntimeException | Error e) {
       log.error("warmup job {} failed unexpectedly", id, e);
       return Optional.of(end(WarmupJobState.BROKEN, WarmupFailureReasons.of(e)));
@@ -253,9 +259,9 @@ final class WarmupJob {
     return status(end, context.clock.instant().getEpochSecond(), why);
   }
 
-  /** Cancels a job that will never {@link #run}. */
+  /** Ends a cancelled job that will never {@link #run}. */
   WarmupJobStatus cancelBeforeStart() {
-    return end(WarmupJobState.CANCELLED, "");
+    return end(WarmupJobState.CANCELLED, Objects.requireNonNull(cancelReason));
   }
 
   // ---- first pass: counting ----

@@ -349,16 +349,17 @@ public final class WarmupJobScheduler implements AutoCloseable {
   /**
    * Cancels a running or queued job; has no effect on a finished one. Returns false if the job is
    * unknown.
+   *
+   * @param uid of the user who cancels it
    */
-  public synchronized boolean cancel(int id) {
+  public synchronized boolean cancel(int id, int uid) {
     WarmupJob job = active.get(id);
     if (job == null) {
       return ended.containsKey(id);
     }
+    job.cancel(uid);
     if (active.dequeue(job)) {
       ended(job, job.cancelBeforeStart());
-    } else {
-      job.cancel();
     }
     return true;
   }

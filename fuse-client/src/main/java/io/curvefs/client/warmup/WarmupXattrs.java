@@ -138,7 +138,8 @@ public final class WarmupXattrs {
     String operation = field(fields, 0);
     if (operation.equals("cancel")) {
       jobs.cancel(
-          latestOf(caller, inode).orElseThrow(() -> new ErrorCodeException(ErrorCode.ENOENT)).id());
+          latestOf(caller, inode).orElseThrow(() -> new ErrorCodeException(ErrorCode.ENOENT)).id(),
+          caller.uid());
       return;
     }
     if (!operation.equals("add") || fields.size() < 3) {

@@ -112,7 +112,7 @@ class WarmupHoldLimiterTest extends JobsInMemory {
   void a_users_time_runs_out_across_restarted_jobs_and_recovers() throws IOException {
     int first = stall(BOB, "first", 2, MIB);
     passed.addAndGet(LIMIT_NANOS * 2 / 3);
-    jobs.cancel(first);
+    jobs.cancel(first, 0);
     end(jobs, first);
     int second = stall(BOB, "second", 2, MIB);
     int ann = stall(ANN, "ann", 1, MIB);
@@ -172,7 +172,7 @@ class WarmupHoldLimiterTest extends JobsInMemory {
     while (status(job).filesCached() < 2) {
       pause();
     }
-    jobs.cancel(job);
+    jobs.cancel(job, 0);
 
     assertThat(end(jobs, job).bytesMoved()).isZero();
     assertThat(tiers.blocks(DISK)).hasSize(2);

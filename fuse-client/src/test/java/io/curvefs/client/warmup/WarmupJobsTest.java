@@ -194,13 +194,13 @@ class WarmupJobsTest extends JobsInMemory {
     int id = begin(jobs, add(), "/");
     tiers.waiting.await();
 
-    assertThat(jobs.cancel(id)).isTrue();
+    assertThat(jobs.cancel(id, 0)).isTrue();
     tiers.allowed.release(1000);
 
     assertThat(end(jobs, id).state()).isEqualTo(WarmupJobState.CANCELLED);
     assertThat(tiers.blocks(PersistentCacheTier.DISK)).hasSizeLessThan(50);
     assertThat(tiers.held(PersistentCacheTier.DISK)).isEmpty();
-    assertThat(jobs.cancel(999)).isFalse();
+    assertThat(jobs.cancel(999, 0)).isFalse();
   }
 
   @Test
@@ -238,7 +238,7 @@ class WarmupJobsTest extends JobsInMemory {
     }
     int waiting = begin(jobs, add(), "/f");
 
-    assertThat(jobs.cancel(waiting)).isTrue();
+    assertThat(jobs.cancel(waiting, 0)).isTrue();
 
     assertThat(jobs.find(waiting).orElseThrow().status().state())
         .isEqualTo(WarmupJobState.CANCELLED);

@@ -185,7 +185,7 @@ class WarmupPermissionsTest extends JobsInMemory {
 
     assertThatThrownBy(() -> jobs.upload(second, path)).hasMessageContaining("exceed 2 GiB");
     jobs.upload(new WarmupJobScheduler.Upload(MEMBER.uid(), "second"), path);
-    jobs.cancel(running);
+    jobs.cancel(running, 0);
     tiers.allowed.release(1000);
     end(jobs, running);
     jobs.upload(second, path);

@@ -21,7 +21,9 @@ final class QuotaOperation {
       throws ErrorCodeException, CannotPlanYetException {
     InodeId id = OperationChecks.id(set.getDirectory());
     OperationChecks.directory(context, id);
-    if (set.getQuota().getBytesMax() < 0 || set.getQuota().getInodesMax() < 0 || set.getQuota().getSnapshotBytesMax() < 0) {
+    if (set.getQuota().getBytesMax() < 0
+        || set.getQuota().getInodesMax() < 0
+        || set.getQuota().getSnapshotBytesMax() < 0) {
       throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     return MutationPlan.of(id, Effect.newBuilder().setSetQuota(set));

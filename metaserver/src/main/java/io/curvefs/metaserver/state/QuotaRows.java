@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.state;
 
-import io.curvefs.proto.SnapshotInfo;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
@@ -9,6 +8,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeOrBuilder;
 import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.SnapshotInfo;
 import java.util.List;
 
 /**

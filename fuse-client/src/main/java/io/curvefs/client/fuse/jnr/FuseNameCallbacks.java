@@ -1,13 +1,12 @@
 package io.curvefs.client.fuse.jnr;
 
-import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
-import io.curvefs.client.tree.control.CallerProcess;
-import java.util.function.Supplier;
-import io.curvefs.client.job.JobCaller;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.session.DeleterScope;
+import io.curvefs.client.tree.control.CallerProcess;
+import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.client.vfs.KernelNodes;
 import io.curvefs.client.vfs.NameResolver;
 import io.curvefs.client.vfs.SnapshotCachePolicy;
@@ -20,6 +19,7 @@ import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 
 /** Maps the FUSE requests that resolve or change names to VFS calls. Thread-safe. */
 final class FuseNameCallbacks {
@@ -201,7 +201,9 @@ final class FuseNameCallbacks {
 
   private void rmdir(long request, long parent, long nameAddress) throws IOException {
     ByteString name = FuseRequestRunner.name(nameAddress);
-    asCaller(request, () -> vfs.entries().removeDirectory(credentials(request), nodes.inodeOf(parent), name));
+    asCaller(
+        request,
+        () -> vfs.entries().removeDirectory(credentials(request), nodes.inodeOf(parent), name));
     nodes.onRemoved(parent, name);
     vfs.paths().awaitOtherNodes(parent);
     replies.done(request);
@@ -216,7 +218,11 @@ final class FuseNameCallbacks {
     int flags = opcodeShim.renameFlags();
     KernelNodes.NameChange change =
         switch (flags) {
-          case 0 -> () -> asCaller(request, () -> vfs.entries().rename(credentials(request), from, source, to, target));
+          case 0 ->
+              () ->
+                  asCaller(
+                      request,
+                      () -> vfs.entries().rename(credentials(request), from, source, to, target));
           case NO_REPLACE -> () -> vfs.entries().renameNoReplace(from, source, to, target);
           case EXCHANGE -> () -> vfs.entries().exchange(from, source, to, target);
           default -> throw new ErrorCodeException(ErrorCode.EINVAL);

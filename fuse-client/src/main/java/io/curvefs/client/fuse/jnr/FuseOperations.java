@@ -98,7 +98,8 @@ final class FuseOperations {
     this.opcodeShim = opcodeShim;
     this.pageSync = pageSync;
     this.names =
-        new FuseNameCallbacks(vfs, replies, clock, noOpen, acls, opcodeShim, pageSync, this::beforeReply);
+        new FuseNameCallbacks(
+            vfs, replies, clock, noOpen, acls, opcodeShim, pageSync, this::beforeReply);
     this.creates = new CreateRaceResolver(vfs, replies, clock, acls);
   }
 

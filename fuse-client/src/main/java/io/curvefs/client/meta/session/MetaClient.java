@@ -1,11 +1,10 @@
 package io.curvefs.client.meta.session;
 
-import io.curvefs.error.ErrorCode;
-import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.state.MountState;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
@@ -72,6 +71,7 @@ public final class MetaClient implements AutoCloseable {
   /** Null if this client does not use leases. */
   private final @Nullable MetadataLeaseRenewer leaseRenewer;
 
+  private final LeaderClient leaders;
   private final MetadataReader reads;
   private final MutationSender mutations;
   private final OpenFileClient opens;
@@ -111,7 +111,7 @@ public final class MetaClient implements AutoCloseable {
     this.rpc = network.connect(IO_THREADS, credentials);
     this.timer = scheduler.newScheduledPool("meta-timer", 1);
     this.routes = new MountRoutingTable(servers);
-    LeaderClient leaders = new LeaderClient(rpc, routes::members, timer);
+    this.leaders = new LeaderClient(rpc, routes::members, timer);
     MetaRequestMetrics requests = new MetaRequestMetrics(scheduler, registry);
     OpenFileTracker openFiles = new OpenFileTracker(state);
     this.kernelNames =

@@ -4,6 +4,7 @@ import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.curvefs.client.job.JobMessages;
 import io.curvefs.client.job.JobScheduler;
 import io.curvefs.client.job.JobScheduler.JobQueue;
 import io.curvefs.client.job.TreeServices;
@@ -45,6 +46,8 @@ import io.curvefs.proto.Deleter;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.MountJob;
+import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import io.curvefs.runtime.time.ProgressClock;
@@ -58,6 +61,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.IntPredicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -118,6 +122,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   private static final String ADMIN_TICKET_PREFIX = "admin-";
   private static final int JOBS_MAX = 512;
   private static final JobQueue QUEUE = new JobQueue(JOBS_MAX, TreeJobContext::newThread);
+  private static final int ECANCELED = 125;
   private static final int TICKETS_MAX = 10_000;
 
   /** A job whose command has not been heard from for this long is cancelled. */
@@ -154,6 +159,11 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     /** Whether the command starts the job again in the next worker. */
     final boolean isRestartable;
 
+    final TreeJobDescription description;
+
+    /** Not empty once the job was cancelled by another command than its own. */
+    volatile String cancellation = "";
+
     private final TreeJob job;
     volatile long lastPoll = clock.nanos();
     private volatile long nextCheck = System.nanoTime();
@@ -164,6 +174,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       this.context =
           new TreeJobContext(
               caller.credentials(), directory, request.getThreads(), this::isAbandoned);
+      this.description = TreeJobDescription.of(caller, directory, request);
       this.job = job;
     }
 
@@ -230,19 +241,49 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   /** Jobs cannot be handed over, so they prevent an upgrade. */
   @Override
   public void prepare() throws IOException {
-    if (hasActiveJobs()) {
-      throw new IOException(
-          "a command such as 'curvefs copy' or 'curvefs remove' is running in the mount: try again when"
-              + " it has ended");
+    List<MountJob> active = activeJobs();
+    if (!active.isEmpty()) {
+      throw new IOException(TreeJobDescription.upgradeRefusal(active));
     }
   }
 
-  /** Whether a job that cannot be restarted is running, or has a result yet to be fetched. */
   boolean hasActiveJobs() {
+    return !activeJobs().isEmpty();
+  }
+
+  /** Returns the jobs that cannot be restarted, and run or have a result yet to be fetched. */
+  private List<MountJob> activeJobs() {
     long recently = clock.nanos() - RESULT_TIMEOUT.toNanos();
     return jobs.all().stream()
         .filter(job -> !job.isRestartable)
-        .anyMatch(job -> !job.context.isDone() || job.lastPoll - recently > 0);
+        .filter(job -> !job.context.isDone() || job.lastPoll - recently > 0)
+        .map(job -> job.description.job())
+        .toList();
+  }
+
+  /** Returns the unfinished jobs of the users with these uids. */
+  public List<TreeJobDescription> list(IntPredicate users) {
+    return jobs.all().stream()
+        .filter(job -> !job.context.isDone() && users.test(job.caller.credentials().uid()))
+        .map(job -> job.description.with(job.context.progress()))
+        .toList();
+  }
+
+  /**
+   * Cancels a job of one of these users, and returns false if they have no such job.
+   *
+   * @param id as in {@link #list}
+   * @param uid of the user who cancels it
+   */
+  public boolean cancel(String id, IntPredicate users, int uid) {
+    for (RunningJob job : jobs.all()) {
+      if (job.description.job().getId().equals(id) && users.test(job.caller.credentials().uid())) {
+        job.cancellation = JobMessages.cancelledBy(uid);
+        job.context.cancel();
+        return true;
+      }
+    }
+    return false;
   }
 
   /** Only copies and imports get the VFS, because they add data to files. */
@@ -341,6 +382,12 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     TreeStatus status = job.context.status();
     if (status.getDone()) {
       jobs.all().remove(job);
+    }
+    if (status.getFailure().getErrno() == ErrorCode.EINTR.code() && !job.cancellation.isEmpty()) {
+      // Commands take EINTR for their own cancellation, and would not print the reason.
+      TreeProblem.Builder cancelled =
+          TreeProblem.newBuilder().setErrno(ECANCELED).setDetail(job.cancellation);
+      return status.toBuilder().setFailure(cancelled).build().toByteString();
     }
     return status.toByteString();
   }

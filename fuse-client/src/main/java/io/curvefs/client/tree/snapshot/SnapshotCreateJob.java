@@ -179,14 +179,15 @@ public final class SnapshotCreateJob implements TreeJob {
       view.finish();
       step.checkCancelled(); // also fails if an entry was skipped
       TreeStatus totals = step.status();
-      SnapshotInfo info = SnapshotInfo.newBuilder()
-          .setName(request.getName())
-          .setTime(view.time())
-          .setCreator(job.caller().uid())
-          .setFiles(totals.getCountsOrDefault(CloneCounts.FILES, 0))
-          .setDirectories(totals.getCountsOrDefault(CloneCounts.DIRECTORIES, 0))
-          .setBytes(totals.getCountsOrDefault(CloneCounts.BYTES, 0))
-          .build();
+      SnapshotInfo info =
+          SnapshotInfo.newBuilder()
+              .setName(request.getName())
+              .setTime(view.time())
+              .setCreator(job.caller().uid())
+              .setFiles(totals.getCountsOrDefault(CloneCounts.FILES, 0))
+              .setDirectories(totals.getCountsOrDefault(CloneCounts.DIRECTORIES, 0))
+              .setBytes(totals.getCountsOrDefault(CloneCounts.BYTES, 0))
+              .build();
       return limits.charge(top, info);
     }
   }

@@ -393,8 +393,8 @@ public final class SnapshotDirectory {
   }
 
   /**
-   * Removes what interrupted jobs have left, if the caller may remove those entries, and returns the
-   * names that those snapshots had.
+   * Removes what interrupted jobs have left, if the caller may remove those entries, and returns
+   * the names that those snapshots had.
    */
   @CanIgnoreReturnValue
   public List<ByteString> removeAbandoned(TreeJobContext job) throws IOException {

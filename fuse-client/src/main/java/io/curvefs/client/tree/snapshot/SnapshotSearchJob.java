@@ -47,7 +47,10 @@ public record SnapshotSearchJob(NamespaceClient namespace, Listener listener) im
         namespace,
         (job, path, top) ->
             job.report(
-                TreeProblem.newBuilder().setPath(path).setSnapshot(SnapshotLayout.infoOf(top)).build()));
+                TreeProblem.newBuilder()
+                    .setPath(path)
+                    .setSnapshot(SnapshotLayout.infoOf(top))
+                    .build()));
   }
 
   @Override

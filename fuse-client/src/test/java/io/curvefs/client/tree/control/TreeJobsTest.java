@@ -129,4 +129,21 @@ class TreeJobsTest {
         .extracting("errorCode")
         .isEqualTo(ErrorCode.EBADF);
   }
+
+  @Test
+  void an_upgrade_names_a_job_and_its_command_learns_who_cancelled_it() throws Exception {
+    assertThat(jobs.list(uid -> uid == 7)).isEmpty();
+    String id = jobs.list(uid -> true).get(0).job().getId();
+    assertThatThrownBy(jobs::prepare)
+        .hasMessageContaining(id + " (copy of root)")
+        .hasMessageContaining("'curvefs job cancel " + id + "'");
+    assertThat(jobs.cancel(id, uid -> uid == 7, 7)).isFalse();
+
+    assertThat(jobs.cancel(id, uid -> true, 9)).isTrue();
+
+    while (!jobs.list(uid -> true).isEmpty()) {
+      Thread.sleep(20);
+    }
+    assertThat(poll().getFailure().getDetail()).isEqualTo("cancelled by uid 9");
+  }
 }

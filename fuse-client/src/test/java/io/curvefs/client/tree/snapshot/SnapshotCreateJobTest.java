@@ -4,15 +4,13 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.client.vfs.EntryOperations;
-import io.curvefs.proto.Quota;
-import io.curvefs.client.meta.usage.QuotaClient;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.bulk.BatchClient;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -21,6 +19,7 @@ import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
 import io.curvefs.client.tree.clone.CloneCounts;
 import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.client.vfs.EntryOperations;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
@@ -35,6 +34,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.ObjectHold;
+import io.curvefs.proto.Quota;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.ScannedChunk;
@@ -513,7 +513,8 @@ class SnapshotCreateJobTest {
     SnapshotLimits.chargeExisting(other.namespace, InodeId.ROOT);
     CoordinateRequest.Builder routing = CoordinateRequest.newBuilder();
     routing.getGetRoutingBuilder();
-    assertThat(cluster.coordinate(routing).getRouting().getFormatVersion()).isGreaterThanOrEqualTo(9);
+    assertThat(cluster.coordinate(routing).getRouting().getFormatVersion())
+        .isGreaterThanOrEqualTo(9);
     assertThat(snapshotBytes(InodeId.ROOT)).isEqualTo(10);
 
     snapshot(context(USER), "v2", 0);
@@ -534,7 +535,8 @@ class SnapshotCreateJobTest {
   void a_snapshot_that_another_job_has_overtaken_does_not_exceed_the_limit() throws Exception {
     file("f", 0, "0123456789");
     limitSnapshots(InodeId.ROOT, 15);
-    SnapshotTree first = SnapshotTree.newBuilder().setSource(name("src")).setName(name("w")).build();
+    SnapshotTree first =
+        SnapshotTree.newBuilder().setSource(name("src")).setName(name("w")).build();
 
     assertThatThrownBy(
             () ->

@@ -248,7 +248,8 @@ public final class FileSystemRequestHandler {
   }
 
   /** Keeps out the metaservers that would not count the bytes of snapshots. */
-  public CompletableFuture<CoordinateReply> enableSnapshotLimits(LeaderTerm leaderTerm, String name) {
+  public CompletableFuture<CoordinateReply> enableSnapshotLimits(
+      LeaderTerm leaderTerm, String name) {
     return coordinator.read(
         tables ->
             coordinator.change(
