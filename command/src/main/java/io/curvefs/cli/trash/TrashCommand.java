@@ -36,6 +36,7 @@ import java.time.Instant;
 import java.time.ZoneId;
 import java.time.ZonedDateTime;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -215,8 +216,9 @@ public final class TrashCommand {
         "With paths in a mount, no token is needed: you restore what you deleted, with your"
             + " permissions.",
         "If several entries had the same name, the most recently deleted one is"
-            + " restored. For a directory that still exists, the entries deleted below it are"
-            + " restored.",
+            + " restored. For a directory that exists, the entries deleted below it are"
+            + " restored, or else those of the last deleted directory with its path. Missing"
+            + " parent directories are added.",
         "Without --since, this includes entries that were deleted long before their directory."
       },
       footerHeading = "%nExamples:%n",
@@ -298,24 +300,29 @@ public final class TrashCommand {
     private void restoreInMount() throws IOException {
       MountedTrash trash = MountedTrash.of(arguments, to, selection.build());
       ProgressLine progress = new ProgressLine();
+      List<MountedTrash> parts = trash.parts();
       try {
-        trash.restore(
-            new TreeJobRunner.Listener() {
-              @Override
-              public void progressed(Map<String, Long> latest) {
-                counts = latest;
-                progress.show(restoredInMount());
-              }
+        for (MountedTrash part : parts) {
+          Map<String, Long> earlier = counts;
+          part.restore(
+              new TreeJobRunner.Listener() {
+                @Override
+                public void progressed(Map<String, Long> latest) {
+                  counts = new HashMap<>(earlier);
+                  latest.forEach((name, count) -> counts.merge(name, count, Long::sum));
+                  progress.show(restoredInMount());
+                }
 
-              @Override
-              public void skipped(TreeProblem problem) {
-                progress.clear();
-                reportFailure(
-                    trash.pathOf(problem.getPath()),
-                    problem.getErrno(),
-                    FileNameCodec.of(trash.directory()));
-              }
-            });
+                @Override
+                public void skipped(TreeProblem problem) {
+                  progress.clear();
+                  reportFailure(
+                      trash.pathOf(problem.getPath()),
+                      problem.getErrno(),
+                      FileNameCodec.of(trash.directory()));
+                }
+              });
+        }
       } catch (IOException e) {
         if (counts.isEmpty()) {
           throw e;
@@ -328,7 +335,7 @@ public final class TrashCommand {
         progress.clear();
       }
       System.out.println(restoredInMount());
-      if (counts.containsKey(TrashRestoreJob.LAST_REMOVAL)) {
+      if (parts.size() == 1 && counts.containsKey(TrashRestoreJob.LAST_REMOVAL)) {
         suggestSince(
             count(TrashRestoreJob.EARLIER),
             Instant.ofEpochSecond(count(TrashRestoreJob.LAST_REMOVAL)));

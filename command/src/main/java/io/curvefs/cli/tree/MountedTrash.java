@@ -1,6 +1,7 @@
 package io.curvefs.cli.tree;
 
 import com.google.protobuf.ByteString;
+import com.google.protobuf.CodedOutputStream;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.mount.MountTable.MountEntry;
 import io.curvefs.client.mount.TreeJobHandle;
@@ -23,9 +24,14 @@ import org.jspecify.annotations.Nullable;
 /**
  * The trash at some paths in one mount, which need not exist.
  *
- * @param directory where the jobs start: the deepest existing directory above all paths
+ * @param top the mount point. The jobs start there, because a deleted directory may have had the
+ *     path of any directory below it
+ * @param directory the deepest existing directory above all paths
  */
-public record MountedTrash(Path directory, TrashSelection selection) {
+public record MountedTrash(Path top, Path directory, TrashSelection selection) {
+  /** With one more path, a request still fits in the 64 KiB of an extended attribute. */
+  private static final int REQUEST_BYTES = 56 << 10;
+
   /**
    * Resolves the paths.
    *
@@ -50,15 +56,16 @@ public record MountedTrash(Path directory, TrashSelection selection) {
     }
     TrashSelection.Builder selection = filters.toBuilder();
     for (Path entry : entries) {
-      selection.addPaths(below(start, entry));
+      selection.addPaths(below(mount.point(), entry));
     }
     if (target != null) {
-      selection.setTo(below(start, target));
+      selection.setTo(below(mount.point(), target));
     }
     for (Path point : MountTable.mountPointsBelow(mount, start)) {
-      selection.addMountPoints(ByteString.copyFrom(FileNameCodec.bytes(point)));
+      Path belowTop = mount.point().relativize(start.resolve(point));
+      selection.addMountPoints(ByteString.copyFrom(FileNameCodec.bytes(belowTop)));
     }
-    return new MountedTrash(start, selection.build());
+    return new MountedTrash(mount.point(), start, selection.build());
   }
 
   private static boolean isDirectoryAbove(Path directory, Path entry) {
@@ -124,23 +131,41 @@ public record MountedTrash(Path directory, TrashSelection selection) {
 
   /** Returns the absolute path of a path that a job has reported. */
   public String pathOf(ByteString reported) {
-    return FileNameCodec.of(directory) + FileNameCodec.of(reported);
+    return FileNameCodec.of(top) + FileNameCodec.of(reported);
   }
 
   /** Lists the trash. The listener receives each line as a skipped entry. */
   public void list(TreeJobRunner.Listener listener) throws IOException {
     TreeRequest.Builder request =
         TreeRequest.newBuilder().setThreads(1).setListTrash(ListTrashTree.getDefaultInstance());
-    try (TreeJobHandle job = TreeJobHandle.start(directory, request.build())) {
+    try (TreeJobHandle job = TreeJobHandle.start(top, request.build())) {
       job.send(selection.toByteArray(), 0, selection.getSerializedSize());
       job.endInput();
       await(job, listener);
     }
   }
 
+  /** Splits the paths, in their order, into parts that each fit in the request of one job. */
+  public List<MountedTrash> parts() {
+    List<MountedTrash> parts = new ArrayList<>();
+    TrashSelection common = selection.toBuilder().clearPaths().build();
+    for (int next = 0; next < selection.getPathsCount(); ) {
+      TrashSelection.Builder part = common.toBuilder();
+      int bytes = common.getSerializedSize();
+      do {
+        ByteString path = selection.getPaths(next++);
+        part.addPaths(path);
+        bytes += CodedOutputStream.computeBytesSize(TrashSelection.PATHS_FIELD_NUMBER, path);
+      } while (next < selection.getPathsCount() && bytes < REQUEST_BYTES);
+      parts.add(new MountedTrash(top, directory, part.build()));
+    }
+    return parts;
+  }
+
+  /** Restores one of the {@link #parts}. */
   public void restore(TreeJobRunner.Listener listener) throws IOException {
     TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(1).setRestoreTrash(selection);
-    try (TreeJobHandle job = TreeJobHandle.start(directory, request.build())) {
+    try (TreeJobHandle job = TreeJobHandle.start(top, request.build())) {
       await(job, listener);
     }
   }

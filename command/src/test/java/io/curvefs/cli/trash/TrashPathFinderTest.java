@@ -325,6 +325,18 @@ class TrashPathFinderTest {
   }
 
   @Test
+  void an_entry_whose_directory_was_purged_is_restored_by_its_listed_path() throws Exception {
+    write(directory(root, "d"), "f", "content");
+    removeAll(root, "d");
+    new TrashClient(meta).empty(List.of(tree.at(name("/d")).get(0).inode()));
+    assertThat(listed("/")).containsExactly("?/f");
+
+    restorer().restore(tree.at(name("?/f")).get(0), root);
+
+    assertThat(read(vfs, vfs.paths().child(root, name("f")))).isEqualTo("content");
+  }
+
+  @Test
   void a_file_in_the_trash_is_read_on_by_who_has_it_open_and_opened_by_nobody() throws Exception {
     write(root, "f", "content");
     InodeId inode = vfs.paths().child(root, name("f"));

@@ -144,6 +144,22 @@ class TrashTest {
             .formatted(Checkout.CURVEFS));
   }
 
+  @Test
+  void more_paths_than_fit_in_one_request_come_back_into_a_directory_that_was_made_again() {
+    Shell.bash(
+        mount.root(),
+        """
+        out=again$(printf /%%0250d {1..8})
+        mkdir -p $out
+        names=$(seq -f $out/%%g 40)
+        touch $names
+        rm -r again; mkdir -p $out
+        %s trash restore $names | grep 'restored 40 files'
+        ls $names > /dev/null
+        """
+            .formatted(Checkout.CURVEFS));
+  }
+
   /** By the command itself: what Java makes of arguments depends on the locale. */
   @Test
   void a_name_that_is_not_utf_8_comes_back() {

@@ -28,6 +28,15 @@ public record TrashEntry(ByteString path, Inode inode) {
     return new InodeId(inode.getTrashed().getParent());
   }
 
+  /** Returns the path of the directory that it was deleted from. */
+  ByteString parentPath() {
+    return path.substring(0, path.size() - name().size() - SLASH.size());
+  }
+
+  public ByteString name() {
+    return inode.getTrashed().getName();
+  }
+
   /** Returns when it was deleted, by the clock of a metaserver. */
   public Instant deleted() {
     return Instant.ofEpochMilli(inode.getTrashed().getTime());

@@ -1,11 +1,13 @@
 package io.curvefs.client.trash;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.meta.trash.TrashEntryIterator;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.trash.TrashDirectoryWalk.Order;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -16,18 +18,22 @@ import io.curvefs.proto.TrashListing;
 import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
-import java.util.Map;
-import java.util.TreeMap;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Finds trash entries by their former paths. Invariant: it returns an entry only if the scope
- * includes it and the caller may search every directory on its path, existing or deleted. Not
- * thread-safe.
+ * Finds trash entries by their former paths. A path stands for all directories that had it,
+ * existing or deleted, whoever deleted them. Not thread-safe.
+ *
+ * <p>Invariant: it returns an entry only if the scope includes it, the caller may search every
+ * directory on its path, and the caller has supplied or could list the name of each of them.
  */
 public final class TrashPathFinder {
-  /** The placeholder path for a directory that neither exists nor is in the trash. */
+  /** The placeholder path for all directories that neither exist nor are in the trash. */
   private static final ByteString UNKNOWN = ByteString.copyFromUtf8("?");
 
   private final NamespaceClient namespace;
@@ -76,6 +82,17 @@ public final class TrashPathFinder {
   }
 
   /**
+   * The directories that had one path and that the caller may search.
+   *
+   * @param deleted most recently deleted first
+   */
+  record Directories(ByteString path, @Nullable Inode existing, List<Inode> deleted) {
+    List<Inode> all() {
+      return Stream.concat(Stream.ofNullable(existing), deleted.stream()).toList();
+    }
+  }
+
+  /**
    * Returns the entries that had exactly this path, most recently deleted first. Their ancestors
    * may also be in the trash.
    *
@@ -83,42 +100,97 @@ public final class TrashPathFinder {
    */
   public List<TrashEntry> at(ByteString path) throws ErrorCodeException {
     List<ByteString> names = FileNameCodec.names(path);
-    if (names.isEmpty()) {
-      return List.of();
-    }
-    List<ByteString> ancestors = names.subList(0, names.size() - 1);
-    Inode directory = resolve(ancestors, true);
-    return directory == null || !maySearch(directory)
+    return names.isEmpty()
         ? List.of()
-        : removed(joined(ancestors), trash.named(idOf(directory), names.get(names.size() - 1)));
+        : named(resolve(names.subList(0, names.size() - 1)), names.get(names.size() - 1));
   }
 
-  /** Returns the inode at a path, or null. Follows no symbolic links and enters no other mount. */
-  private @Nullable Inode resolve(List<ByteString> names, boolean entersTrash)
-      throws ErrorCodeException {
-    Inode at = inode(scope.top());
-    ByteString path = ByteString.EMPTY;
+  /** Returns the entries that had a name in any of the directories, most recently deleted first. */
+  List<TrashEntry> named(Directories parents, ByteString name) throws ErrorCodeException {
+    return included(parents.path(), trashed(parents, name));
+  }
+
+  private List<Inode> trashed(Directories parents, ByteString name) throws ErrorCodeException {
+    List<Inode> same = new ArrayList<>();
+    for (Inode parent : parents.all()) {
+      scope.cancellation().check();
+      same.addAll(trash.named(idOf(parent), name));
+    }
+    same.sort(Comparator.comparingLong((Inode inode) -> inode.getTrashed().getTime()).reversed());
+    return same;
+  }
+
+  /**
+   * Follows no symbolic links and enters no other mount.
+   *
+   * @throws ErrorCodeException EACCES if an existing directory on the path denies the search, and
+   *     no deleted one with its path allows it
+   */
+  Directories resolve(List<ByteString> names) throws ErrorCodeException {
+    Directories at = searchable(ByteString.EMPTY, inode(scope.top()), List.of());
     for (ByteString name : names) {
-      path = path.concat(TrashEntry.SLASH).concat(name);
-      if (at == null || !maySearch(at) || scope.isMountPoint(path)) {
-        return null;
-      }
-      Inode child = child(idOf(at), name);
-      at = entersTrash && !isDirectory(child) ? deletedDirectory(idOf(at), name) : child;
+      at = resolve(at, name);
     }
     return at;
   }
 
-  /** Fails only for an existing directory: an error would disclose the name of a deleted one. */
-  private boolean maySearch(Inode inode) throws ErrorCodeException {
-    if (!isDirectory(inode)) {
-      return false;
+  Directories resolve(Directories parents, ByteString name) throws ErrorCodeException {
+    ByteString path = parents.path().concat(TrashEntry.SLASH).concat(name);
+    if (scope.isMountPoint(path)) {
+      return new Directories(path, null, List.of());
     }
-    boolean may = scope.caller().may(inode, JobCaller.SEARCH);
-    if (!may && !inode.hasTrashed()) {
+    List<Inode> deleted = trashed(parents, name);
+    if (parents.path().isEmpty() && name.equals(UNKNOWN) && scope.equals(TrashScope.ALL)) {
+      completeFilter(deleted);
+    }
+    Inode parent = parents.existing();
+    return searchable(path, parent == null ? null : child(idOf(parent), name), deleted);
+  }
+
+  /** Fails only for an existing directory: an error would disclose the name of a deleted one. */
+  private Directories searchable(ByteString path, @Nullable Inode existing, List<Inode> deleted)
+      throws ErrorCodeException {
+    Directories found =
+        new Directories(
+            path,
+            maySearch(existing) ? existing : null,
+            deleted.stream().filter(this::maySearch).toList());
+    if (isDirectory(existing) && found.all().isEmpty()) {
       throw new ErrorCodeException(ErrorCode.EACCES);
     }
-    return may;
+    return found;
+  }
+
+  private boolean maySearch(@Nullable Inode inode) {
+    return inode != null && isDirectory(inode) && scope.caller().may(inode, JobCaller.SEARCH);
+  }
+
+  /** Reads the directories of the whole trash, and adds placeholders for the unknown ones. */
+  @CanIgnoreReturnValue
+  private TrashDirectoryFilter completeFilter(List<Inode> unknown) throws ErrorCodeException {
+    Set<Long> missing = new TreeSet<>();
+    TrashDirectoryFilter filter =
+        new TrashDirectoryFilter(namespace, directory -> missing.add(directory.value()));
+    while (!filter.isComplete()) {
+      filter.advance();
+    }
+    missing.forEach(
+        id -> unknown.add(Inode.newBuilder().setId(id).setType(FileType.DIRECTORY).build()));
+    return filter;
+  }
+
+  /**
+   * Returns the existing inode with a name in a directory, or null.
+   *
+   * @throws ErrorCodeException EACCES if the caller may not search the directory
+   */
+  @Nullable Inode lookUp(InodeId directory, ByteString name) throws ErrorCodeException {
+    Inode parent = searchable(ByteString.EMPTY, inode(directory), List.of()).existing();
+    return parent == null ? null : child(directory, name);
+  }
+
+  boolean includes(TrashEntry entry) {
+    return scope.includes(entry);
   }
 
   private @Nullable Inode child(InodeId directory, ByteString name) throws ErrorCodeException {
@@ -132,15 +204,7 @@ public final class TrashPathFinder {
     }
   }
 
-  private @Nullable Inode deletedDirectory(InodeId directory, ByteString name)
-      throws ErrorCodeException {
-    return trash.named(directory, name).stream()
-        .filter(TrashPathFinder::isDirectory)
-        .findFirst()
-        .orElse(null);
-  }
-
-  private @Nullable Inode inode(InodeId id) throws ErrorCodeException {
+  @Nullable Inode inode(InodeId id) throws ErrorCodeException {
     return namespace.remover().inodes(List.of(id)).get(id.value());
   }
 
@@ -158,22 +222,20 @@ public final class TrashPathFinder {
    * @throws ErrorCodeException ENOENT, ENOTDIR or EACCES
    */
   public InodeId directory(ByteString path) throws ErrorCodeException {
-    Inode found = resolve(FileNameCodec.names(path), false);
-    if (found == null || !isDirectory(found)) {
-      throw new ErrorCodeException(found == null ? ErrorCode.ENOENT : ErrorCode.ENOTDIR);
+    InodeId at = scope.top();
+    ByteString passed = ByteString.EMPTY;
+    for (ByteString name : FileNameCodec.names(path)) {
+      passed = passed.concat(TrashEntry.SLASH).concat(name);
+      Inode found = scope.isMountPoint(passed) ? null : lookUp(at, name);
+      if (found == null || !isDirectory(found)) {
+        throw new ErrorCodeException(found == null ? ErrorCode.ENOENT : ErrorCode.ENOTDIR);
+      }
+      at = idOf(found);
     }
-    return idOf(found);
+    return at;
   }
 
-  private static ByteString joined(List<ByteString> names) {
-    ByteString path = ByteString.EMPTY;
-    for (ByteString name : names) {
-      path = path.concat(TrashEntry.SLASH).concat(name);
-    }
-    return path;
-  }
-
-  private List<TrashEntry> removed(ByteString directory, List<Inode> same) {
+  private List<TrashEntry> included(ByteString directory, List<Inode> same) {
     return same.stream()
         .map(inode -> TrashEntry.in(directory, inode))
         .filter(scope::includes)
@@ -181,56 +243,67 @@ public final class TrashPathFinder {
   }
 
   /**
-   * Visits the entries deleted from existing directories at or below a path, ordered by directory
-   * path and then by name.
+   * Visits the entries deleted at any depth below the existing directory at a path, except those
+   * inside another visited entry. The visitor may restore them.
    *
    * @throws ErrorCodeException EACCES if the caller may not search the path
    */
   public void visitBelow(ByteString path, SameNameVisitor visitor) throws IOException {
-    List<ByteString> names = FileNameCodec.names(path);
-    Inode start = resolve(names, false);
-    if (start == null || !maySearch(start)) {
+    visitExisting(resolve(FileNameCodec.names(path)), Order.PARENTS_LAST, visitor);
+  }
+
+  void visitExisting(Directories directories, Order order, SameNameVisitor visitor)
+      throws IOException {
+    Inode start = directories.existing();
+    if (start == null) {
       return;
     }
-    List<InodeId> candidates = trash.directories();
-    TrashDirectoryPaths paths =
-        TrashDirectoryPaths.find(namespace, scope, candidates, start, joined(names));
-    boolean showsUnknown = names.isEmpty() && scope.equals(TrashScope.ALL);
-    Map<ByteString, List<InodeId>> directories =
-        new TreeMap<>(ByteString.unsignedLexicographicalComparator());
-    for (InodeId directory : candidates) {
-      ByteString where = paths.pathOf(directory);
-      if (where == null && showsUnknown && !paths.isRemoved(directory)) {
-        where = UNKNOWN;
-      }
-      if (where != null) {
-        directories.computeIfAbsent(where, w -> new ArrayList<>()).add(directory);
-      }
-    }
-    for (Map.Entry<ByteString, List<InodeId>> place : directories.entrySet()) {
-      for (InodeId directory : place.getValue()) {
-        names(directory, place.getKey(), visitor);
-      }
+    List<Inode> unknown = new ArrayList<>();
+    TrashDirectoryFilter filter =
+        directories.path().isEmpty() && scope.equals(TrashScope.ALL)
+            ? completeFilter(unknown)
+            : new TrashDirectoryFilter(namespace, missing -> {});
+    new TrashDirectoryWalk(
+            namespace,
+            scope,
+            filter,
+            order,
+            (directory, path) -> visitEntries(directory, path, visitor))
+        .walk(start, directories.path());
+    for (Inode directory : unknown) {
+      visitEntries(directory, UNKNOWN, visitor);
     }
   }
 
-  private void names(InodeId directory, ByteString path, SameNameVisitor visitor)
-      throws IOException {
-    TrashEntryIterator names = trash.names(directory);
+  /**
+   * Visits the entries deleted from a directory. In place of a subdirectory that another user has
+   * deleted, it visits the entries deleted from that.
+   */
+  void visitEntries(Inode directory, ByteString path, SameNameVisitor visitor) throws IOException {
+    if (!maySearch(directory)) {
+      return;
+    }
+    scope.cancellation().check();
+    boolean mayList = scope.caller().may(directory, JobCaller.READ | JobCaller.SEARCH);
+    TrashEntryIterator names = trash.names(idOf(directory));
     for (List<Inode> same = names.next(); !same.isEmpty(); same = names.next()) {
       scope.cancellation().check();
-      List<TrashEntry> visible = removed(path, same);
+      List<TrashEntry> visible = included(path, same);
       if (!visible.isEmpty()) {
         visitor.visit(visible);
+      }
+      for (Inode inode : same) {
+        TrashEntry entry = TrashEntry.in(path, inode);
+        if (mayList && !scope.includes(entry) && !scope.isMountPoint(entry.path())) {
+          visitEntries(inode, entry.path(), visitor);
+        }
       }
     }
   }
 
   /** Visits the entries deleted from a directory that is itself in the trash. */
   public void visitChildren(TrashEntry directory, SameNameVisitor visitor) throws IOException {
-    if (scope.caller().may(directory.inode(), JobCaller.SEARCH)) {
-      names(directory.id(), directory.path(), visitor);
-    }
+    visitEntries(directory.inode(), directory.path(), visitor);
   }
 
   /** Visits an entry's deleted descendants at any depth, and then the entry itself. */
@@ -266,19 +339,18 @@ public final class TrashPathFinder {
             visitor.visit(removed.path(), describe(removed));
           }
         };
-    for (TrashEntry removed : at(path)) {
-      lines.visit(List.of(removed));
-      if (removed.isDirectory()) {
-        visitChildren(removed, lines);
-      }
+    lines.visit(at(path));
+    Directories directories = resolve(FileNameCodec.names(path));
+    for (Inode deleted : directories.deleted()) {
+      visitEntries(deleted, directories.path(), lines);
     }
-    Inode start = resolve(FileNameCodec.names(path), false);
-    if (start != null && isDirectory(start) && !scope.caller().may(start, JobCaller.READ)) {
+    Inode existing = directories.existing();
+    if (existing != null && !scope.caller().may(existing, JobCaller.READ)) {
       throw new ErrorCodeException(
           ErrorCode.EACCES,
           "permission denied: you may not list this directory; name a path below it");
     }
-    visitBelow(path, lines);
+    visitExisting(directories, Order.PARENTS_FIRST, lines);
   }
 
   private TrashListing describe(TrashEntry removed) throws IOException {

@@ -60,9 +60,10 @@ public record TrashRowReader(RowView view, int fileSystem) {
   /**
    * Serves a request to list the trash by name. The rows must be a consistent snapshot.
    *
-   * @param limit the maximum number of inodes
+   * @param limitMax the maximum number of inodes, unless the request asks for fewer
    */
-  public ReadReply list(ListTrash list, int limit) {
+  public ReadReply list(ListTrash list, int limitMax) {
+    int limit = list.getLimit() > 0 ? Math.min(list.getLimit(), limitMax) : limitMax;
     byte @Nullable [] after = list.getAfter().isEmpty() ? null : list.getAfter().toByteArray();
     return list.getParent() == 0 ? onePerDirectory(after, limit) : namesOf(list, after, limit);
   }

@@ -19,8 +19,6 @@ import io.curvefs.slice.PendingWrites;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
-import java.util.Set;
-import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
@@ -28,6 +26,9 @@ import java.util.concurrent.TimeUnit;
 public final class TrashClient {
   /** The maximum number of inodes in one mutation. */
   public static final int INODES_MAX = 500;
+
+  /** A walk holds two pages of each group for each level of a deleted tree. */
+  private static final int ENTRIES_PER_PAGE = 512;
 
   /** How far the clocks of two metaservers may differ. */
   private static final long CLOCK_SKEW_MILLIS = 60_000;
@@ -43,21 +44,15 @@ public final class TrashClient {
   }
 
   /**
-   * Returns the directories from which entries were moved to the trash, including those that are in
-   * the trash themselves or no longer exist.
+   * Returns a page of a group's trash, with one entry of each former directory. That may be in the
+   * trash itself, or no longer exist.
+   *
+   * @param after empty, or the {@code trash_after} of the previous page
    */
-  public List<InodeId> directories() throws ErrorCodeException {
-    Set<Long> found = new TreeSet<>();
-    for (RaftGroupId group : meta.groups()) {
-      ByteString after = ByteString.EMPTY;
-      do {
-        ReadReply reply =
-            RpcFutures.await(meta.scheduler(), send(group, ListTrash.newBuilder().setAfter(after)));
-        reply.getInodesList().forEach(inode -> found.add(inode.getTrashed().getParent()));
-        after = reply.getTrashAfter();
-      } while (!after.isEmpty());
-    }
-    return found.stream().map(InodeId::new).toList();
+  public ReadReply onePerDirectory(RaftGroupId group, ByteString after, int limit)
+      throws ErrorCodeException {
+    return RpcFutures.await(
+        meta.scheduler(), send(group, ListTrash.newBuilder().setAfter(after).setLimit(limit)));
   }
 
   /** Returns the trashed entries of a directory, which need not exist any more. */
@@ -77,7 +72,8 @@ public final class TrashClient {
     for (RaftGroupId group : meta.groups()) {
       pages.add(
           new TrashEntryIterator.GroupCursor(
-              meta.scheduler(), after -> send(group, list.clone().setAfter(after))));
+              meta.scheduler(),
+              after -> send(group, list.clone().setAfter(after).setLimit(ENTRIES_PER_PAGE))));
     }
     return new TrashEntryIterator(pages);
   }

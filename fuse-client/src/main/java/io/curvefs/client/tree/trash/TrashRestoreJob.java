@@ -2,6 +2,7 @@ package io.curvefs.client.tree.trash;
 
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.trash.TrashEntry;
 import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.trash.TrashRestorer;
@@ -11,6 +12,8 @@ import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.Create;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.TrashSelection;
 import io.curvefs.proto.TreeProblem;
@@ -56,8 +59,46 @@ public record TrashRestoreJob(TreeServices mount, TrashSelection selection) impl
   /** Returns a restorer with the permissions and quotas of a job's caller. */
   public TrashRestorer restorer(
       TreeJobContext job, TrashPathFinder finder, TrashRestorer.FailureListener onFailure) {
-    return new TrashRestorer(
-        finder, selection, (directory, entries) -> link(job, directory, entries), onFailure);
+    TrashRestorer.Linker linker =
+        new TrashRestorer.Linker() {
+          @Override
+          public void link(InodeId directory, List<TrashEntry> entries) throws ErrorCodeException {
+            TrashRestoreJob.this.link(job, directory, entries);
+          }
+
+          @Override
+          public InodeId recreate(InodeId parent, TrashEntry directory) throws ErrorCodeException {
+            return makeDirectory(job.caller(), parent, directory);
+          }
+        };
+    return new TrashRestorer(finder, selection, linker, onFailure);
+  }
+
+  /** Makes a directory as the caller, which lets nobody in whom the former one kept out. */
+  private InodeId makeDirectory(JobCaller caller, InodeId parent, TrashEntry former)
+      throws ErrorCodeException {
+    Attributes above = mount.namespace().freshAttributes(parent);
+    if (!caller.may(above, JobCaller.WRITE | JobCaller.SEARCH)) {
+      throw new ErrorCodeException(ErrorCode.EACCES);
+    }
+    Inode old = former.inode();
+    boolean keepsMode =
+        old.getGid() == caller.groupIn(above)
+            && old.getExtras().getAcl().isEmpty()
+            && above.extras().getDefaultAcl().isEmpty();
+    mount.quotas().chargeInode(parent);
+    Create.Builder create =
+        Create.newBuilder()
+            .setParent(parent.value())
+            .setName(former.name())
+            .setType(FileType.DIRECTORY)
+            .setMode(TreeServices.PRIVATE_DIRECTORY_MODE | (keepsMode ? old.getMode() & 01777 : 0))
+            .setUid(caller.uid())
+            .setGid(caller.groupIn(above));
+    InodeId made = mount.namespace().mutator().create(create).id();
+    mount.invalidateKernelEntry(parent, former.name());
+    mount.invalidateKernelAttributes(parent);
+    return made;
   }
 
   private void link(TreeJobContext job, InodeId directory, List<TrashEntry> entries)

@@ -136,21 +136,25 @@ public final class RestoreAfterLossJob {
   private void restore(TrashRestorer restorer, TrashEntry entry, boolean isUploading)
       throws IOException {
     RemovedEntry.Builder result = result(entry.path(), Outcome.RESTORED).setUploading(isUploading);
-    InodeId holder = namespace.fetchChildOrNull(entry.parent(), nameOf(entry));
+    InodeId parent = restorer.destination(List.of(entry));
+    if (parent == null) {
+      return;
+    }
+    InodeId holder = namespace.fetchChildOrNull(parent, entry.name());
     if (holder != null) {
       if (!isLost(holder, result.getPath())) {
         send(result.setOutcome(Outcome.NAME_IN_USE));
         return;
       }
       try {
-        result.setLostName(renameAside(entry, holder));
+        result.setLostName(renameAside(parent, entry.name(), holder));
       } catch (ErrorCodeException e) {
         reportFailure(entry.path(), e.errorCode());
         return;
       }
     }
     long before = failures;
-    restorer.restore(entry, entry.parent());
+    restorer.restore(entry, parent);
     if (failures == before) {
       send(result.setDirectory(entry.isDirectory()));
     }
@@ -181,14 +185,13 @@ public final class RestoreAfterLossJob {
     return at;
   }
 
-  /** Renames the holder of an entry's name to NAME.lost or NAME.lost.N, and returns that name. */
-  private ByteString renameAside(TrashEntry entry, InodeId holder) throws ErrorCodeException {
-    InodeId parent = entry.parent();
+  /** Renames the holder of a name to NAME.lost or NAME.lost.N, and returns that name. */
+  private ByteString renameAside(InodeId parent, ByteString name, InodeId holder)
+      throws ErrorCodeException {
     if (!job.caller()
         .mayUnlink(namespace.freshAttributes(parent), namespace.freshAttributes(holder).uid())) {
       throw new ErrorCodeException(ErrorCode.EACCES);
     }
-    ByteString name = nameOf(entry);
     ByteString aside = name.concat(ByteString.copyFromUtf8(".lost"));
     for (int number = 2; namespace.fetchChildOrNull(parent, aside) != null; number++) {
       aside = name.concat(ByteString.copyFromUtf8(".lost." + number));
@@ -208,10 +211,6 @@ public final class RestoreAfterLossJob {
     mount.invalidateKernelEntry(parent, from);
     mount.invalidateKernelEntry(parent, to);
     mount.invalidateKernelAttributes(parent);
-  }
-
-  private static ByteString nameOf(TrashEntry entry) {
-    return entry.inode().getTrashed().getName();
   }
 
   private static RemovedEntry.Builder result(ByteString trashPath, Outcome outcome) {

@@ -411,7 +411,10 @@ class SnapshotDirectoryTest {
     assertThat(snapshots.delete(job, V1)).isFalse();
     assertThat(job.status().getCountsMap())
         .containsEntry(SnapshotDirectory.REMOVED, 2 * (FILES + 2L));
-    assertThat(new TrashClient(namespace.meta()).directories()).isEmpty();
+    TrashClient trash = new TrashClient(namespace.meta());
+    for (RaftGroupId group : namespace.meta().groups()) {
+      assertThat(trash.onePerDirectory(group, ByteString.EMPTY, 1).getInodesList()).isEmpty();
+    }
   }
 
   private void setDirectoryMode(int mode) throws IOException {

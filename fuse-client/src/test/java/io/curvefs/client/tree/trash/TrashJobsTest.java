@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.session.DeleterScope;
+import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -22,8 +23,10 @@ import io.curvefs.proto.RemoveTree;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.TrashSelection;
 import io.curvefs.proto.TreeProblem;
+import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -94,7 +97,13 @@ class TrashJobsTest {
   }
 
   private static void rmdir(JobCaller user, InodeId parent, String name) throws IOException {
+    long inode = mount.namespace.fetchChild(parent, name(name)).value();
     as(user, () -> mount.vfs.entries().removeDirectory(parent, name(name)));
+    // The inode's Raft group may apply the removal just after the parent's group has answered.
+    TrashClient trash = new TrashClient(mount.meta);
+    while (trash.named(parent, name(name)).stream().noneMatch(entry -> entry.getId() == inode)) {
+      mount.meta.scheduler().pause(Duration.ofMillis(1));
+    }
   }
 
   private static void deleteNewFile(JobCaller user, InodeId parent, String name)
@@ -237,6 +246,71 @@ class TrashJobsTest {
     assertThat(restore(BOB, elsewhere)).containsExactly(ErrorCode.ENODATA.code());
   }
 
+  /** Makes out/sub/NAME, and removes the whole tree. */
+  private InodeId deleteGeneration(String name) throws IOException {
+    InodeId out = directory(ALICE, top, "out", 0755);
+    deleteNewFile(ALICE, directory(ALICE, out, "sub", 0755), name);
+    rmdir(ALICE, out, "sub");
+    rmdir(ALICE, top, "out");
+    for (long now = WallClock.SYSTEM.millis(); WallClock.SYSTEM.millis() < now + 2; ) {
+      Thread.onSpinWait(); // deletions are ordered by their milliseconds
+    }
+    return out;
+  }
+
+  @Test
+  void a_directory_that_was_made_again_gets_one_generation_at_a_time() throws IOException {
+    InodeId first = deleteGeneration("first");
+    for (String name : List.of("second", "third", "fourth")) {
+      deleteGeneration(name);
+    }
+    InodeId sub = directory(ALICE, directory(ALICE, top, "out", 0755), "sub", 0755);
+
+    assertThat(restore(ALICE, select("/out"))).isEmpty();
+    assertThat(names(sub)).containsExactly("fourth");
+    assertThat(restore(ALICE, select("/out").setInode(first.value()))).isEmpty();
+    assertThat(names(sub)).containsExactly("first", "fourth");
+    assertThat(restore(ALICE, select("/out"))).isEmpty();
+    assertThat(names(sub)).containsExactly("first", "fourth", "third");
+    assertThat(restore(ALICE, select("/out/sub/second"))).isEmpty();
+    assertThat(names(sub)).hasSize(4);
+    assertThat(restore(ALICE, select("/out"))).containsExactly(ErrorCode.EEXIST.code());
+  }
+
+  @Test
+  void a_parent_that_another_user_deleted_is_created_anew_if_mkdir_could() throws IOException {
+    InodeId shared = directory(BOB, top, "shared", 0777);
+    deleteNewFile(ALICE, shared, "f");
+    rmdir(BOB, top, "shared");
+    assertThat(list(ALICE, "")).containsExactly("/shared/f");
+    assertThat(list(ALICE, "/shared")).containsExactly("/shared/f");
+
+    chmod(top, 0755);
+    assertThat(restore(ALICE, select("/shared"))).containsExactly(ErrorCode.EACCES.code());
+    chmod(top, 0777);
+    assertThat(restore(ALICE, select("/shared"))).isEmpty();
+
+    InodeId made = mount.namespace.fetchChild(top, name("shared"));
+    assertThat(names(made)).containsExactly("f");
+    assertThat(mount.namespace.attributes(made).uid()).isEqualTo(ALICE.uid());
+    assertThat(BOB.may(mount.namespace.attributes(made), JobCaller.SEARCH)).isFalse();
+    assertThat(list(BOB, "")).containsExactly("/shared");
+  }
+
+  @Test
+  void a_listing_reveals_no_deleted_directory_whose_name_the_caller_could_not_list()
+      throws IOException {
+    InodeId outer = directory(BOB, top, "outer", 0711);
+    deleteNewFile(ALICE, directory(BOB, outer, "secret", 0777), "f");
+    rmdir(BOB, outer, "secret");
+    assertThat(list(ALICE, "")).isEmpty();
+
+    rmdir(BOB, top, "outer");
+    assertThat(list(ALICE, "")).isEmpty();
+    assertThat(list(ALICE, "/outer")).isEmpty();
+    assertThat(list(ALICE, "/outer/secret")).containsExactly("/outer/secret/f");
+  }
+
   @Test
   void a_restore_needs_the_permissions_of_a_rename() throws IOException {
     InodeId source = directory(ALICE, top, "source", 0777);
@@ -276,6 +350,8 @@ class TrashJobsTest {
 
     assertThat(lines(ALICE, select("").addMountPoints(name("covered")))).isEmpty();
     assertThat(list(ALICE, "")).containsExactly("/covered/f");
+    rmdir(BOB, top, "covered");
+    assertThat(lines(ALICE, select("").addMountPoints(name("covered")))).isEmpty();
   }
 
   @Test

@@ -259,6 +259,18 @@ class RestoreAfterLossJobTest {
   }
 
   @Test
+  void a_checkpoint_comes_back_although_another_user_removed_its_parent() throws IOException {
+    InodeId old = directory(top, "old");
+    InodeId previous = file(old, "ckpt", 0);
+    saveByRename(LOST_WRITER);
+    asOwner(() -> mount.vfs.entries().unlink(old, name("ckpt")));
+    mount.vfs.entries().removeDirectory(top, name("old"));
+
+    assertThat(restore(OWNER)).containsExactly("RESTORED old/ckpt", "lost ckpt");
+    assertThat(mount.namespace.fetchChild(child("old"), name("ckpt"))).isEqualTo(previous);
+  }
+
+  @Test
   void locks_and_the_journals_of_databases_stay_removed() throws IOException {
     InodeId git = directory(top, ".git");
     file(git, "master", 0);

@@ -1,0 +1,108 @@
+package io.curvefs.client.trash;
+
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.trash.TrashClient;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.proto.Inode;
+import io.curvefs.proto.ReadReply;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.Deque;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.function.Consumer;
+
+/**
+ * Tells which existing directories have no entries in the trash, once it has read the directories
+ * of the whole trash and their ancestors. Until then it excludes nothing. It hashes them into 1
+ * MiB, so it may keep a directory needlessly. Not thread-safe.
+ */
+final class TrashDirectoryFilter {
+  private static final int DIRECTORIES_PER_STEP = 256;
+  private static final int HASH_BITS = 22;
+  private static final int RECENT_MAX = 10_000;
+
+  private final NamespaceClient namespace;
+  private final TrashClient trash;
+  private final Consumer<InodeId> onMissing;
+  private final BitSet withEntries = new BitSet();
+  private final BitSet ancestors = new BitSet();
+
+  /** Ancestors that need not be read again. */
+  private final Set<InodeId> recent = new HashSet<>();
+
+  private final Deque<RaftGroupId> unread;
+  private ByteString after = ByteString.EMPTY;
+
+  /**
+   * Reads nothing yet.
+   *
+   * @param onMissing receives the directories that have entries in the trash, but neither exist nor
+   *     are in the trash; possibly more than once
+   */
+  TrashDirectoryFilter(NamespaceClient namespace, Consumer<InodeId> onMissing)
+      throws ErrorCodeException {
+    this.namespace = namespace;
+    this.trash = new TrashClient(namespace.meta());
+    this.onMissing = onMissing;
+    this.unread = new ArrayDeque<>(namespace.meta().groups());
+  }
+
+  boolean isComplete() {
+    return unread.isEmpty();
+  }
+
+  boolean mayHaveEntries(InodeId directory) {
+    return !isComplete() || withEntries.get(hash(directory));
+  }
+
+  boolean mayHaveEntriesInSubdirectories(InodeId directory) {
+    return !isComplete() || ancestors.get(hash(directory));
+  }
+
+  private static int hash(InodeId directory) {
+    return (int) ((directory.value() * 0x9E3779B97F4A7C15L) >>> (Long.SIZE - HASH_BITS));
+  }
+
+  /** Reads the next few directories of the trash. */
+  void advance() throws ErrorCodeException {
+    List<InodeId> directories = new ArrayList<>();
+    while (!isComplete() && directories.size() < DIRECTORIES_PER_STEP) {
+      ReadReply page =
+          trash.onePerDirectory(unread.element(), after, DIRECTORIES_PER_STEP - directories.size());
+      page.getInodesList()
+          .forEach(entry -> directories.add(new InodeId(entry.getTrashed().getParent())));
+      after = page.getTrashAfter();
+      if (after.isEmpty()) {
+        unread.remove();
+      }
+    }
+    directories.forEach(directory -> withEntries.set(hash(directory)));
+    if (recent.size() > RECENT_MAX) {
+      recent.clear();
+    }
+    Set<InodeId> missing = new HashSet<>(directories);
+    for (List<InodeId> level = directories; !level.isEmpty(); ) {
+      List<InodeId> parents = new ArrayList<>();
+      for (Inode directory : namespace.remover().inodes(level).values()) {
+        if (directory.getNlink() > 0 || directory.hasTrashed()) {
+          missing.remove(new InodeId(directory.getId()));
+        }
+        if (directory.getNlink() > 0 && directory.getId() != InodeId.ROOT.value()) {
+          InodeId parent = new InodeId(directory.getParent());
+          ancestors.set(hash(parent));
+          if (recent.add(parent)) {
+            parents.add(parent);
+          }
+        }
+      }
+      level = parents;
+    }
+    missing.forEach(onMissing);
+  }
+}
