@@ -258,6 +258,9 @@ final class DumpLineParser {
           .setDirectories(number("directories", Long.MAX_VALUE))
           .setBytes(number("length_bytes", Long.MAX_VALUE))
           .setCharged(json.has("charged") && flag("charged"));
+      for (JsonNode omitted : json.path("omitted")) {
+        mark.getInfoBuilder().addOmitted(new DumpLineParser(omitted).bytes("path"));
+      }
     }
     return mark.build();
   }

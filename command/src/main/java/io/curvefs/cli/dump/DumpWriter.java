@@ -268,6 +268,11 @@ public final class DumpWriter {
             .raw("files", info.getFiles())
             .raw("directories", info.getDirectories())
             .raw("length_bytes", info.getBytes());
+    if (info.getOmittedCount() > 0) {
+      line.raw(
+          "omitted",
+          array(info.getOmittedList(), path -> new JsonLineBuilder().bytes("path", path)));
+    }
     return info.getCharged() ? line.raw("charged", true) : line;
   }
 

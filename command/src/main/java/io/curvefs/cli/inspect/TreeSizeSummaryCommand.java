@@ -133,7 +133,7 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
     }
   }
 
-  /** Leaves out the directories that other mounts cover, which the job cannot know. */
+  /** Leaves out the directories that other mounts cover, which a mount of 0.5 does not. */
   private void scanInMount(Path tree, ProgressLine bars) throws IOException {
     List<ByteString> covered =
         MountTable.below(tree).stream()

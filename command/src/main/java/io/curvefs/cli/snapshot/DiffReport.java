@@ -94,6 +94,12 @@ final class DiffReport implements TreeJobRunner.Listener {
     }
   }
 
+  @Override
+  public void notice(String message) {
+    progress.clear();
+    TreeJobRunner.Listener.super.notice(message);
+  }
+
   private void printPending() {
     progress.clear();
     pending.sort(

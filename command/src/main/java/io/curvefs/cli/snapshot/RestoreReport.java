@@ -102,6 +102,11 @@ final class RestoreReport implements TreeJobRunner.Listener {
     warn(TreeJobRunner.describe(tree, problem));
   }
 
+  @Override
+  public void notice(String message) {
+    warn(message);
+  }
+
   private void warn(String message) {
     progress.clear();
     System.err.println("curvefs: " + message);
@@ -155,6 +160,7 @@ final class RestoreReport implements TreeJobRunner.Listener {
     if (isKept) {
       warn(keptAdvice());
     }
+    boolean isComplete = count(RestoreCounts.MOUNT_POINTS) == 0;
     double seconds = (System.nanoTime() - begun) / 1e9;
     if (json) {
       JsonOutput.print(
@@ -171,11 +177,13 @@ final class RestoreReport implements TreeJobRunner.Listener {
     } else {
       System.out.println(TerminalEscaper.escape(summary(seconds)));
     }
-    return 0;
+    return isComplete ? 0 : 1;
   }
 
   private String summary(double seconds) {
-    String path = FileNameCodec.of(tree);
+    String path =
+        FileNameCodec.of(tree)
+            + (count(RestoreCounts.MOUNT_POINTS) > 0 ? " (without its mount points)" : "");
     if (saved == null) {
       return "restored snapshot '%s' to %s: %d files (%s) in %.1f s"
           .formatted(

@@ -106,6 +106,12 @@ public final class SnapshotCreateCommand implements Callable<Integer> {
       }
 
       @Override
+      public void notice(String message) {
+        progress.clear();
+        TreeJobRunner.Listener.super.notice(message);
+      }
+
+      @Override
       public void skipped(TreeProblem problem) {
         String old = FileNameCodec.of(problem.getPath());
         if (problem.getKind() == TreeProblem.Kind.SNAPSHOT_DELETED) {

@@ -34,6 +34,11 @@ public final class TreeJobRunner {
 
     void skipped(TreeProblem problem);
 
+    /** Receives a message about a mount point that the job leaves out. It is safe to print. */
+    default void notice(String message) {
+      System.err.println("curvefs: " + message);
+    }
+
     /** Called after SIGINT or SIGTERM, when the job has stopped and before the process exits. */
     default void interrupted(TreeStatus last) {}
 
@@ -82,6 +87,9 @@ public final class TreeJobRunner {
   private static TreeStatus poll(TreeJobHandle job, Listener listener) throws IOException {
     for (long pause = POLL_NANOS_MIN; ; pause = Math.min(POLL_NANOS_MAX, pause + pause / 4)) {
       TreeStatus status = job.poll();
+      status
+          .getNoticesList()
+          .forEach(notice -> listener.notice("skipped " + describe(job.directory(), notice)));
       status.getSkippedList().forEach(listener::skipped);
       if (status.getDone() || status.getWaiting().isEmpty()) {
         listener.progressed(status.getCountsMap());

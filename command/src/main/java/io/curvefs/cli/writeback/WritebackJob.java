@@ -4,13 +4,11 @@ import com.google.protobuf.ByteString;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.JobResults;
 import io.curvefs.cli.tree.TreeJobRunner;
-import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.ShellQuoter;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.tree.writeback.UploadsJob;
-import io.curvefs.proto.CoveredPaths;
 import io.curvefs.proto.PendingFile;
 import io.curvefs.proto.RemovedEntry;
 import io.curvefs.proto.TreeRequest;
@@ -57,9 +55,7 @@ final class WritebackJob {
     unreadableDirectories = 0;
     try (progress;
         TreeJobHandle job = TreeJobHandle.start(path, request.setThreads(1).build())) {
-      if (!request.hasChooseWriteback()) {
-        sendMountPoints(job);
-      }
+
       TreeStatus last =
           TreeJobRunner.await(
               job,
@@ -69,15 +65,6 @@ final class WritebackJob {
             TreeJobRunner.describe(FileNameCodec.path(argument), last.getFailure()));
       }
     }
-  }
-
-  private void sendMountPoints(TreeJobHandle job) throws IOException {
-    CoveredPaths.Builder covered = CoveredPaths.newBuilder();
-    MountTable.below(path)
-        .forEach(point -> covered.addPaths(ByteString.copyFrom(FileNameCodec.bytes(point))));
-    byte[] input = covered.build().toByteArray();
-    job.send(input, 0, input.length);
-    job.endInput();
   }
 
   private void receive(WritebackResult result, Consumer<PendingFile> files) {

@@ -160,6 +160,11 @@ class DumpFormatTest {
         """,
             "\"snapshot\":{}}\n");
     assertThat(read(write(entries))).isEqualTo(entries);
+
+    top.getExtrasBuilder().getSnapshotBuilder().setInfo(info.addOmitted(path("a/b")));
+    List<DumpEntry> partial = List.of(ROOT, node("/v1", top));
+    assertThat(new String(write(partial), UTF_8)).contains("\"omitted\":[{\"path\":\"a/b\"}]");
+    assertThat(read(write(partial))).isEqualTo(partial);
   }
 
   @Test

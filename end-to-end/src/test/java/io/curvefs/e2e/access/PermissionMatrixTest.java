@@ -113,6 +113,89 @@ class PermissionMatrixTest {
     compareOnAllMounts(PermissionTree.ALL, PermissionTree.ALL);
   }
 
+  @Test
+  void commands_stop_at_read_only_and_covering_mounts() throws IOException, URISyntaxException {
+    mountFileSystem();
+    addUser("owner", OWNER, OWNER);
+    OrdinaryUser user = users.get("owner");
+    Path project = Files.createDirectory(mount.path("project"));
+    Path bound = Files.createDirectory(directory.resolve("bound"));
+    Shell.bash(
+        project,
+        """
+        mkdir -p tree/{'hid den'/secret,ref,out} own/{'hid den',ref,out}
+        for file in 'hid den/secret/key' ref/data masked; do echo old > "tree/$file"; done
+        for file in 'hid den/new' ref/new out/new masked; do echo newer > "own/$file"; done
+        chown -R %d .
+        """
+            .formatted(OWNER));
+    export(project.resolve("own"), url("own"));
+    cluster
+        .run(List.of("source", "set", mount.fileSystem(), url("own"), "--allow-user=" + OWNER))
+        .ok();
+    curvefs("snapshot", "create", project.resolve("tree"), "base").ok();
+    user.sh(
+            "cd %s/tree; echo current > ref/data; touch added ref/gone hid*/secret/gone; rm ref/gone hid*/secret/gone"
+                .formatted(project))
+        .ok();
+    changeMounts(
+        """
+        mount --bind %s %s; cd %2$s/tree
+        mount -t tmpfs -o ro none 'hid den'; mount --bind /dev/null masked
+        mount --bind -o ro ref ref; mount --bind out out
+        """
+            .formatted(project, bound));
+    String describe = "find 'hid den' ref masked -printf '%p %i %s %m %T@\\n' | sort";
+    String before = Shell.bash(project.resolve("tree"), describe);
+
+    // Each command, and its exit status. All of them name the covered directory.
+    String table =
+        """
+        summary {}/tree --depth 9 = 0
+        snapshot create {}/tree partial = 0
+        snapshot diff {}/tree base = 0
+        snapshot list -r {}/tree = 0
+        writeback status {}/tree = 0
+        writeback discard {}/tree = 0
+        trash list {}/tree = 0
+        trash restore {}/tree = 1
+        clone {}/tree {}/clone = 1
+        import {objects} {}/tree --delete = 1
+        copy {}/own {}/tree = 1
+        snapshot restore {}/tree base --in-place = 1
+        remove {}/tree = 1
+        """;
+    for (String row : table.lines().toList()) {
+      String[] columns =
+          row.replace("{}", bound.toString()).replace("{objects}", url("own")).split(" = ", -1);
+      Shell.Result result = user.run(List.of(("curvefs " + columns[0]).split(" ", -1)));
+      assertThat(result.out())
+          .as(row)
+          .containsPattern("hid den.*: .*(is mounted there|is a mount point)")
+          .doesNotContain("secret");
+      assertThat(result.exit())
+          .as("%s: %s", row, result.out())
+          .isEqualTo(Integer.parseInt(columns[1]));
+      assertThat(Shell.bash(project.resolve("tree"), describe)).as(row).isEqualTo(before);
+      if (row.startsWith("copy")) {
+        assertThat(project.resolve("tree/out/new")).hasContent("newer");
+      }
+    }
+    assertThat(Shell.bash(project, "find clone tree.snapshots/partial -type f | sort").lines())
+        .containsExactly(
+            "clone/added",
+            "clone/ref/data",
+            "tree.snapshots/partial/added",
+            "tree.snapshots/partial/ref/data");
+    String warmed =
+        user.run(List.of("curvefs", "warmup", "check", bound + "/tree", "--json")).out();
+    assertThat(warmed).contains("hid den").doesNotContain("secret");
+
+    curvefs("snapshot", "restore", project.resolve("tree"), "partial", "--in-place").ok();
+    assertThat(project.resolve("tree/added")).exists();
+    assertThat(Shell.bash(project.resolve("tree"), describe)).isEqualTo(before);
+  }
+
   private void compareOnAllMounts(List<PermissionTree> onHost, List<PermissionTree> onBindMount)
       throws IOException, URISyntaxException {
     prepareFileSystem();
@@ -135,29 +218,24 @@ class PermissionMatrixTest {
         .isEmpty();
   }
 
-  private void prepareFileSystem() {
+  private void mountFileSystem() {
     cluster = SharedCluster.get();
     // Warmups skip small writes that are not in the bucket yet.
     String name =
         SharedCluster.newFileSystem(Storage.BUCKET, "--trash=1d", Cluster.NO_SMALL_WRITES);
     mount = cluster.mount(name);
     Shell.run("chmod", "711", directory, cluster.directory()).ok();
+  }
+
+  private void prepareFileSystem() {
+    mountFileSystem();
+    String name = mount.fileSystem();
     Shell.bash(directory, "mkdir local; echo data > local/data");
     Shell.bash(mount.root(), "mkdir project template; cd template\n" + PermissionTree.creation());
     Shell.bash(mount.root(), "cp -r %s/local .".formatted(directory));
     cluster.run(List.of("quota", "set", name, "/project", "--bytes", "1T")).ok();
     for (String prefix : List.of("open", "closed")) {
-      curvefs(
-              "export",
-              mount.path("local"),
-              url(prefix),
-              "--endpoint",
-              cluster.endpoint(),
-              "--access-key",
-              Cluster.ACCESS_KEY,
-              "--secret-key",
-              Cluster.SECRET_KEY)
-          .ok();
+      export(mount.path("local"), url(prefix));
     }
     cluster.run(List.of("source", "set", name, url("closed"))).ok();
     cluster
@@ -170,6 +248,20 @@ class PermissionMatrixTest {
                 "--allow-group=" + GROUP,
                 "--allow-user=" + OWNER,
                 "--allow-user=" + STRANGER))
+        .ok();
+  }
+
+  private void export(Path tree, String url) {
+    curvefs(
+            "export",
+            tree,
+            url,
+            "--endpoint",
+            cluster.endpoint(),
+            "--access-key",
+            Cluster.ACCESS_KEY,
+            "--secret-key",
+            Cluster.SECRET_KEY)
         .ok();
   }
 

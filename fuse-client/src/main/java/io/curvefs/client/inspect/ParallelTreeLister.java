@@ -53,6 +53,11 @@ public final class ParallelTreeLister<T> {
       return true;
     }
 
+    /** Whether to visit an entry, and everything below it. */
+    default boolean includes(InodeId directory, ByteString name) {
+      return true;
+    }
+
     /** Receives the entries of a page, just before {@link #files} receives their inodes. */
     default void listed(List<DirectoryEntry> entries) {}
 
@@ -123,7 +128,11 @@ public final class ParallelTreeLister<T> {
     List<Directory<T>> subdirectories = new ArrayList<>();
     List<Inode> files = new ArrayList<>();
     List<Long> elsewhere = new ArrayList<>();
-    for (DirectoryEntry entry : reply.getEntriesList()) {
+    List<DirectoryEntry> entries =
+        reply.getEntriesList().stream()
+            .filter(entry -> visitor.includes(asked.page.directory().id, entry.getName()))
+            .toList();
+    for (DirectoryEntry entry : entries) {
       Dentry dentry = entry.getDentry();
       if (dentry.getType() == FileType.DIRECTORY) {
         subdirectories.add(
@@ -139,7 +148,7 @@ public final class ParallelTreeLister<T> {
     walker.listed(asked.page, DirectoryPager.resumeAfter(reply), subdirectories);
     files.addAll(reads.inodes(elsewhere));
     files.removeIf(file -> file.getNlink() > 1 && !linked.add(file.getId()));
-    visitor.listed(reply.getEntriesList());
+    visitor.listed(entries);
     visitor.files(handle, files);
     return reply.getEntriesCount();
   }

@@ -2,6 +2,7 @@ package io.curvefs.client.inspect;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportRecord;
@@ -55,6 +56,12 @@ public final class UsageScan implements ParallelTreeLister.TreeVisitor<ByteStrin
   @Override
   public ByteString directory(ByteString parent, ByteString name) {
     return parent.isEmpty() ? name : parent.concat(SLASH).concat(name);
+  }
+
+  /** Stops at every mount point, like du -x. */
+  @Override
+  public boolean includes(InodeId directory, ByteString name) {
+    return !caller.mountPoints().denies(directory, name, Access.ALL);
   }
 
   @Override

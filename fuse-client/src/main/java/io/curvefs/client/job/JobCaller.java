@@ -17,9 +17,15 @@ import org.jspecify.annotations.Nullable;
  *     whichever groups the process is in
  * @param capabilities the effective set, as a bit mask; see capabilities(7)
  * @param acls whether the mount enforces ACLs
+ * @param mountPoints where the process has other mounts
  */
 public record JobCaller(
-    int uid, int gid, @Nullable Set<Integer> groups, long capabilities, boolean acls)
+    int uid,
+    int gid,
+    @Nullable Set<Integer> groups,
+    long capabilities,
+    boolean acls,
+    MountPoints mountPoints)
     implements Acl.Principal {
   public static final JobCaller ROOT = new JobCaller(0, 0, Set.of(), -1, true);
 
@@ -45,6 +51,15 @@ public record JobCaller(
   private static final int GROUP_BITS = 070;
   private static final ByteString TRUSTED = ByteString.copyFromUtf8("trusted.");
 
+  public JobCaller(
+      int uid, int gid, @Nullable Set<Integer> groups, long capabilities, boolean acls) {
+    this(uid, gid, groups, capabilities, acls, MountPoints.NONE);
+  }
+
+  public JobCaller withMountPoints(MountPoints points) {
+    return new JobCaller(uid, gid, groups, capabilities, acls, points);
+  }
+
   @Override
   public boolean isInGroup(int group) {
     return group == gid || (groups != null && groups.contains(group));
@@ -52,7 +67,8 @@ public record JobCaller(
 
   /** Returns this caller with all access to its own inodes, which it could get with chmod(2). */
   public JobCaller withOwnerOverride() {
-    return new JobCaller(uid, gid, groups, capabilities | (1L << OWNER_OVERRIDE), acls);
+    return new JobCaller(
+        uid, gid, groups, capabilities | (1L << OWNER_OVERRIDE), acls, mountPoints);
   }
 
   private boolean has(int capability) {

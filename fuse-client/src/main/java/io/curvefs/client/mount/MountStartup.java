@@ -18,6 +18,7 @@ import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.OptionWarnings;
 import io.curvefs.client.state.MountState;
+import io.curvefs.client.tree.control.CallerMounts;
 import io.curvefs.client.tree.control.TreeJobs;
 import io.curvefs.client.vfs.KernelCacheTracker;
 import io.curvefs.client.vfs.Vfs;
@@ -91,7 +92,11 @@ public final class MountStartup {
 
   /** The file system that FUSE serves, with the components that answer its control requests. */
   private record VfsLayer(
-      Vfs vfs, InodeId root, MountWarmupController warmup, JobAccounting jobs) {}
+      Vfs vfs,
+      InodeId root,
+      MountWarmupController warmup,
+      JobAccounting jobs,
+      CallerMounts mounts) {}
 
   private MountStartup(
       MountSourceAddress spec,
@@ -179,6 +184,7 @@ public final class MountStartup {
             ? inherited.entry()
             : MountTable.at(mountPoint)
                 .orElseThrow(() -> new IOException(mountPoint + " was unmounted immediately"));
+    files.mounts().setDevice(entry.device());
     resources.add(ProcessMemory.startTrimming(data.path(), data.pool(), fuse::releaseBuffers));
     if (succession.isSupervisionBroken()) {
       warn(List.of(NO_RESTARTS));
@@ -283,6 +289,7 @@ public final class MountStartup {
     InodeId root = inherited == null ? MountSessions.root(namespace, options) : inherited.root();
     MountControlAuthorizer authorizer =
         MountControlAuthorizer.ofThisProcess(root, namespace::attributes);
+    CallerMounts mounts = new CallerMounts(namespace, root);
     MountWarmupController warmup =
         resources.add(
             new MountWarmupController(
@@ -290,6 +297,7 @@ public final class MountStartup {
                 path,
                 root,
                 authorizer,
+                mounts,
                 mountPoint,
                 options,
                 budget.transferBytes(),
@@ -330,9 +338,9 @@ public final class MountStartup {
     controlled.set(vfs);
     resources.add(vfs.reads()::closeUnopened);
     resources.add(vfs.locks());
-    resources.add(trees).serve(vfs, options.sourcePolicy());
+    resources.add(trees).serve(vfs, options.sourcePolicy(), mounts);
     vfs.setOpenListener(warmup);
-    return new VfsLayer(vfs, root, warmup, jobs);
+    return new VfsLayer(vfs, root, warmup, jobs, mounts);
   }
 
   private static void drop(DataPath path, Vfs vfs, boolean memoryOnly) throws IOException {

@@ -3,6 +3,7 @@ package io.curvefs.client.mount;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.MountInfoLine;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -223,40 +224,15 @@ public final class MountTable {
   }
 
   static List<MountEntry> entries(Path mountInfo) throws IOException {
-    return Stream.of(Files.readString(mountInfo, ISO_8859_1).split("\n"))
-        .filter(line -> !line.isEmpty()) // a process in a chroot may see no mount
-        .map(MountTable::parse)
+    return MountInfoLine.parseAll(Files.readString(mountInfo, ISO_8859_1)).stream()
+        .map(
+            line ->
+                new MountEntry(
+                    FileNameCodec.path(line.point()),
+                    line.type(),
+                    line.source(),
+                    line.device(),
+                    line.root()))
         .toList();
-  }
-
-  private static MountEntry parse(String line) {
-    String[] halves = line.split(" - ", 2);
-    String[] place = halves[0].split(" ");
-    String[] what = halves[1].split(" ");
-    return new MountEntry(
-        FileNameCodec.path(unescape(place[4])),
-        what[0],
-        unescape(what[1]),
-        place[2],
-        unescape(place[3]));
-  }
-
-  /**
-   * Decodes the three-digit octal escapes for spaces, tabs, newlines and backslashes.
-   *
-   * @param text a string with one character per byte, since names may contain arbitrary bytes
-   */
-  private static String unescape(String text) {
-    StringBuilder plain = new StringBuilder();
-    for (int i = 0; i < text.length(); i++) {
-      char c = text.charAt(i);
-      if (c == '\\' && i + 3 < text.length()) {
-        plain.append((char) Integer.parseInt(text.substring(i + 1, i + 4), 8));
-        i += 3;
-      } else {
-        plain.append(c);
-      }
-    }
-    return FileNameCodec.of(plain.toString().getBytes(ISO_8859_1));
   }
 }

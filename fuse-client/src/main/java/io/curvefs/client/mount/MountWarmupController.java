@@ -12,7 +12,7 @@ import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.mount.options.MountOptions;
-import io.curvefs.client.text.ProcFiles;
+import io.curvefs.client.tree.control.CallerMounts;
 import io.curvefs.client.tree.control.CallerProcess;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.OpenListener;
@@ -53,9 +53,6 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   private static final int READ_BYTES = 1 << 20;
   private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(10);
 
-  /** The position of the device number in a line of mountinfo; see proc(5). */
-  private static final int DEVICE_FIELD = 2;
-
   private final NamespaceClient namespace;
   private final FileIoProvider data;
   private final @Nullable WarmupCacheAccess tiers;
@@ -64,6 +61,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   private final Path mountPoint;
   private final Path directory;
   private final MountControlAuthorizer authorizer;
+  private final CallerMounts mounts;
   private final boolean acls;
   private final long transferBytes;
   private final MeterRegistry registry;
@@ -88,6 +86,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
       DataPath path,
       InodeId root,
       MountControlAuthorizer authorizer,
+      CallerMounts mounts,
       Path mountPoint,
       MountOptions options,
       long transferBytes,
@@ -104,6 +103,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
             namespace.meta().fileSystem().getUuid(),
             mountPoint);
     this.authorizer = authorizer;
+    this.mounts = mounts;
     this.acls = options.acls();
     this.transferBytes = transferBytes;
     this.registry = registry;
@@ -225,7 +225,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
       throws IOException {
     if (name.equals(WarmupXattrs.OP)) {
       // The paths start at the mount's root, which a bind mount may hide from the caller.
-      if (!inode.equals(root) && !hasWholeMount(caller)) {
+      if (!inode.equals(root) && !mounts.hasWholeMount(CallerProcess.of(caller, false, acls))) {
         authorizer.require(caller);
       }
       open().curveFs.set(warmupCaller(caller, root), inode, value);
@@ -256,19 +256,10 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
         authorizer.isAdmin(caller),
         () -> authorizer.admits(caller),
         () -> authorizer.admits(caller, inode),
-        () -> CallerProcess.of(caller, caller.uid() == 0, acls).credentials());
-  }
-
-  /** Whether the caller's mount table has this mount, rather than only bind mounts of its parts. */
-  private boolean hasWholeMount(CallerCredentials caller) {
-    String point = " / " + mountPoint.toString().replace(" ", "\\040") + " ";
-    String table = ProcFiles.read(Path.of("/proc", Integer.toString(caller.thread()), "mountinfo"));
-    return ProcFiles.lines(ProcFiles.read(Path.of("/proc/self/mountinfo")))
-        .filter(line -> line.contains(point) && line.contains(" - fuse.curvefs "))
-        .reduce((below, above) -> above)
-        .map(line -> line.split(" ", -1)[DEVICE_FIELD])
-        .filter(device -> table.contains(" " + device + " / "))
-        .isPresent();
+        () -> {
+          CallerProcess process = CallerProcess.of(caller, caller.uid() == 0, acls);
+          return process.credentials().withMountPoints(mounts.of(process));
+        });
   }
 
   @Override

@@ -1,5 +1,6 @@
 package io.curvefs.client.mount;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.control.TreeJobs;
 import io.curvefs.error.ErrorCode;
@@ -38,6 +39,7 @@ public final class TreeJobHandle implements AutoCloseable {
 
   private final ControlChannel.Descriptor descriptor;
   private final ControlChannel channel;
+  private final Path directory;
   private final String id;
   private final boolean isReadOnly;
   private volatile boolean done;
@@ -51,8 +53,9 @@ public final class TreeJobHandle implements AutoCloseable {
     }
   }
 
-  private TreeJobHandle(ControlChannel directory, String id, boolean isReadOnly)
+  private TreeJobHandle(Path path, ControlChannel directory, String id, boolean isReadOnly)
       throws IOException {
+    this.directory = path;
     this.id = id;
     this.isReadOnly = isReadOnly;
     this.descriptor = directory.open();
@@ -83,7 +86,7 @@ public final class TreeJobHandle implements AutoCloseable {
     ControlChannel.Descriptor inode = named.openWithoutFollowing();
     try {
       TreeJobHandle job =
-          startIfSupported(new ControlChannel(inode.path(), named.failure()), request);
+          startIfSupported(path, new ControlChannel(inode.path(), named.failure()), request);
       if (job == null) {
         throw failure(path, Errno.EOPNOTSUPP);
       }
@@ -96,14 +99,38 @@ public final class TreeJobHandle implements AutoCloseable {
   /** Like {@link #start}, but returns null if the mount's version lacks this kind of job. */
   public static @Nullable TreeJobHandle startIfSupported(Path directory, TreeRequest request)
       throws IOException {
-    return startIfSupported(channel(directory), request);
+    return startIfSupported(
+        directory,
+        channel(directory),
+        TreeJobs.isReadOnly(request) ? request : withMountPoints(directory, request));
   }
 
-  private static @Nullable TreeJobHandle startIfSupported(ControlChannel inode, TreeRequest request)
+  /** Adds the mount points below the job's directory, in case the mount cannot see this process. */
+  private static TreeRequest withMountPoints(Path directory, TreeRequest request)
       throws IOException {
+    Path real;
+    try {
+      real = directory.toRealPath();
+    } catch (IOException e) {
+      return request; // starting the job reports the reason
+    }
+    TreeRequest.Builder listed = request.toBuilder();
+    for (Path point : MountTable.below(real)) {
+      listed.addMountPoints(ByteString.copyFrom(FileNameCodec.bytes(point)));
+    }
+    return listed.build();
+  }
+
+  /** The path on which the job was started. */
+  public Path directory() {
+    return directory;
+  }
+
+  private static @Nullable TreeJobHandle startIfSupported(
+      Path path, ControlChannel inode, TreeRequest request) throws IOException {
     String adminTicket = ticket(inode, TreeJobs.TREE_ADMIN_TICKET);
     String id = adminTicket != null ? adminTicket : UUID.randomUUID().toString();
-    TreeJobHandle job = new TreeJobHandle(inode, id, TreeJobs.isReadOnly(request));
+    TreeJobHandle job = new TreeJobHandle(path, inode, id, TreeJobs.isReadOnly(request));
     boolean started = false;
     try {
       byte[] bytes = request.toByteArray();

@@ -4,6 +4,8 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.MessageLite;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.namespace.UploadWaiter;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
@@ -16,8 +18,10 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.time.Duration;
 import java.util.Map;
+import java.util.Queue;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -59,6 +63,7 @@ public final class TreeJobContext {
   private final TreeJobInput input = new TreeJobInput(this);
   private final Map<String, LongAdder> counts = new ConcurrentHashMap<>();
   private final BlockingQueue<TreeProblem> unreported = new LinkedBlockingQueue<>(UNREPORTED_MAX);
+  private final Queue<TreeProblem> notices = new ConcurrentLinkedQueue<>();
   private final AtomicReference<@Nullable TreeJobException> failure = new AtomicReference<>();
   private volatile boolean cancelled;
   private volatile boolean done;
@@ -212,6 +217,21 @@ public final class TreeJobContext {
     unreported.offer(shortened(new TreeJobException(path, code, detail).problem()));
   }
 
+  /**
+   * Tells the user of a mount point that the job leaves out, without making the command fail. The
+   * notices of a {@link #step} are dropped.
+   *
+   * @param path relative to the job's directory
+   */
+  public void notice(ByteString path, String detail) {
+    notices.add(shortened(new TreeJobException(path, ErrorCode.EXDEV, detail).problem()));
+  }
+
+  /** Gives notice of all mount points below the job's directory that deny an access. */
+  public void noticeMountPoints(Access needed) {
+    caller.mountPoints().below(directory, needed).forEach(path -> notice(path, MountPoints.REASON));
+  }
+
   /** Sends a report that must not be dropped. Blocks until the command has room for it. */
   public void report(TreeProblem problem) throws ErrorCodeException {
     try {
@@ -317,6 +337,12 @@ public final class TreeJobContext {
     boolean ended = done;
     TreeStatus.Builder status = progress();
     for (int bytes = 0; bytes < STATUS_BYTES; ) {
+      TreeProblem notice = notices.poll();
+      if (notice != null) {
+        status.addNotices(notice);
+        bytes += CodedOutputStream.computeMessageSize(TreeStatus.NOTICES_FIELD_NUMBER, notice);
+        continue;
+      }
       TreeProblem next = unreported.poll();
       if (next == null) {
         TreeJobException failed = failure.get();

@@ -94,6 +94,7 @@ final class BulkPathResolver {
     for (EntryWithAttributes child : page.entries()) {
       directory.end = child.name();
       if (child.attributes() != null
+          && !paths.isCovered(parent.id(), child.name())
           && directory.children.put(child.name(), child.attributes()) == null) {
         names++;
       }

@@ -1,10 +1,10 @@
 package io.curvefs.client.warmup;
 
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.error.ErrorCodeException;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
-import java.util.function.Supplier;
 
 /**
  * The sender of a warmup request, and the jobs that it may see. Valid only during the request.
@@ -18,15 +18,21 @@ public record WarmupCaller(
     boolean isAdmin,
     BooleanSupplier managesCache,
     BooleanSupplier writesDirectory,
-    Supplier<JobCaller> credentials) {
+    CredentialsReader credentials) {
   /** The title of a job whose details the caller may not see. */
   static final String HIDDEN_TITLE = "(a job of another user)";
+
+  /** Reads the caller's credentials and mount points. */
+  @FunctionalInterface
+  public interface CredentialsReader {
+    JobCaller get() throws ErrorCodeException;
+  }
 
   /**
    * If the caller's groups are unknown, so are the files that it may read. Write permission on the
    * directory then suffices; it reveals no names, because directories are still checked.
    */
-  WarmupOwner asOwner() {
+  WarmupOwner asOwner() throws ErrorCodeException {
     JobCaller user = credentials.get();
     boolean manages = managesCache.getAsBoolean();
     return WarmupOwner.of(

@@ -1,6 +1,9 @@
 package io.curvefs.client.warmup;
 
+import com.fasterxml.jackson.annotation.JsonInclude;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints;
+import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
@@ -10,6 +13,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param usesUnreadableFiles whether the user may use files without read permission
  * @param managesCache whether the user may pin; null for a job of release 0.5
+ * @param covered the entries that other mounts hid from the user; null if there were none
  */
 public record WarmupOwner(
     int uid,
@@ -18,10 +22,12 @@ public record WarmupOwner(
     long capabilities,
     boolean acls,
     boolean usesUnreadableFiles,
-    @Nullable Boolean managesCache) {
+    @Nullable Boolean managesCache,
+    @JsonInclude(JsonInclude.Include.NON_NULL) @Nullable List<MountPoints.Entry> covered) {
   static final WarmupOwner ROOT = of(JobCaller.ROOT, true, true);
 
   static WarmupOwner of(JobCaller user, boolean usesUnreadableFiles, boolean managesCache) {
+    List<MountPoints.Entry> covered = user.mountPoints().covered();
     return new WarmupOwner(
         user.uid(),
         user.gid(),
@@ -29,7 +35,8 @@ public record WarmupOwner(
         user.capabilities(),
         user.acls(),
         usesUnreadableFiles,
-        managesCache);
+        managesCache,
+        covered.isEmpty() ? null : covered);
   }
 
   boolean mayPin() {
@@ -37,6 +44,12 @@ public record WarmupOwner(
   }
 
   JobCaller credentials() {
-    return new JobCaller(uid, gid, groups, capabilities, acls);
+    return new JobCaller(
+        uid,
+        gid,
+        groups,
+        capabilities,
+        acls,
+        covered == null ? MountPoints.NONE : MountPoints.covering(covered));
   }
 }

@@ -2,6 +2,8 @@ package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
@@ -78,6 +80,11 @@ final class WarmupPathResolver {
         : usesUnreadableFiles || !inode.isRegular() || user.may(inode, JobCaller.READ);
   }
 
+  /** Whether another mount hides an entry from the user. */
+  boolean isCovered(InodeId directory, ByteString name) {
+    return user.mountPoints().denies(directory, name, Access.READ);
+  }
+
   /** Checks that the user may look up names in an inode. */
   void requireSearchable(Attributes directory) throws ErrorCodeException {
     if (!directory.isDirectory()) {
@@ -116,6 +123,9 @@ final class WarmupPathResolver {
         }
         ancestors.pop();
         continue;
+      }
+      if (isCovered(directory.id(), name)) {
+        throw new UnresolvablePathException(MountPoints.REASON);
       }
       Attributes child = tree.child(directory.id(), name);
       if (child.type() != FileType.SYMLINK) {

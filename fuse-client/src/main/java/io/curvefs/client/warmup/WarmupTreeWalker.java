@@ -1,6 +1,7 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.MountPoints;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.PagedTreeWalker;
 import io.curvefs.client.meta.bulk.PagedTreeWalker.Cursor;
@@ -125,7 +126,9 @@ final class WarmupTreeWalker {
     for (EntryWithAttributes child : page.entries()) {
       Attributes attributes = child.attributes();
       ByteString path = WarmupPathResolver.join(directory.path, child.name());
-      if (attributes == null) {
+      if (paths.isCovered(directory.id, child.name())) {
+        visitor.skipped(path, MountPoints.REASON);
+      } else if (attributes == null) {
         visitor.skipped(path, WarmupFailureReasons.VANISHED);
       } else if (attributes.isDirectory()) {
         if (isWalked(path, child.name(), attributes.id()) && isPermitted(path, attributes)) {

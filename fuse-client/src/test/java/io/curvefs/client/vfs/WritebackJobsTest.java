@@ -2,15 +2,14 @@ package io.curvefs.client.vfs;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.writeback.UploadsJob;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
-import io.curvefs.proto.CoveredPaths;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.PendingFile;
 import io.curvefs.proto.TreeProblem;
@@ -34,16 +33,10 @@ class WritebackJobsTest extends WritebackFixture {
   private static final byte[] DATA = random(1, 300_000);
 
   private static TreeJobContext context(int uid, InodeId start, String... covered) {
-    TreeJobContext job = new TreeJobContext(new JobCaller(uid, uid, Set.of(), 0, true), start, 1);
-    if (covered.length > 0) {
-      job.offerInput(
-          CoveredPaths.newBuilder()
-              .addAllPaths(Stream.of(covered).map(WritebackFixture::name).toList())
-              .build()
-              .toByteString());
-    }
-    job.offerInput(ByteString.EMPTY);
-    return job;
+    MountPoints points =
+        MountPoints.covering(
+            Stream.of(covered).map(name -> new MountPoints.Entry(start.value(), name)).toList());
+    return new TreeJobContext(new JobCaller(uid, uid, Set.of(), 0, true, points), start, 1);
   }
 
   private static List<WritebackResult> results(TreeJobContext job) throws IOException {

@@ -20,9 +20,7 @@ class WarmupHoldLimiterTest extends JobsInMemory {
   private WarmupJobScheduler jobs;
 
   private static WarmupOwner user(int uid) {
-    return new WarmupCaller(
-            uid, false, () -> false, () -> false, () -> new JobCaller(uid, uid, Set.of(), 0, true))
-        .asOwner();
+    return WarmupOwner.of(new JobCaller(uid, uid, Set.of(), 0, true), false, false);
   }
 
   @BeforeEach

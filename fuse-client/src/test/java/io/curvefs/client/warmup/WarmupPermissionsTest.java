@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints;
 import io.curvefs.client.warmup.WarmupControlHandler.Scope;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
@@ -75,6 +76,24 @@ class WarmupPermissionsTest extends JobsInMemory {
       assertThat(skipped(job.id())).isEmpty();
     }
     assertThat(runAs(MANAGER, add(), "/").bytesTotal()).isEqualTo(100_000);
+  }
+
+  @Test
+  void a_resumed_job_stays_out_of_the_directories_that_mounts_covered() throws IOException {
+    MountPoints covered =
+        MountPoints.covering(List.of(new MountPoints.Entry(tree.root().id().value(), "private")));
+    WarmupJobStatus waiting =
+        new WarmupJobStatus(
+            1, add(), WarmupJobState.WAITING, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, "", List.of());
+    Path saved = directory.resolve("covered");
+    try (WarmupJobStore store = WarmupJobStore.open(saved)) {
+      Files.writeString(store.part(1, WarmupJobStore.JobFileKind.LIST), "/\0/private/secret\0");
+      store.save(
+          new SavedWarmupJob(
+              waiting, 0, WarmupOwner.of(JobCaller.ROOT.withMountPoints(covered), true, true)));
+    }
+
+    assertThat(end(open(saved), 1).bytesTotal()).isEqualTo(111_100);
   }
 
   @Test

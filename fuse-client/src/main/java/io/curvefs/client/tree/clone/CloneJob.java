@@ -17,7 +17,6 @@ import io.curvefs.proto.InodeContents;
 import io.curvefs.proto.SetXattr;
 import java.io.IOException;
 import java.util.List;
-import java.util.Set;
 
 /**
  * Clones a file or a tree. Unreadable or concurrently deleted entries are skipped; any other
@@ -29,7 +28,7 @@ public final class CloneJob implements TreeJob {
   private final NamespaceClient namespace;
   private final InodeId source;
   private final ByteString name;
-  private final Set<ByteString> mountPoints;
+
   private final boolean isRestore;
 
   public CloneJob(TreeServices mount, InodeId source, CloneTree request) {
@@ -41,7 +40,7 @@ public final class CloneJob implements TreeJob {
     this.namespace = mount.namespace();
     this.source = source;
     this.name = request.getName();
-    this.mountPoints = Set.copyOf(request.getMountPointsList());
+
     this.isRestore = isRestore;
   }
 
@@ -63,6 +62,10 @@ public final class CloneJob implements TreeJob {
     Attributes parent = namespace.freshAttributes(job.directory());
     if (!job.caller().may(parent, JobCaller.WRITE | JobCaller.SEARCH)) {
       throw new ErrorCodeException(ErrorCode.EACCES);
+    }
+    if (job.caller().mountPoints().isAtOrBelow(job.directory(), name)) {
+      throw new ErrorCodeException(
+          ErrorCode.EEXIST); // invalidating the name would detach the mounts
     }
     CloneMode mode = new LiveCloneMode(mount, job, job.caller().groupIn(parent), isRestore);
     job.count(CloneCounts.FOUND, 1);
@@ -103,7 +106,7 @@ public final class CloneJob implements TreeJob {
       copy = new CloneDirectory(incompleteClone(job, marker), ByteString.EMPTY, true);
     }
     mount.invalidateKernelEntry(job.directory(), name);
-    new TreeClone(mode, job, copy.id(), mountPoints).fill(top, copy, 0);
+    new TreeClone(mode, job, copy.id()).fill(top, copy, 0);
     namespace.removeXattr(copy.id(), CloneTemplate.MARKER);
     mount.invalidateKernelAttributes(copy.id());
   }

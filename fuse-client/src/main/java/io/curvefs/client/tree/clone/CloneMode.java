@@ -6,6 +6,7 @@ import io.curvefs.client.meta.bulk.TreeReader;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeContents;
 import java.io.IOException;
@@ -45,6 +46,9 @@ public interface CloneMode {
 
   /** Whether a subdirectory is left out without a report. */
   boolean omits(ByteString name, Inode directory) throws ErrorCodeException;
+
+  /** Receives an entry that is left out because another mount covers it. */
+  void covered(ByteString path, Dentry entry) throws ErrorCodeException;
 
   /** Creates an empty directory that only the caller can enter. */
   InodeId makeDirectory(InodeId parent, ByteString name, Inode original) throws ErrorCodeException;

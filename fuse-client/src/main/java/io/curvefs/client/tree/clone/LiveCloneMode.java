@@ -1,6 +1,7 @@
 package io.curvefs.client.tree.clone;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.MountPoints;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.bulk.ImportedDataReader;
 import io.curvefs.client.meta.bulk.InlineBlockDrain;
@@ -10,6 +11,7 @@ import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.Dentry;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeContents;
@@ -83,6 +85,11 @@ public record LiveCloneMode(
   @Override
   public boolean omits(ByteString name, Inode directory) throws ErrorCodeException {
     return mount.listingFilter().hides(name, new InodeId(directory.getId()));
+  }
+
+  @Override
+  public void covered(ByteString path, Dentry entry) {
+    job.skip(path, ErrorCode.EXDEV, MountPoints.REASON);
   }
 
   @Override

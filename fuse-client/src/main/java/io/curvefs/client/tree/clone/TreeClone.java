@@ -2,6 +2,7 @@ package io.curvefs.client.tree.clone;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.bulk.DirectoryPager;
@@ -23,7 +24,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -37,20 +37,18 @@ public final class TreeClone {
   private final CloneMode mode;
   private final TreeJobContext job;
   private final InodeId top;
-  private final Set<ByteString> mountPoints;
+
   private final HardLinkTable hardLinks = new HardLinkTable();
 
   /**
    * Prepares the walk.
    *
    * @param top the top directory of the copy
-   * @param mountPoints paths in the source that are skipped
    */
-  public TreeClone(CloneMode mode, TreeJobContext job, InodeId top, Set<ByteString> mountPoints) {
+  public TreeClone(CloneMode mode, TreeJobContext job, InodeId top) {
     this.mode = mode;
     this.job = job;
     this.top = top;
-    this.mountPoints = mountPoints;
   }
 
   /** Clones a directory's entries, and then its attributes. */
@@ -93,10 +91,10 @@ public final class TreeClone {
       ByteString after = pager.position();
       ReadReply page = pager.next();
       if (after.isEmpty() && !pager.hasNext() && depth > 0) {
-        clonePage(page.getEntriesList(), after, copy, attributes, depth);
+        clonePage(original, page.getEntriesList(), after, copy, attributes, depth);
         return true;
       }
-      pages.run(() -> clonePage(page.getEntriesList(), after, copy, null, depth));
+      pages.run(() -> clonePage(original, page.getEntriesList(), after, copy, null, depth));
     }
     pages.join();
     return false;
@@ -126,6 +124,7 @@ public final class TreeClone {
    * @param attributes if not null, the directory gets these attributes afterwards
    */
   public void clonePage(
+      InodeId original,
       List<DirectoryEntry> entries,
       ByteString after,
       CloneDirectory copy,
@@ -140,11 +139,8 @@ public final class TreeClone {
         InodeId child = new InodeId(entry.getDentry().getChild());
         if (child.equals(top)) { // through a bind mount or a concurrent rename
           throw new ErrorCodeException(ErrorCode.EINVAL, "the destination is inside the source");
-        } else if (!mountPoints.isEmpty() && mountPoints.contains(copy.pathOf(entry.getName()))) {
-          job.skip(
-              copy.pathOf(entry.getName()),
-              ErrorCode.EXDEV,
-              "another file system is mounted there");
+        } else if (job.caller().mountPoints().denies(original, entry.getName(), Access.READ)) {
+          mode.covered(copy.pathOf(entry.getName()), entry.getDentry());
         } else if (entry.getDentry().getType() == FileType.DIRECTORY) {
           directories.put(child, entry.getName());
         } else {

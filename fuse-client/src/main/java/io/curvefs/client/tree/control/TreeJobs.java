@@ -146,7 +146,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("tree-clock", true));
   private volatile @Nullable ServedMount served;
 
-  private record ServedMount(Vfs vfs, SourcePolicy sources) {
+  private record ServedMount(Vfs vfs, SourcePolicy sources, CallerMounts mounts) {
     NamespaceClient namespace() {
       return vfs.trees().namespace();
     }
@@ -223,9 +223,14 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     return name.startsWith(TREE_PREFIX) || (!sets && name.equals(TREE_ADMIN_TICKET));
   }
 
+  /** Serves a VFS that the kernel has not mounted. */
   public void serve(Vfs vfs, SourcePolicy sources) {
+    serve(vfs, sources, new CallerMounts(vfs.trees().namespace(), InodeId.ROOT));
+  }
+
+  public void serve(Vfs vfs, SourcePolicy sources, CallerMounts mounts) {
     timer.scheduleWithFixedDelay(clock::recordProgress, 0, 1, TimeUnit.SECONDS);
-    served = new ServedMount(vfs, sources);
+    served = new ServedMount(vfs, sources, mounts);
     vfs.state().register(this);
   }
 
@@ -423,7 +428,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     return reply.build();
   }
 
-  /** Never blocks, because the kernel holds the inode's lock during the call. */
+  /** Never waits for a job, because the kernel holds the inode's lock during the call. */
   @Override
   public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
       throws ErrorCodeException {
@@ -513,14 +518,26 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     if (isAdmin && tickets.asMap().remove(id) == null) {
       throw new ErrorCodeException(ErrorCode.EBADF); // an earlier worker may have issued it
     }
-    TreeJob work =
+    CallerProcess process = CallerProcess.of(caller, isAdmin, acls);
+    InodeId source = tickets.getIfPresent(request.getClone().getSource());
+    TreeJob created =
         mount.namespace().meta().supportsBatches()
             ? create(request, mount.vfs, mount.sources)
             : TreeJobs::reject;
+    try {
+      process =
+          process.with(
+              process.isVisible()
+                  ? mount.mounts.of(process)
+                  : mount.mounts.listedIn(request, directory, source));
+    } catch (ErrorCodeException e) {
+      created = job -> job.fail(e); // an errno alone would not tell the user what to do
+    }
+    TreeJob work = created;
     Deleter deleter = isReadOnly(request) ? Deleter.getDefaultInstance() : caller.asDeleter();
     RunningJob job =
         new RunningJob(
-            CallerProcess.of(caller, isAdmin, acls),
+            process,
             directory,
             request,
             context -> DeleterScope.run(deleter, () -> work.run(context)));

@@ -4,6 +4,8 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.InodeBitmap;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TaskGroup;
@@ -128,12 +130,23 @@ public final class CopyContext {
     vfs.trees().invalidateKernelAttributes(existing.id());
   }
 
-  /** Looks up a name without following a symbolic link. Returns null if it does not exist. */
+  /**
+   * Looks up a name without following a symbolic link. Returns null if it does not exist.
+   *
+   * @throws ErrorCodeException EBUSY for a mount point, unless it is a writable bind mount of the
+   *     directory itself
+   */
   public @Nullable Attributes find(CopyDirectory parent, ByteString name)
       throws ErrorCodeException {
     requireAccess(parent, JobCaller.SEARCH);
     try {
-      return vfs.attributes().get(namespace.child(parent.id, name));
+      Attributes found = vfs.attributes().get(namespace.child(parent.id, name));
+      if (caller
+          .mountPoints()
+          .denies(parent.id, name, found.isDirectory() ? Access.WRITE : Access.ALL)) {
+        throw new ErrorCodeException(ErrorCode.EBUSY, MountPoints.REASON);
+      }
+      return found;
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;

@@ -20,7 +20,19 @@ public record SnapshotDiffJob(TreeServices mount, InodeId snapshot) implements T
   @Override
   public void run(TreeJobContext job) throws IOException {
     PublishedSnapshot older = PublishedSnapshot.of(mount.namespace(), snapshot);
-    TreeDiff diff = new TreeDiff(mount, job, pair -> report(job, pair));
+    TreeDiff.Visitor visitor =
+        new TreeDiff.Visitor() {
+          @Override
+          public void visit(PathPair pair) throws IOException {
+            report(job, pair);
+          }
+
+          @Override
+          public void covered(PathPair pair, String reason) {
+            job.notice(pair.path(), reason);
+          }
+        };
+    TreeDiff diff = new TreeDiff(mount, job, visitor);
     TaskGroup.Task compare = () -> older.read(() -> diff.run(snapshot, job.directory()));
     if (mount.namespace().attributes(job.directory()).isInSnapshot()) {
       PublishedSnapshot.of(mount.namespace(), job.directory()).read(compare);

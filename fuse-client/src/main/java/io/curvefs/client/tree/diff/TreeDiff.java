@@ -2,6 +2,8 @@ package io.curvefs.client.tree.diff;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchClient;
@@ -19,6 +21,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeContents;
 import io.curvefs.proto.PathChange;
+import io.curvefs.proto.SnapshotInfo;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -47,6 +50,9 @@ public final class TreeDiff {
   private final TreeJobContext job;
   private final InodeComparison comparison;
   private final Visitor visitor;
+
+  /** What either tree lacks because it is a snapshot, and another mount covered the entry. */
+  private SnapshotInfo omitted = SnapshotInfo.getDefaultInstance();
 
   /**
    * One path in both trees.
@@ -81,6 +87,12 @@ public final class TreeDiff {
 
     /** Receives a live entry that snapshots leave out. */
     default void excluded(PathPair pair) throws IOException {}
+
+    /**
+     * Receives an entry that is not compared, because another mount covers it or covered it when a
+     * snapshot was taken.
+     */
+    default void covered(PathPair pair, String reason) throws IOException {}
 
     /** Whether to leave out the names that only the snapshot has. */
     default boolean ignoresRemoved() {
@@ -117,8 +129,13 @@ public final class TreeDiff {
     if (!top.isDirectoryInBoth()) {
       throw new ErrorCodeException(ErrorCode.ENOTDIR);
     }
+    omitted = infoOf(top.saved).toBuilder().mergeFrom(infoOf(top.current)).build();
     visitor.visit(top);
     compareEntries(top, 0);
+  }
+
+  private static SnapshotInfo infoOf(@Nullable InodeContents top) {
+    return SnapshotLayout.infoOf(Objects.requireNonNull(top).getInode());
   }
 
   private void compareEntries(PathPair directory, int depth) throws IOException {
@@ -166,6 +183,18 @@ public final class TreeDiff {
         directory.current != null && !directory.current.getInode().getExtras().hasSnapshot();
     TaskGroup subdirectories = job.newGroup();
     for (ListedName listed : page) {
+      String reason = whyCovered(directory, listed);
+      if (reason != null) {
+        visitor.covered(
+            new PathPair(
+                directory,
+                listed.name,
+                inodes.get(listed.saved),
+                inodes.get(listed.current),
+                PathChange.Kind.UNCHANGED),
+            reason);
+        continue;
+      }
       PathPair pair =
           pair(directory, listed.name, inodes.get(listed.saved), inodes.get(listed.current));
       if (isLive && pair.current != null && isExcluded(directory, pair, pair.current)) {
@@ -179,6 +208,25 @@ public final class TreeDiff {
     }
     job.count(SnapshotDiffJob.COMPARED, page.size());
     subdirectories.join();
+  }
+
+  private @Nullable String whyCovered(PathPair directory, ListedName listed) {
+    if (covers(directory.current, listed.name) || covers(directory.saved, listed.name)) {
+      return MountPoints.REASON;
+    }
+    boolean isOmitted =
+        omitted.getOmittedCount() > 0
+            && (omitted.getOmittedList().contains(directory.pathOf(listed.name))
+                || (listed.current != null
+                    && omitted.getOmittedDirectoriesList().contains(listed.current.value())));
+    return isOmitted ? SnapshotLayout.OMITTED : null;
+  }
+
+  private boolean covers(@Nullable InodeContents directory, ByteString name) {
+    return directory != null
+        && job.caller()
+            .mountPoints()
+            .denies(new InodeId(directory.getInode().getId()), name, Access.READ);
   }
 
   /** A snapshot directory is compared only if the snapshot has contents under its name. */

@@ -2,6 +2,8 @@ package io.curvefs.client.tree.importing;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.bulk.BatchWriter;
@@ -210,6 +212,13 @@ final class ImportBatch {
         existing != null
             ? existing.getType() == FileType.DIRECTORY
             : context.request.getDryRun() && directories.wouldCreate(file);
+    if (directory != null
+        && job.caller()
+            .mountPoints()
+            .denies(directory.id, name, isDirectory ? Access.WRITE : Access.ALL)) {
+      context.skip(file, MountPoints.REASON);
+      return;
+    }
     if ((existing == null || isDirectory)
         && postponer != null
         && postponer.postpone(entry, isDirectory)) {

@@ -3,6 +3,8 @@ package io.curvefs.client.tree.importing;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.bulk.DirectoryPager;
@@ -66,7 +68,10 @@ final class ImportSweep {
       Attributes directory = Attributes.of(page.getInodes(0));
       List<DirectoryEntry> unlisted = new ArrayList<>();
       for (DirectoryEntry entry : page.getEntriesList()) {
-        if (entry.getDentry().getType() == FileType.DIRECTORY) {
+        boolean isDirectory = entry.getDentry().getType() == FileType.DIRECTORY;
+        if (isDenied(id, entry, isDirectory ? Access.WRITE : Access.ALL)) {
+          context.keep(prefix + entry.getName().toStringUtf8(), MountPoints.REASON);
+        } else if (isDirectory) {
           workers.run(() -> removed.addAndGet(sweepChild(directory, prefix, entry) ? 1 : 0));
         } else if (!context.listed.contains(entry.getDentry().getChild())) {
           unlisted.add(entry);
@@ -99,15 +104,15 @@ final class ImportSweep {
     List<NamedInode> gone = new ArrayList<>();
     for (NamedInode file : context.namespace.remover().withInodes(unlisted)) {
       String path = prefix + file.name().toStringUtf8();
-      if (context.isImportOf(file.inode(), path) && filter.accepts(path) && !isMountPoint(path)) {
+      if (context.isImportOf(file.inode(), path) && filter.accepts(path)) {
         gone.add(file);
       }
     }
     return context.remove(directory, prefix, gone);
   }
 
-  private boolean isMountPoint(String path) {
-    return context.request.getMountPointsList().contains(ByteString.copyFromUtf8(path));
+  private boolean isDenied(InodeId directory, DirectoryEntry entry, Access needed) {
+    return context.job.caller().mountPoints().denies(directory, entry.getName(), needed);
   }
 
   /** Returns whether the subdirectory was removed. */
@@ -117,8 +122,8 @@ final class ImportSweep {
     InodeId id = new InodeId(entry.getDentry().getChild());
     if (!entry.getName().isValidUtf8()
         || path.length() > CopyRules.PATH_BYTES_MAX
-        || isMountPoint(path)
         || !sweep(id, path + "/")
+        || isDenied(parent.id(), entry, Access.ALL)
         || context.listed.contains(id.value())) {
       return false;
     }

@@ -4,6 +4,7 @@ import io.curvefs.client.inspect.MetadataConnection;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.inspect.UsageScan;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
@@ -14,6 +15,7 @@ public record SummaryJob(MetaClient meta) implements TreeJob {
   @Override
   public void run(TreeJobContext job) throws IOException {
     UncachedInodeReader reads = new UncachedInodeReader(MetadataConnection.of(meta));
+    job.noticeMountPoints(Access.ALL);
     new UsageScan(reads, job.caller(), job::sendResult)
         .run(reads.inode(job.directory()), TaskProgressListener.NONE);
   }

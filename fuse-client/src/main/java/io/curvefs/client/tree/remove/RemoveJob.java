@@ -3,6 +3,7 @@ package io.curvefs.client.tree.remove;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.bulk.BatchRemover;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.bulk.DirectoryPager;
@@ -48,6 +49,7 @@ public final class RemoveJob implements TreeJob {
   /** The length of the regular files that had one link. */
   public static final String BYTES = "bytes";
 
+  private static final String MOUNT_POINT = "is a mount point: unmount it first";
   private static final int PAGE = 1024;
   private static final ByteString SLASH = ByteString.copyFromUtf8("/");
 
@@ -87,15 +89,14 @@ public final class RemoveJob implements TreeJob {
   @Override
   public void run(TreeJobContext job) throws IOException {
     ByteString name = request.getName();
-    Directory parent =
-        new Directory(null, ByteString.EMPTY, job.directory(), request.getMountPointsList());
+    Directory parent = new Directory(null, ByteString.EMPTY, job.directory());
     parent.inode = existing(job.directory());
     if (!job.caller().may(parent.inode, JobCaller.SEARCH)) {
       throw new ErrorCodeException(ErrorCode.EACCES);
     }
     NamedInode top = new NamedInode(name, existing(namespace.fetchChild(job.directory(), name)));
-    if (parent.isMountPoint(name)) {
-      throw new ErrorCodeException(ErrorCode.EBUSY);
+    if (parent.isMountPoint(job, name)) {
+      throw new ErrorCodeException(ErrorCode.EBUSY, MOUNT_POINT);
     }
     if (!top.isDirectory()) {
       remove(job, parent, List.of(top));
@@ -123,9 +124,6 @@ public final class RemoveJob implements TreeJob {
     final ByteString name;
     final InodeId id;
 
-    /** The paths of the mount points below, relative to this directory. */
-    final List<ByteString> mountPoints;
-
     /** The pages and subdirectories that are not finished. */
     final AtomicInteger pending = new AtomicInteger(1);
 
@@ -143,28 +141,18 @@ public final class RemoveJob implements TreeJob {
     @GuardedBy("this")
     private List<NamedInode> emptied = new ArrayList<>();
 
-    Directory(
-        @Nullable Directory parent, ByteString name, InodeId id, List<ByteString> mountPoints) {
+    Directory(@Nullable Directory parent, ByteString name, InodeId id) {
       this.parent = parent;
       this.name = name;
       this.id = id;
-      this.mountPoints = mountPoints;
     }
 
-    boolean isMountPoint(ByteString entry) {
-      return mountPoints.contains(entry);
+    boolean isMountPoint(TreeJobContext job, ByteString entry) {
+      return job.caller().mountPoints().denies(id, entry, Access.ALL);
     }
 
     Directory subdirectory(ByteString entry, InodeId child) {
-      ByteString prefix = entry.concat(SLASH);
-      return new Directory(
-          this,
-          entry,
-          child,
-          mountPoints.stream()
-              .filter(path -> path.startsWith(prefix))
-              .map(path -> path.substring(prefix.size()))
-              .toList());
+      return new Directory(this, entry, child);
     }
 
     /** Queues an emptied subdirectory for removal and returns the length of the queue. */
@@ -250,13 +238,8 @@ public final class RemoveJob implements TreeJob {
       List<DirectoryEntry> files = new ArrayList<>();
       List<Directory> subdirectories = new ArrayList<>();
       for (DirectoryEntry entry : reply.getEntriesList()) {
-        if (directory.isMountPoint(entry.getName())) {
-          keep(
-              job,
-              directory,
-              entry.getName(),
-              ErrorCode.EBUSY,
-              "is a mount point: unmount it first");
+        if (directory.isMountPoint(job, entry.getName())) {
+          keep(job, directory, entry.getName(), ErrorCode.EBUSY, MOUNT_POINT);
         } else if (entry.getDentry().getType() == FileType.DIRECTORY) {
           subdirectories.add(
               directory.subdirectory(entry.getName(), new InodeId(entry.getDentry().getChild())));

@@ -22,5 +22,8 @@ public final class RestoreCounts {
   /** Prefixes the counters of the removal of temporary directories. */
   public static final String CLEANUP = "cleanup.";
 
+  /** The mount points at or below which a rollback could not restore the snapshot. */
+  public static final String MOUNT_POINTS = "mount_points";
+
   private RestoreCounts() {}
 }

@@ -1,6 +1,7 @@
 package io.curvefs.client.tree.restore;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.usage.QuotaClient;
@@ -47,13 +48,14 @@ public record RollbackJob(TreeServices mount, InodeId snapshot, RollBackTree req
           ErrorCode.EINVAL, "the snapshot belongs to another tree: restore it to a new directory");
     }
     snapshots.stage(request.getSaveAs()).close(); // checks that the caller may write there
+    SnapshotLayout.requireNoMount(job.caller(), job.directory(), name, Access.WRITE);
     InodeId tree = name.isEmpty() ? job.directory() : namespace.fetchChild(job.directory(), name);
     RestoreStaging.removeAbandoned(mount, job, snapshots.id());
 
-    RollbackPlan plan =
-        new RollbackPlan(job.caller(), request.getMountPointsList(), PLAN_BYTES_MAX);
+    RollbackPlan plan = new RollbackPlan(job.caller(), PLAN_BYTES_MAX);
     source.read(
         () -> job.step("", tree).run(step -> new TreeDiff(mount, step, plan).run(snapshot, tree)));
+    plan.reportSkipped(job, name);
     List<DirectoryChanges> directories = plan.directories();
     if (directories.isEmpty()) {
       return;

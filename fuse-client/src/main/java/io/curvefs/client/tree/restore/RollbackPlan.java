@@ -4,8 +4,11 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.meta.usage.QuotaClient;
+import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
 import io.curvefs.client.tree.clone.CloneTemplate;
 import io.curvefs.client.tree.diff.TreeDiff;
@@ -29,6 +32,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -43,7 +47,11 @@ final class RollbackPlan implements TreeDiff.Visitor {
   private static final Duration QUOTA_TIMEOUT = Duration.ofSeconds(30);
 
   private final JobCaller caller;
-  private final Set<ByteString> mountPoints;
+
+  /** By path. */
+  @GuardedBy("this")
+  private final Map<ByteString, SkippedMount> skipped =
+      new TreeMap<>(ByteString.unsignedLexicographicalComparator());
 
   @GuardedBy("this")
   private final Map<Long, DirectoryChanges> directories = new HashMap<>();
@@ -82,6 +90,13 @@ final class RollbackPlan implements TreeDiff.Visitor {
     }
   }
 
+  /**
+   * A present or former mount point that the rollback leaves alone.
+   *
+   * @param isIncomplete whether the tree may therefore differ from what the snapshot has
+   */
+  private record SkippedMount(String reason, boolean isIncomplete) {}
+
   /** The names of a file in the snapshot. They stay only if all lead to one unchanged live file. */
   private static final class LinkedNames {
     final List<PathPair> undecided = new ArrayList<>();
@@ -96,9 +111,9 @@ final class RollbackPlan implements TreeDiff.Visitor {
     double inodes;
   }
 
-  RollbackPlan(JobCaller caller, List<ByteString> mountPoints, long memoryBytesMax) {
+  RollbackPlan(JobCaller caller, long memoryBytesMax) {
     this.caller = caller.withOwnerOverride();
-    this.mountPoints = Set.copyOf(mountPoints);
+
     this.memoryLeft = memoryBytesMax;
   }
 
@@ -113,7 +128,7 @@ final class RollbackPlan implements TreeDiff.Visitor {
     InodeContents saved = pair.saved();
     boolean differs = pair.change() != PathChange.Kind.UNCHANGED;
     if (pair.isDirectoryInBoth()) {
-      if (differs) {
+      if (differs && !skipsMount(pair, Access.WRITE)) {
         if (!caller.owns(inode(pair.current()).getUid())) {
           throw new TreeJobException(
               pair.path(),
@@ -134,6 +149,59 @@ final class RollbackPlan implements TreeDiff.Visitor {
   public Inode alternative(Inode saved, Inode current) {
     InodeContents source = InodeContents.newBuilder().setInode(saved).build();
     return CloneTemplate.of(ByteString.EMPTY, source, caller, current.getGid()).entry().getInode();
+  }
+
+  @Override
+  public synchronized void covered(PathPair pair, String reason) throws TreeJobException {
+    boolean hasSavedContents =
+        pair.saved() != null
+            && (inode(pair.saved()).getEntries() > 0 || !TreeDiff.isDirectory(pair.saved()));
+    skip(pair, new SkippedMount(reason, hasSavedContents));
+  }
+
+  /** Whether a mount denies an access to an entry, or writes below it. Records that mount. */
+  @GuardedBy("this")
+  private boolean skipsMount(PathPair pair, Access needed) throws TreeJobException {
+    PathPair parent = pair.parent();
+    if (parent == null || caller.mountPoints().isEmpty()) {
+      return false;
+    }
+    if (parent.current() != null
+        && caller
+            .mountPoints()
+            .denies(new InodeId(inode(parent.current()).getId()), pair.name(), needed)) {
+      skip(pair, new SkippedMount(MountPoints.REASON, true));
+      return true;
+    }
+    return skipsMount(parent, Access.WRITE);
+  }
+
+  @GuardedBy("this")
+  private void skip(PathPair pair, SkippedMount mount) throws TreeJobException {
+    if (pair.current() != null && !Objects.requireNonNull(pair.parent()).isDirectoryInBoth()) {
+      throw new TreeJobException(
+          pair.path(),
+          ErrorCode.EBUSY,
+          mount.reason + ", and the rollback would remove its parent: move that out of the tree");
+    }
+    skipped.put(pair.path(), mount);
+  }
+
+  /**
+   * Reports the mount points that stay as they are.
+   *
+   * @param source the tree's name in the job's directory
+   */
+  synchronized void reportSkipped(TreeJobContext job, ByteString source) {
+    skipped.forEach(
+        (path, mount) -> {
+          if (mount.isIncomplete) {
+            job.count(RestoreCounts.MOUNT_POINTS, 1);
+            job.skip(path, ErrorCode.EXDEV, "not rolled back: " + mount.reason);
+          } else {
+            job.notice(SnapshotLayout.pathIn(source, path), mount.reason);
+          }
+        });
   }
 
   /** Nested snapshots stay, with their snapshot directory even if that is new. */
@@ -203,6 +271,9 @@ final class RollbackPlan implements TreeDiff.Visitor {
 
   @GuardedBy("this")
   private void change(PathPair pair) throws IOException {
+    if (skipsMount(pair, Access.ALL)) {
+      return;
+    }
     PathPair parent = Objects.requireNonNull(pair.parent());
     requirePermitted(pair, parent);
     PathPair kept = parent;
@@ -225,10 +296,7 @@ final class RollbackPlan implements TreeDiff.Visitor {
   }
 
   private void requirePermitted(PathPair pair, PathPair parent) throws TreeJobException {
-    if (!mountPoints.isEmpty() && mountPoints.contains(pair.path())) {
-      throw new TreeJobException(
-          pair.path(), ErrorCode.EBUSY, "is a mount point: unmount it first");
-    }
+
     int owner = pair.current() == null ? caller.uid() : inode(pair.current()).getUid();
     if (TreeDiff.isDirectory(parent.current())
         && !caller.mayUnlink(inode(parent.current()), owner)) {

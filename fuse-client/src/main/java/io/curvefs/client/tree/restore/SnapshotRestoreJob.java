@@ -9,6 +9,7 @@ import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.clone.CloneCounts;
 import io.curvefs.client.tree.clone.CloneJob;
 import io.curvefs.client.tree.snapshot.PublishedSnapshot;
+import io.curvefs.client.tree.snapshot.SnapshotLayout;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -39,6 +40,9 @@ public record SnapshotRestoreJob(TreeServices mount, InodeId snapshot, ByteStrin
       staging.requireIntact();
       job.checkCancelled();
       namespace.mutator().renameNoReplace(directory, name, parent, name);
+      SnapshotLayout.infoOf(source.top())
+          .getOmittedList()
+          .forEach(path -> job.notice(SnapshotLayout.pathIn(name, path), SnapshotLayout.OMITTED));
     } finally {
       mount.invalidateKernelEntry(parent, name);
     }

@@ -30,7 +30,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BiConsumer;
 
@@ -63,8 +62,7 @@ final class StagedRollback {
    */
   void prepare(TreeJobContext job, int defaultGroup) throws IOException {
     TreeClone clone =
-        new TreeClone(
-            new LiveCloneMode(mount, job, defaultGroup, true), job, job.directory(), Set.of());
+        new TreeClone(new LiveCloneMode(mount, job, defaultGroup, true), job, job.directory());
     TaskGroup tasks = job.newGroup();
     for (DirectoryChanges directory : directories) {
       tasks.run(() -> prepare(job, clone, directory));
@@ -99,7 +97,8 @@ final class StagedRollback {
               DirectoryEntry.newBuilder().setName(entry.name()).setDentry(entry.saved()).build());
         }
       }
-      pages.run(() -> clone.clonePage(page, ByteString.EMPTY, copy, null, 0));
+      InodeId saved = new InodeId(directory.saved().getInode().getId());
+      pages.run(() -> clone.clonePage(saved, page, ByteString.EMPTY, copy, null, 0));
     }
     pages.join();
   }

@@ -17,6 +17,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;
+import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.IndexedChunk;
@@ -27,6 +28,7 @@ import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ShareChunks;
+import io.curvefs.proto.SnapshotInfo;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.PendingWrites;
@@ -51,6 +53,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param snapshots the tree's own snapshot directory, which is left out
  * @param unflushed the errors of the flush before the view, for files anywhere in the mount
+ * @param info collects the omitted entries; guarded by its own monitor
  */
 record SnapshotCloneMode(
     TreeView source,
@@ -59,8 +62,11 @@ record SnapshotCloneMode(
     TreeJobContext job,
     InodeId snapshots,
     SnapshotLimits limits,
-    Map<InodeId, String> unflushed)
+    Map<InodeId, String> unflushed,
+    SnapshotInfo.Builder info)
     implements CloneMode {
+  /** The description of a snapshot is part of an inode, and of replies of at most 64 KiB. */
+  private static final int INFO_BYTES_MAX = 8 << 10;
 
   @Override
   public boolean isLive() {
@@ -116,6 +122,20 @@ record SnapshotCloneMode(
   public boolean omits(ByteString name, Inode directory) throws ErrorCodeException {
     return SnapshotLayout.isExcluded(name, directory, directory.getId() == snapshots.value())
         || SnapshotDirectoryRule.matches(source(), name, Attributes.of(directory));
+  }
+
+  @Override
+  public void covered(ByteString path, Dentry entry) throws ErrorCodeException {
+    synchronized (info) {
+      info.addOmitted(path);
+      if (entry.getType() == FileType.DIRECTORY) {
+        info.addOmittedDirectories(entry.getChild());
+      }
+      if (info.build().getSerializedSize() > INFO_BYTES_MAX) {
+        throw new ErrorCodeException(
+            ErrorCode.E2BIG, "the tree has too many mount points: unmount some of them");
+      }
+    }
   }
 
   @Override

@@ -2,6 +2,8 @@ package io.curvefs.client.tree.snapshot;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.TreeView;
@@ -26,7 +28,6 @@ import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -103,6 +104,7 @@ public final class SnapshotCreateJob implements TreeJob {
     if (!job.caller().may(namespace.freshAttributes(job.directory()), JobCaller.SEARCH)) {
       throw new ErrorCodeException(ErrorCode.EACCES);
     }
+    SnapshotLayout.requireNoMount(job.caller(), job.directory(), request.getSource(), Access.READ);
     Attributes tree = namespace.freshAttributes(resolve(job));
     if (!tree.isDirectory()) {
       throw new ErrorCodeException(
@@ -135,7 +137,13 @@ public final class SnapshotCreateJob implements TreeJob {
       TreeJobContext attempt = job.step("", snapshots.id());
       InodeId tree = resolve(job);
       try {
-        attempt.run(step -> snapshots.publish(staging, build(job, step, tree, staging)));
+        SnapshotInfo.Builder info = SnapshotInfo.newBuilder();
+        attempt.run(step -> snapshots.publish(staging, build(job, step, tree, staging, info)));
+        info.getOmittedList()
+            .forEach(
+                path ->
+                    job.notice(
+                        SnapshotLayout.pathIn(request.getSource(), path), MountPoints.REASON));
         return true;
       } catch (TreeJobException e) {
         discard(job, snapshots, staging);
@@ -151,7 +159,11 @@ public final class SnapshotCreateJob implements TreeJob {
 
   /** Clones a new view of the tree. On return, the copies' own references protect the objects. */
   private SnapshotInfo build(
-      TreeJobContext job, TreeJobContext step, InodeId tree, StagingName staging)
+      TreeJobContext job,
+      TreeJobContext step,
+      InodeId tree,
+      StagingName staging,
+      SnapshotInfo.Builder info)
       throws IOException {
     step.setWaiting("this mount is flushing its writes");
     Map<InodeId, String> unflushed = mount.drainAll();
@@ -172,23 +184,27 @@ public final class SnapshotCreateJob implements TreeJob {
       limits.admit(found.get(0).getInode());
       CloneMode mode =
           new SnapshotCloneMode(
-              view, namespace.forSnapshotJob(), mount, step, ownSnapshots(step), limits, unflushed);
+              view,
+              namespace.forSnapshotJob(),
+              mount,
+              step,
+              ownSnapshots(step),
+              limits,
+              unflushed,
+              info);
       InodeId top = mode.makeDirectory(step.directory(), staging.name(), found.get(0).getInode());
-      new TreeClone(mode, step, top, Set.of())
+      new TreeClone(mode, step, top)
           .fill(found.get(0), new CloneDirectory(top, ByteString.EMPTY, false), 0);
       view.finish();
       step.checkCancelled(); // also fails if an entry was skipped
       TreeStatus totals = step.status();
-      SnapshotInfo info =
-          SnapshotInfo.newBuilder()
-              .setName(request.getName())
-              .setTime(view.time())
-              .setCreator(job.caller().uid())
-              .setFiles(totals.getCountsOrDefault(CloneCounts.FILES, 0))
-              .setDirectories(totals.getCountsOrDefault(CloneCounts.DIRECTORIES, 0))
-              .setBytes(totals.getCountsOrDefault(CloneCounts.BYTES, 0))
-              .build();
-      return limits.charge(top, info);
+      info.setName(request.getName())
+          .setTime(view.time())
+          .setCreator(job.caller().uid())
+          .setFiles(totals.getCountsOrDefault(CloneCounts.FILES, 0))
+          .setDirectories(totals.getCountsOrDefault(CloneCounts.DIRECTORIES, 0))
+          .setBytes(totals.getCountsOrDefault(CloneCounts.BYTES, 0));
+      return limits.charge(top, info.build());
     }
   }
 

@@ -3,6 +3,7 @@ package io.curvefs.client.tree.snapshot;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchClient;
@@ -89,6 +90,7 @@ public final class SnapshotDirectory {
       throw new ErrorCodeException(ErrorCode.EACCES);
     }
     ByteString name = SnapshotLayout.directoryName(source);
+    SnapshotLayout.requireNoMount(caller, parent, name, Access.WRITE);
     Inode found = child(namespace, parent, name);
     if (found == null) {
       return null;
@@ -417,6 +419,7 @@ public final class SnapshotDirectory {
   @CanIgnoreReturnValue
   private boolean remove(TreeJobContext job, ByteString name) throws IOException {
     job.checkCancelled();
+    SnapshotLayout.requireNoMount(caller, id, name, Access.ALL);
     try (StagingName staging = StagingName.reserve(namespace, id, SnapshotLayout.STAGING_PREFIX)) {
       try {
         rename(name, staging.name());

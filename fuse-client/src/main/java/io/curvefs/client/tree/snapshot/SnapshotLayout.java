@@ -1,9 +1,12 @@
 package io.curvefs.client.tree.snapshot;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.SnapshotInfo;
@@ -26,6 +29,10 @@ public final class SnapshotLayout {
   /** After the name of a rollback's automatic snapshot: the directory of the replaced entries. */
   public static final String REPLACED_SUFFIX = ".replaced";
 
+  /** Why a snapshot lacks an entry of its tree. */
+  public static final String OMITTED =
+      "another file system was mounted there when the snapshot was taken";
+
   private static final int NAME_BYTES_MAX = 255;
 
   private SnapshotLayout() {}
@@ -38,6 +45,21 @@ public final class SnapshotLayout {
           "the directory's name is too long to append " + SUFFIX + ": rename it");
     }
     return source.concat(ByteString.copyFromUtf8(SUFFIX));
+  }
+
+  /** Returns the path of an entry of a tree, relative to the directory in which its jobs start. */
+  public static ByteString pathIn(ByteString source, ByteString path) {
+    return source.isEmpty() ? path : source.concat(ByteString.copyFromUtf8("/")).concat(path);
+  }
+
+  /** Checks that no mount denies a caller access to a tree, a snapshot or their directory. */
+  public static void requireNoMount(
+      JobCaller caller, InodeId directory, ByteString name, Access needed)
+      throws ErrorCodeException {
+    if (caller.mountPoints().denies(directory, name, needed)) {
+      throw new ErrorCodeException(
+          ErrorCode.EBUSY, name.toStringUtf8() + " is a mount point: unmount it first");
+    }
   }
 
   public static void requireValidName(ByteString name) throws ErrorCodeException {

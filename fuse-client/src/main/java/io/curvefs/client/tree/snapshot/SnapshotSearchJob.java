@@ -2,6 +2,7 @@ package io.curvefs.client.tree.snapshot;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -59,6 +60,7 @@ public record SnapshotSearchJob(NamespaceClient namespace, Listener listener) im
     if (top == null) {
       throw new ErrorCodeException(ErrorCode.ENOENT);
     }
+    job.noticeMountPoints(Access.READ);
     search(job, top, ByteString.EMPTY);
   }
 
@@ -86,7 +88,8 @@ public record SnapshotSearchJob(NamespaceClient namespace, Listener listener) im
       job.checkCancelled();
       Map<InodeId, ByteString> names = new HashMap<>();
       for (DirectoryEntry entry : pager.next().getEntriesList()) {
-        if (entry.getDentry().getType() == FileType.DIRECTORY) {
+        if (entry.getDentry().getType() == FileType.DIRECTORY
+            && !job.caller().mountPoints().denies(id, entry.getName(), Access.READ)) {
           names.put(new InodeId(entry.getDentry().getChild()), entry.getName());
         }
       }

@@ -1,6 +1,8 @@
 package io.curvefs.client.tree.trash;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.MountPoints;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.trash.TrashScope;
@@ -11,10 +13,12 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.TrashSelection;
 import io.curvefs.proto.TreeProblem;
 import java.io.IOException;
+import java.util.List;
 
 /** Reports what the caller deleted at or below the paths of the selection in the job's input. */
 public record TrashListJob(NamespaceClient namespace) implements TreeJob {
   private static final int SELECTION_BYTES_MAX = 1 << 20;
+  private static final ByteString SLASH = ByteString.copyFromUtf8("/");
 
   @Override
   public void run(TreeJobContext job) throws IOException {
@@ -23,7 +27,7 @@ public record TrashListJob(NamespaceClient namespace) implements TreeJob {
       throw new ErrorCodeException(ErrorCode.ENAMETOOLONG);
     }
     TrashSelection selection = TrashSelection.parseFrom(input);
-    TrashPathFinder finder = finder(namespace, job, selection);
+    TrashPathFinder finder = finder(namespace, job, selection, Access.READ);
     for (ByteString path : selection.getPathsList()) {
       finder.list(
           path,
@@ -34,11 +38,18 @@ public record TrashListJob(NamespaceClient namespace) implements TreeJob {
 
   /** Returns a finder for what the job's caller may see below the job's directory. */
   static TrashPathFinder finder(
-      NamespaceClient namespace, TreeJobContext job, TrashSelection selection)
+      NamespaceClient namespace, TreeJobContext job, TrashSelection selection, Access needed)
       throws ErrorCodeException {
+    List<ByteString> mountPoints = job.caller().mountPoints().below(job.directory(), needed);
+    for (ByteString point : mountPoints) {
+      ByteString prefix = SLASH.concat(point).concat(SLASH);
+      if (selection.getPathsList().stream()
+          .map(path -> path.concat(SLASH))
+          .anyMatch(path -> path.startsWith(prefix) || prefix.startsWith(path))) {
+        job.notice(point, MountPoints.REASON);
+      }
+    }
     return new TrashPathFinder(
-        namespace,
-        new TrashScope(
-            job.directory(), job.caller(), selection.getMountPointsList(), job::checkCancelled));
+        namespace, new TrashScope(job.directory(), job.caller(), mountPoints, job::checkCancelled));
   }
 }

@@ -1,6 +1,7 @@
 package io.curvefs.client.tree.trash;
 
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.trash.TrashEntry;
@@ -43,7 +44,7 @@ public record TrashRestoreJob(TreeServices mount, TrashSelection selection) impl
     TrashRestorer restorer =
         restorer(
             job,
-            TrashListJob.finder(mount.namespace(), job, selection),
+            TrashListJob.finder(mount.namespace(), job, selection, Access.WRITE),
             (path, reason) ->
                 job.report(TreeProblem.newBuilder().setPath(path).setErrno(reason.code()).build()));
     restorer.run();

@@ -7,6 +7,7 @@ import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.job.JournaledData;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.RpcFutures;
@@ -16,7 +17,6 @@ import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.AwaitUploads;
-import io.curvefs.proto.CoveredPaths;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
@@ -42,18 +42,19 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
   private final TreeServices mount;
   private final TreeJobContext job;
   private final UncachedInodeReader reads;
-  private final Set<ByteString> covered;
+  private final Access needed;
   private UncachedInodeReader.ResultVisitor<PendingUpload> found = upload -> {};
 
   /** The entries of the page whose files are visited next. */
   private List<DirectoryEntry> page = List.of();
 
-  /** Reads the job's input. */
-  PendingUploadScan(TreeServices mount, TreeJobContext job) throws IOException {
+  /** Gives notice of the mount points that deny the access which the job needs. */
+  PendingUploadScan(TreeServices mount, TreeJobContext job, Access needed) {
     this.mount = mount;
     this.job = job;
     this.reads = new UncachedInodeReader(MetadataConnection.of(mount.namespace().meta()));
-    this.covered = Set.copyOf(CoveredPaths.parseFrom(job.input()).getPathsList());
+    this.needed = needed;
+    job.noticeMountPoints(needed);
   }
 
   void run(UncachedInodeReader.ResultVisitor<PendingUpload> visitor) throws IOException {
@@ -71,7 +72,11 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
   TrashPathFinder trash() throws IOException {
     return new TrashPathFinder(
         mount.namespace(),
-        new TrashScope(job.directory(), job.caller(), List.copyOf(covered), job::checkCancelled));
+        new TrashScope(
+            job.directory(),
+            job.caller(),
+            job.caller().mountPoints().below(job.directory(), needed),
+            job::checkCancelled));
   }
 
   @Override
@@ -80,9 +85,14 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
   }
 
   @Override
+  public boolean includes(InodeId directory, ByteString name) {
+    return !job.caller().mountPoints().denies(directory, name, needed);
+  }
+
+  @Override
   public boolean enter(ByteString path, Inode directory) throws IOException {
     job.checkCancelled();
-    if (covered.contains(path) || directory.getExtras().hasSnapshot()) {
+    if (directory.getExtras().hasSnapshot()) {
       return false;
     }
     int access = JobCaller.READ | (directory.getEntries() > 0 ? JobCaller.SEARCH : 0);
@@ -109,9 +119,7 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
       JournaledData own = mount.journaledData(file);
       if (file.getPendingCount() > 0 || own != null) {
         ByteString path = directory(parent, names.getOrDefault(file.getId(), ByteString.EMPTY));
-        if (!covered.contains(path)) {
-          pending.add(new PendingUpload(path, file, file.getPendingList(), List.of(), own));
-        }
+        pending.add(new PendingUpload(path, file, file.getPendingList(), List.of(), own));
       }
     }
     for (PendingUpload upload : refresh(pending)) {

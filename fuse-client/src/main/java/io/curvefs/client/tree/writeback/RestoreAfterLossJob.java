@@ -1,6 +1,7 @@
 package io.curvefs.client.tree.writeback;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.trash.TrashClient;
@@ -54,12 +55,11 @@ public final class RestoreAfterLossJob {
   private boolean hasRenamed;
   private long failures;
 
-  /** Reads the job's input. */
-  public RestoreAfterLossJob(TreeServices mount, TreeJobContext job) throws IOException {
+  public RestoreAfterLossJob(TreeServices mount, TreeJobContext job) {
     this.mount = mount;
     this.namespace = mount.namespace();
     this.job = job;
-    this.scan = new PendingUploadScan(mount, job);
+    this.scan = new PendingUploadScan(mount, job, Access.WRITE);
   }
 
   /** Reports each removed entry that it considers, and then the pending files. */

@@ -1,6 +1,7 @@
 package io.curvefs.client.tree.writeback;
 
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.WritebackInheritance;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -49,7 +50,7 @@ public final class UploadsJob {
 
   /** Reports the setting of a directory, and all pending files. */
   public void list(WritebackMode mode) throws IOException {
-    PendingUploadScan scan = new PendingUploadScan(mount, job);
+    PendingUploadScan scan = new PendingUploadScan(mount, job, Access.READ);
     NamespaceClient namespace = mount.namespace();
     if (namespace.freshAttributes(job.directory()).isDirectory()) {
       boolean enabled = WritebackInheritance.isEnabled(job.directory(), namespace::freshAttributes);
@@ -64,7 +65,7 @@ public final class UploadsJob {
 
   /** Returns when the data that was pending is committed, or after reporting lost files. */
   public void await() throws IOException {
-    PendingUploadScan scan = new PendingUploadScan(mount, job);
+    PendingUploadScan scan = new PendingUploadScan(mount, job, Access.READ);
     scan.run(
         upload -> {
           addAwaited(upload);
@@ -113,7 +114,7 @@ public final class UploadsJob {
 
   /** Ends the lost marks of the files that the caller may write, and reports all pending files. */
   public void discard() throws IOException {
-    PendingUploadScan scan = new PendingUploadScan(mount, job);
+    PendingUploadScan scan = new PendingUploadScan(mount, job, Access.WRITE);
     scan.run(upload -> send(discard(upload)));
     new RemovedUploadScan(mount.namespace().meta(), scan).run(upload -> send(discard(upload)));
   }

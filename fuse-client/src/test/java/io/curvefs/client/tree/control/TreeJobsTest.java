@@ -109,8 +109,9 @@ class TreeJobsTest {
     while (!poll().getDone()) {
       Thread.sleep(20);
     }
-    jobs.prepare();
-    assertThat(TreeStatus.parseFrom(jobs.get(CALLER, ROOT, TreeJobs.STATUS + "waiting")).getDone())
+    jobs.prepare(); // although the wait is running, or its result has not been fetched
+    assertThat(
+            TreeStatus.parseFrom(jobs.get(CALLER, ROOT, TreeJobs.STATUS + "waiting")).hasFailure())
         .isFalse();
   }
 

@@ -7,6 +7,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.testing.FaultyLink;
@@ -290,7 +291,7 @@ class SnapshotRestoreJobTest {
   void a_plan_that_exceeds_its_memory_is_rejected() throws IOException {
     InodeId snapshot = snapshotAndChange();
     fill("more", 100);
-    RollbackPlan plan = new RollbackPlan(JobCaller.ROOT, List.of(), 10_000);
+    RollbackPlan plan = new RollbackPlan(JobCaller.ROOT, 10_000);
     assertThatThrownBy(
             () ->
                 context().run(job -> new TreeDiff(services(mount), job, plan).run(snapshot, tree)))
@@ -504,6 +505,52 @@ class SnapshotRestoreJobTest {
     assertThat(names(tree)).containsExactly(".snapshots", "inner", "inner.snapshots");
     assertThat(names(nested)).containsExactly("late.replaced", "v1");
     assertThat(names(snapshots())).containsExactly("saved", "v1");
+  }
+
+  private static JobCaller withCovered(InodeId directory, String name) {
+    return JobCaller.ROOT.withMountPoints(
+        MountPoints.covering(List.of(MountPoints.Entry.of(directory, name(name)))));
+  }
+
+  @Test
+  void a_rollback_keeps_what_a_mount_hid_from_the_snapshot() throws IOException {
+    InodeId above = directory(tree, "above");
+    InodeId hidden = directory(above, "hidden");
+    directory(hidden, "kept");
+    snapshotAs(withCovered(above, "hidden"));
+    InodeId snapshot = other.namespace.fetchChild(snapshots(), name("v1"));
+    assertThat(names(other.namespace.fetchChild(snapshot, name("above")))).isEmpty();
+    assertThat(diff(snapshot, tree)).isEmpty();
+    directory(above, "added");
+
+    TreeJobContext job = context();
+    job.run(rollback(snapshot));
+
+    assertThat(job.status().getNoticesList())
+        .extracting(notice -> notice.getPath().toStringUtf8())
+        .containsExactly("tree/above/hidden");
+    assertThat(names(above)).containsExactly("hidden");
+    assertThat(names(hidden)).containsExactly("kept");
+
+    other.namespace.mutator().renameNoReplace(tree, name("above"), tree, name("moved"));
+    assertThatThrownBy(() -> context().run(rollback(snapshot, "second")))
+        .hasMessageContaining("would remove its parent");
+    assertThat(names(tree)).containsExactly("moved");
+  }
+
+  @Test
+  void a_mount_on_the_snapshot_directory_protects_the_snapshots() throws IOException {
+    InodeId snapshot = snapshotAndChange();
+    TreeJob delete =
+        new SnapshotDeleteJob(
+            services(mount),
+            DeleteSnapshot.newBuilder().setSource(name("tree")).setName(name("v1")).build());
+
+    for (TreeJob work : List.of(delete, rollback(snapshot))) {
+      TreeJobContext job = new TreeJobContext(withCovered(parent, "tree.snapshots"), parent, 1);
+      assertThatThrownBy(() -> job.run(work)).hasMessageContaining("is a mount point");
+    }
+    assertThat(names(snapshots())).containsExactly("v1");
   }
 
   private static JobCaller user(int uid) {

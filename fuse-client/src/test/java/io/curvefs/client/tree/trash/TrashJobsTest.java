@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MountPoints;
 import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.meta.usage.QuotaClient;
@@ -348,7 +349,8 @@ class TrashJobsTest {
   void directories_under_other_mounts_are_left_alone() throws IOException {
     deleteNewFile(ALICE, directory(ALICE, top, "covered", 0755), "f");
 
-    assertThat(lines(ALICE, select("").addMountPoints(name("covered")))).isEmpty();
+    MountPoints covered = MountPoints.covering(List.of(MountPoints.Entry.of(top, name("covered"))));
+    assertThat(list(ALICE.withMountPoints(covered), "")).isEmpty();
     assertThat(list(ALICE, "")).containsExactly("/covered/f");
     rmdir(BOB, top, "covered");
     assertThat(lines(ALICE, select("").addMountPoints(name("covered")))).isEmpty();

@@ -171,7 +171,7 @@ class RestoreAfterLossJobTest {
 
   private List<String> run(int uid, TreeJob work) throws IOException {
     TreeJobContext job = new TreeJobContext(new JobCaller(uid, uid, Set.of(), 0, true), top, 1);
-    job.offerInput(ByteString.EMPTY);
+
     job.run(work);
     TreeStatus status = job.status();
     assertThat(status.hasFailure()).isFalse();
