@@ -10,6 +10,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.function.IntPredicate;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -177,6 +178,12 @@ public final class ImportSources {
             && fileSystem.hasReadOnlyKeys()
             && fileSystem.getReadOnlyKeys().getAccessKey().isEmpty();
     return source.getToken() != 0 && (usesHostCredentials(source) || readersUseChain);
+  }
+
+  /** Whether a user may import from the source without a token. */
+  public static boolean isOpenTo(ImportSource source, int uid, IntPredicate isInGroup) {
+    return source.getUsers().getUidsList().contains(uid)
+        || source.getUsers().getGidsList().stream().anyMatch(isInGroup::test);
   }
 
   /** Sets who may import from a source. The field is absent if nobody may. */

@@ -39,9 +39,7 @@ public record S3Location(
   public S3Location {
     if (!BUCKET.matcher(bucket).matches()) {
       throw new IllegalArgumentException(
-          "'"
-              + bucket
-              + "' is not a valid bucket name (3 to 63 letters, digits, dots and dashes): check --bucket or the s3:// URL");
+          "'" + bucket + "' is not a valid bucket name (3 to 63 letters, digits, dots and dashes)");
     }
     if (!isRegion(region)) {
       throw new IllegalArgumentException(

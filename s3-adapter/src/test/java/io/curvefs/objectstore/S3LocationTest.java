@@ -54,10 +54,10 @@ class S3LocationTest {
 
   @ParameterizedTest
   @ValueSource(strings = {"", "ab", "-bucket", "bucket-", "a/b", "a b", "bücket"})
-  void bad_bucket_names_are_refused_with_the_flag_to_check(String bucket) {
+  void bad_bucket_names_are_refused_with_the_rule(String bucket) {
     assertThatThrownBy(() -> new S3Location(bucket, "", "us-east-1", S3Credentials.defaultChain()))
         .isInstanceOf(IllegalArgumentException.class)
-        .hasMessageContaining("--bucket");
+        .hasMessageContaining("not a valid bucket name (3 to 63");
   }
 
   @Test

@@ -13,6 +13,7 @@ import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CacheClusterStatus;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.RemoveCacheClusterRequest;
+import io.curvefs.proto.Site;
 import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
 import java.util.LinkedHashMap;
@@ -83,6 +84,11 @@ public final class CacheClusterCommand {
                 .put(current -> current.filter(listed::contains).with(given, capacities), replace);
       }
       if (change.before().weights().isEmpty()) {
+        if (replace) {
+          System.err.printf(
+              "curvefs: warning: there was no memcached cluster '%s' to replace, so it was added; no other was changed%n",
+              name);
+        }
         System.out.printf(
             "%s; 'curvefs cachecluster bind' lets a file system use it%n",
             size(name, change.after()));
@@ -400,6 +406,16 @@ public final class CacheClusterCommand {
     public Integer call() throws IOException {
       bind(this, fileSystem, "");
       System.out.printf("file system '%s' uses no memcached cluster%n", fileSystem);
+      try (AdminClient client = connect()) {
+        for (Site site :
+            client.route(fileSystem, AdminClient.DEFAULT_TIMEOUT).getFileSystem().getSitesList()) {
+          if (!site.getCacheCluster().isEmpty()) {
+            System.err.printf(
+                "curvefs: warning: site '%s' still uses memcached cluster '%s': change it with 'curvefs site add --replace'%n",
+                site.getName(), site.getCacheCluster());
+          }
+        }
+      }
       return 0;
     }
   }

@@ -12,8 +12,11 @@ import java.nio.charset.Charset;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.Callable;
+import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -55,6 +58,7 @@ final class ClusterRebuildCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
+    requireDistinctDirectories();
     List<DataDirectory> others = new ArrayList<>();
     try (DataDirectory survivor = openOwn(dataDirectory)) {
       for (Path other : from) {
@@ -68,6 +72,18 @@ final class ClusterRebuildCommand implements Callable<Integer> {
       }
     }
     return 0;
+  }
+
+  /** The command's own lock on a directory would look like that of a running metaserver. */
+  private void requireDistinctDirectories() throws IOException {
+    Set<Path> seen = new HashSet<>();
+    for (Path directory : Stream.concat(Stream.of(dataDirectory), from.stream()).toList()) {
+      if (Files.exists(directory) && !seen.add(directory.toRealPath())) {
+        throw new IllegalArgumentException(
+            directory
+                + " is given twice: --from names the data directories of other survivors, and may be left out");
+      }
+    }
   }
 
   /** The server could not read the files that another user creates there. */

@@ -1,18 +1,27 @@
 package io.curvefs.cli.cluster;
 
 import io.curvefs.cli.support.AdminClient;
+import io.curvefs.cli.support.FileSystemOption;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.support.UserNames;
+import io.curvefs.client.mount.MountSourceAddress;
+import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.JobMeasure;
 import io.curvefs.proto.JobRanking;
 import io.curvefs.proto.RankJobsRequest;
 import io.curvefs.runtime.metrics.JobLoads;
+import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
+import picocli.CommandLine.Spec;
 
 /** Ranks the jobs of all hosts, with one request to the coordinator. */
 @Command(
@@ -22,7 +31,8 @@ import picocli.CommandLine.Parameters;
           + " user with its metaserver requests, requests to the mounts, object store traffic and"
           + " waiting time, averaged over about 12 s and summed over its hosts."
     })
-public final class TopCommand extends MetaServerRequestCommand {
+public final class TopCommand extends MetaServerRequestCommand
+    implements FileSystemOption.FirstArgument {
   private enum Order {
     META,
     REQUESTS,
@@ -47,8 +57,9 @@ public final class TopCommand extends MetaServerRequestCommand {
   @Parameters(
       index = "0",
       arity = "0..1",
-      paramLabel = "NAME",
-      description = "File system name. Default: all that the token covers")
+      paramLabel = "NAME|MOUNT",
+      description =
+          "File system name, or a path in a mount of it. Default: all that the token covers")
   private String name = "";
 
   @Option(
@@ -71,9 +82,21 @@ public final class TopCommand extends MetaServerRequestCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
+  @Spec private CommandSpec spec;
+
+  /** Null unless the argument is a path. */
+  private @Nullable MountSourceAddress mounted;
+
   @Override
   public String targetFileSystem() {
-    return name;
+    return mounted == null ? name : mounted.fileSystem();
+  }
+
+  @Override
+  public List<HostPort> metaservers() {
+    return mounted == null || spec.commandLine().getParseResult().hasMatchedOption("--meta")
+        ? super.metaservers()
+        : mounted.servers();
   }
 
   @Override
@@ -82,9 +105,15 @@ public final class TopCommand extends MetaServerRequestCommand {
       throw new IllegalArgumentException(
           "--top must be 1 to " + JobLoads.RANKED_JOBS_MAX + ", not " + top);
     }
+    if (name.contains("/") || name.equals(".") || name.equals("..")) {
+      MountTable.MountEntry mount =
+          MountTable.containing(FileNameCodec.path(name).toRealPath())
+              .orElseThrow(() -> new IOException(name + " is not in a CurveFS mount"));
+      mounted = MountSourceAddress.parse(mount.source());
+    }
     RankJobsRequest request =
         RankJobsRequest.newBuilder()
-            .setFileSystem(name)
+            .setFileSystem(targetFileSystem())
             .setOrder(order.measure())
             .setLimit(top)
             .setByUser(by == Grouping.USER)

@@ -124,7 +124,7 @@ public final class ExportCommand implements Callable<Integer> {
         resolver.locate(
             locations,
             resolver.namedEndpoint(),
-            (service, usesSettings) -> resolveAt(resolver, locations, target, service));
+            (service, usesSettings) -> resolveAt(resolver, root, locations, target, service));
     resolver.settings().hideMalformedFiles();
     ExportReport report = new ExportReport(target, dryRun, json);
     try (TreeExporter exporter =
@@ -136,7 +136,7 @@ public final class ExportCommand implements Callable<Integer> {
   }
 
   private S3Location resolveAt(
-      BucketResolver resolver, FileSystem locations, S3Prefix target, String service)
+      BucketResolver resolver, Path root, FileSystem locations, S3Prefix target, String service)
       throws IOException {
     ObjectStoreConfig own = locations.getObjectStore();
     boolean hasOwnRegion =
@@ -149,6 +149,7 @@ public final class ExportCommand implements Callable<Integer> {
             credentials(resolver),
             Boolean.TRUE.equals(addressing.virtualHost()),
             headers.forExport());
+    ExportTargetGuard.requireNoClosedSource(root, target, requested.endpoint());
     ExportTargetGuard.requireNoSource(
         target, requested.endpoint(), locations.getSourcesList(), isOtherService);
     return resolver.probe(

@@ -1,5 +1,7 @@
 package io.curvefs.cli.export;
 
+import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.tree.VisibleSources;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Prefix;
@@ -8,6 +10,7 @@ import io.curvefs.proto.ImportSource;
 import io.curvefs.slice.ImportSources;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -68,18 +71,34 @@ final class ExportTargetGuard {
         continue;
       }
       String theirs = ImportSources.normalizeEndpoint(source.getStore().getEndpoint());
+      boolean isClosed = theirs.equals(VisibleSources.HIDDEN);
       String overlap =
-          "%s overlaps %s, from which files were imported"
-              .formatted(target, ImportSources.url(source));
+          isClosed
+              ? overlapWithClosed(target)
+              : "%s overlaps %s, from which files were imported"
+                  .formatted(target, ImportSources.url(source));
       if (theirs.equals(ImportSources.normalizeEndpoint(endpoint))) {
         throw new IOException(overlap + ": export to another prefix");
       }
       if (!isOtherService) {
         throw new IOException(
             "%s at %s: export to another prefix, or pass --other-service if the target is a different S3 service"
-                .formatted(overlap, theirs.isEmpty() ? "AWS" : theirs));
+                .formatted(
+                    overlap, isClosed ? "another endpoint" : theirs.isEmpty() ? "AWS" : theirs));
       }
     }
+  }
+
+  /** Rejects a target in a source at its own endpoint whose location the mount does not show. */
+  static void requireNoClosedSource(Path root, S3Prefix target, String endpoint)
+      throws IOException {
+    if (TreeJobHandle.overlapsClosedSource(root, endpoint, target.bucket(), target.prefix())) {
+      throw new IOException(overlapWithClosed(target) + ": export to another prefix");
+    }
+  }
+
+  private static String overlapWithClosed(S3Prefix target) {
+    return target + " overlaps a source of imported files";
   }
 
   /** Whether a key or prefix belongs to a file system of any cluster. */

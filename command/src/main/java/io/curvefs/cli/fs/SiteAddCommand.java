@@ -13,6 +13,7 @@ import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3Prefix;
+import io.curvefs.objectstore.s3.AddressingStyleDetector;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.proto.CoordinateRequest;
@@ -40,7 +41,6 @@ import picocli.CommandLine.Parameters;
     })
 final class SiteAddCommand extends MetaServerRequestCommand {
   private static final String SECRET_VARIABLE = "CURVEFS_REPLICA_SECRET_KEY";
-  private static final String FORCE_HINT = "; if only the site can reach it, add --force";
   private static final S3ConnectionLimits LIMITS =
       S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(5));
 
@@ -140,6 +140,13 @@ final class SiteAddCommand extends MetaServerRequestCommand {
       client.callCoordinator(
           CoordinateRequest.newBuilder().setPutSite(put), AdminClient.DEFAULT_TIMEOUT);
       new SettingsWait(client).forServersAndMounts(fileSystemName);
+      if (replace && fileSystem.getSitesCount() > 0 && Sites.find(fileSystem, name).isEmpty()) {
+        System.err.printf(
+            "curvefs: warning: there was no site '%1$s' to replace, and these are unchanged: %2$s. If the name is mistyped, run 'curvefs site remove %1$s --fs %3$s'%n",
+            name,
+            String.join(", ", fileSystem.getSitesList().stream().map(Site::getName).toList()),
+            fileSystemName);
+      }
       System.out.printf(
           Sites.find(fileSystem, name).isPresent()
               ? "site '%s' of file system '%s' has these settings%n"
@@ -167,6 +174,7 @@ final class SiteAddCommand extends MetaServerRequestCommand {
     S3Location location = primary.withEndpoint(endpoint);
     try (ObjectStore store = S3ObjectStore.open(location, LIMITS);
         ObjectStore home = S3ObjectStore.open(primary, LIMITS)) {
+      AddressingStyleDetector.probe(location, ObjectKeys.marker(fileSystem.getUuid()));
       if (store.find(ObjectKeys.marker(fileSystem.getUuid())).isEmpty()) {
         throw new IOException(
             ("bucket '%s' at %s has no objects of file system '%s': --endpoint must be another"
@@ -180,7 +188,7 @@ final class SiteAddCommand extends MetaServerRequestCommand {
                 .formatted(location.bucket(), endpoint));
       }
     } catch (ObjectStoreException e) {
-      throw new IOException("--endpoint cannot be used: " + e.getMessage() + FORCE_HINT, e);
+      throw new IOException("--endpoint cannot be used: " + withForceHint(e), e);
     }
   }
 
@@ -216,13 +224,18 @@ final class SiteAddCommand extends MetaServerRequestCommand {
         }
       } catch (ObjectStoreException e) {
         throw new IOException(
-            "the replica cannot be read (see the --replica-... options): "
-                + e.getMessage()
-                + FORCE_HINT,
-            e);
+            "the replica cannot be read (see the --replica-... options): " + withForceHint(e), e);
       }
     }
     return BucketAccessOptions.config(location).setVirtualHost(location.virtualHost()).build();
+  }
+
+  /** An endpoint that includes the bucket is wrong on every host. */
+  private static String withForceHint(ObjectStoreException failure) {
+    return failure.getMessage()
+        + (failure.kind() == ObjectStoreException.Kind.NOT_FOUND
+            ? ""
+            : "; if only the site can reach it, add --force");
   }
 
   private S3Credentials replicaCredentials() {

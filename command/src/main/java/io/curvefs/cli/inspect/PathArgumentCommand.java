@@ -2,6 +2,7 @@ package io.curvefs.cli.inspect;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cli.quota.AbstractQuotaCommand;
+import io.curvefs.cli.support.FileSystemOption;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.client.mount.MountSourceAddress;
 import io.curvefs.client.mount.MountTable;
@@ -27,7 +28,8 @@ import picocli.CommandLine.Spec;
  * A command that takes either a file system name and a path within it, or a path in a mount on this
  * host.
  */
-public abstract class PathArgumentCommand extends MetaServerRequestCommand {
+public abstract class PathArgumentCommand extends MetaServerRequestCommand
+    implements FileSystemOption.FirstArgument {
   @Parameters(
       index = "0",
       paramLabel = "NAME|PATH",

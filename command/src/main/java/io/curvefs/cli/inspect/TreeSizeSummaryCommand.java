@@ -78,7 +78,7 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
     if (depth < 0 || depth > DEPTH_MAX) {
       throw new IllegalArgumentException("option --depth=" + depth + " must be 0 to " + DEPTH_MAX);
     }
-    if (!isByUser() && !by.equals("directory")) {
+    if (!isByUser() && !by.equalsIgnoreCase("directory")) {
       throw new IllegalArgumentException("option --by=" + by + " must be directory or user");
     }
     if (isByUser() && depth > 1) {
@@ -112,7 +112,7 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
   }
 
   private boolean isByUser() {
-    return by.equals("user");
+    return by.equalsIgnoreCase("user");
   }
 
   private void add(UsageRecord record) {

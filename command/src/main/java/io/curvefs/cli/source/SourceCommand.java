@@ -13,6 +13,7 @@ import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3Prefix;
+import io.curvefs.objectstore.s3.S3PrefixListing;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.Routing;
@@ -20,6 +21,7 @@ import io.curvefs.proto.SourceUsers;
 import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.slice.ImportSources;
 import java.io.IOException;
+import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -151,7 +153,13 @@ public final class SourceCommand {
           move.move(client, latest.getFileSystem(), typed, access);
           return 0;
         }
+        if (users.removes()) {
+          requireRegistered(latest.getFileSystem(), typed, access.endpoint());
+        }
         ImportSource source = resolve(latest, typed);
+        if (users.removes()) { // a profile may have named another endpoint
+          requireRegistered(latest.getFileSystem(), typed, source.getStore().getEndpoint());
+        }
         ImportSource registered =
             ImportSources.covering(
                     latest.getFileSystem(),
@@ -171,6 +179,9 @@ public final class SourceCommand {
               "%s is part of the source %s: name that one"
                   .formatted(typed, ImportSources.url(registered)));
         }
+        if (registered == null) {
+          checkObjects(source, typed);
+        }
         SourceUsers before =
             registered == null ? SourceUsers.getDefaultInstance() : registered.getUsers();
         ImportSource stored =
@@ -188,8 +199,77 @@ public final class SourceCommand {
         } else {
           System.out.println("updated " + describe(stored));
         }
+        if (users.removes()) {
+          requireClosed(
+              client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem(), stored, before);
+        }
       }
       return 0;
+    }
+
+    /** A removal never registers a source. */
+    private void requireRegistered(FileSystem fileSystem, S3Prefix typed, @Nullable String endpoint)
+        throws IOException {
+      if (!SourceRegistryClient.matching(fileSystem, typed, endpoint).isEmpty()) {
+        return;
+      }
+      SourceUsers removed = users.removed();
+      List<String> grants =
+          fileSystem.getSourcesList().stream()
+              .map(ImportSources::location)
+              .filter(location -> location.getBucket().equals(typed.bucket()))
+              .distinct()
+              .map(
+                  location ->
+                      ImportSources.at(
+                          ImportSource.newBuilder().setPrefix(typed.prefix()).build(), location))
+              .flatMap(part -> RemainingGrants.find(fileSystem, part, removed).stream())
+              .toList();
+      throw grants.isEmpty()
+          ? SourceRegistryClient.noSuchSource(fileSystem, typed, endpoint)
+          : new IOException(
+              "nothing was changed, because %s is not a source%s: %s. Remove that grant, and open the parts that should stay open"
+                  .formatted(
+                      typed,
+                      endpoint == null ? "" : " at that endpoint",
+                      String.join("; ", grants)));
+    }
+
+    /** Runs after the change, so that one mistyped name does not leave the others their access. */
+    private void requireClosed(FileSystem fileSystem, ImportSource source, SourceUsers before)
+        throws IOException {
+      SourceUsers removed = users.removed();
+      List<String> problems = new ArrayList<>(RemainingGrants.find(fileSystem, source, removed));
+      SourceUsers absent = SourceUserOptions.without(removed, before);
+      if (!absent.equals(SourceUsers.getDefaultInstance())) {
+        problems.add(
+            "%s had no grant for %s, and is open to %s"
+                .formatted(
+                    ImportSources.url(source),
+                    SourceUserOptions.describe(absent),
+                    source.hasUsers() ? SourceUserOptions.describe(source.getUsers()) : "nobody"));
+      }
+      if (!problems.isEmpty()) {
+        throw new IOException(
+            "%s: see 'curvefs source list %s'".formatted(String.join("; ", problems), name));
+      }
+    }
+
+    /** An empty prefix may be filled later, but one that looks like a pattern is a mistake. */
+    private static void checkObjects(ImportSource source, S3Prefix typed) throws IOException {
+      try (S3PrefixListing listing =
+          S3PrefixListing.open(S3Location.of(source), typed.prefix(), false, 1)) {
+        if (!listing.isEmpty()) {
+          return;
+        }
+      }
+      String problem = "there are no objects under " + typed;
+      if (typed.prefix().contains("*")) {
+        throw new IOException(
+            problem + ": a source is a directory with all that is below it, so leave out the '*'");
+      }
+      System.err.println(
+          "curvefs: warning: " + TerminalEscaper.escape(problem) + ": check the prefix");
     }
 
     /** Changing only the users does not contact the source, so that it can always be closed. */
@@ -242,6 +322,11 @@ public final class SourceCommand {
             client, fileSystem, sources, rows -> progress.show("checked " + rows + " chunks"));
         progress.clear();
         System.out.println("removed the source " + describe(sources.get(0)));
+        FileSystem after = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
+        for (String grant :
+            RemainingGrants.find(after, sources.get(0), sources.get(0).getUsers())) {
+          System.err.println("curvefs: warning: " + TerminalEscaper.escape(grant));
+        }
       }
       return 0;
     }

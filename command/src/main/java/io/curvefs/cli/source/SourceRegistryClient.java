@@ -133,13 +133,7 @@ public final class SourceRegistryClient {
       throws IOException {
     List<ImportSource> found = matching(fileSystem, url, endpoint);
     if (found.isEmpty()) {
-      throw new IOException(
-          "'%s' has no source %s%s: see 'curvefs source list %s'"
-              .formatted(
-                  fileSystem.getName(),
-                  url,
-                  endpoint == null ? "" : " at that endpoint",
-                  fileSystem.getName()));
+      throw noSuchSource(fileSystem, url, endpoint);
     }
     if (!found.stream().allMatch(source -> ImportSources.haveSameLocation(source, found.get(0)))) {
       throw ambiguous(url);
@@ -224,6 +218,12 @@ public final class SourceRegistryClient {
               .formatted(
                   chunk.getInode(), fileSystem.getName(), ImportSources.url(source), remedy));
     }
+  }
+
+  static IOException noSuchSource(FileSystem fileSystem, S3Prefix url, @Nullable String endpoint) {
+    return new IOException(
+        "'%1$s' has no source %2$s%3$s: see 'curvefs source list %1$s'"
+            .formatted(fileSystem.getName(), url, endpoint == null ? "" : " at that endpoint"));
   }
 
   static IllegalArgumentException ambiguous(S3Prefix url) {

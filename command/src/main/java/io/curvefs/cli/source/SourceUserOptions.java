@@ -31,7 +31,8 @@ final class SourceUserOptions {
       names = "--remove-user",
       paramLabel = "USER",
       split = ",",
-      description = "Undo --allow-user. Imported files stay readable.")
+      description =
+          "Undo --allow-user. Fails if another grant remains. Imported files stay readable.")
   private List<String> removedUsers = new ArrayList<>();
 
   @Option(
@@ -44,6 +45,17 @@ final class SourceUserOptions {
   boolean isGiven() {
     return !Stream.of(allowedUsers, allowedGroups, removedUsers, removedGroups)
         .allMatch(List::isEmpty);
+  }
+
+  boolean removes() {
+    return !removedUsers.isEmpty() || !removedGroups.isEmpty();
+  }
+
+  SourceUsers removed() {
+    return SourceUsers.newBuilder()
+        .addAllUids(removedUsers.stream().map(UserNames::uidOf).distinct().toList())
+        .addAllGids(removedGroups.stream().map(UserNames::gidOf).distinct().toList())
+        .build();
   }
 
   SourceUsers applyTo(SourceUsers before) {
@@ -59,6 +71,15 @@ final class SourceUserOptions {
     added.forEach(name -> ids.add(id.applyAsInt(name)));
     removed.forEach(name -> ids.remove(id.applyAsInt(name)));
     return ids;
+  }
+
+  static SourceUsers without(SourceUsers users, SourceUsers others) {
+    return SourceUsers.newBuilder()
+        .addAllUids(
+            users.getUidsList().stream().filter(id -> !others.getUidsList().contains(id)).toList())
+        .addAllGids(
+            users.getGidsList().stream().filter(id -> !others.getGidsList().contains(id)).toList())
+        .build();
   }
 
   /** Returns text such as "uid:1000,gid:50", or "-" for nobody. */

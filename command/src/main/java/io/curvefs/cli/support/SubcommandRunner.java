@@ -14,6 +14,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
+import java.util.stream.Stream;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
@@ -90,17 +91,29 @@ public final class SubcommandRunner {
     return Objects.requireNonNull(command.getAnnotation(Command.class));
   }
 
-  /** Adds --help and --version to all commands, which share one version. */
+  /** Adds --help, --version and --fs to the commands, which share one version. */
   private static CommandLine withStandardOptions(CommandLine command) {
     command
         .getCommandSpec()
         .mixinStandardHelpOptions(true)
+        .preprocessor(new FileSystemOption())
         .versionProvider(SubcommandRunner::version);
     CommandList.install(command);
     command.getSubcommands().values().stream()
         .distinct()
         .forEach(SubcommandRunner::withStandardOptions);
     return command;
+  }
+
+  /** Returns the subcommands with this name, unless the program has such a command itself. */
+  private static List<String> commandsBelow(CommandLine program, String name) {
+    return program.getSubcommands().containsKey(name)
+        ? List.of()
+        : program.getSubcommands().values().stream()
+            .distinct()
+            .flatMap(command -> Stream.ofNullable(command.getSubcommands().get(name)))
+            .map(command -> "'" + command.getCommandSpec().qualifiedName() + "'")
+            .toList();
   }
 
   private static String[] version() {
@@ -124,8 +137,15 @@ public final class SubcommandRunner {
       System.out.println(version()[0]); // starting the parser would double the time
       return CommandLine.ExitCode.OK;
     }
-    return withStandardOptions(commandLineFor(expanded))
-        .setExpandAtFiles(false)
+    CommandLine line = withStandardOptions(commandLineFor(expanded));
+    List<String> meant = expanded.length == 0 ? List.of() : commandsBelow(line, expanded[0]);
+    if (!meant.isEmpty()) {
+      System.err.printf(
+          "curvefs: there is no command '%s': did you mean %s?%n",
+          expanded[0], String.join(" or ", meant));
+      return CommandLine.ExitCode.USAGE;
+    }
+    return line.setExpandAtFiles(false)
         .setExecutionStrategy(
             parsed -> {
               EmptyPathCheck.check(parsed);

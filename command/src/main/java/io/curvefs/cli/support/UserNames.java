@@ -7,8 +7,12 @@ import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /** Looks up user names with getent(1), which also knows the users of LDAP and SSSD. */
 public final class UserNames {
@@ -40,6 +44,19 @@ public final class UserNames {
     return idOf("group", "group", group);
   }
 
+  /** Returns the groups of a user, or null if this host does not know the user. */
+  public static @Nullable Set<Integer> groupsOf(int uid) {
+    List<String[]> users = entries("passwd", List.of(Integer.toUnsignedString(uid)));
+    if (users.isEmpty()) {
+      return null;
+    }
+    return Pattern.compile("[0-9]+")
+        .matcher(output(List.of("id", "-G", "--", users.get(0)[0])))
+        .results()
+        .map(gid -> Integer.parseUnsignedInt(gid.group()))
+        .collect(Collectors.toSet());
+  }
+
   private static int idOf(String database, String kind, String name) {
     if (name.matches("[0-9]{1,10}") && Long.parseLong(name) <= 0xffff_ffffL) {
       return Integer.parseUnsignedInt(name);
@@ -58,20 +75,22 @@ public final class UserNames {
   private static List<String[]> entries(String database, List<String> keys) {
     List<String> command = new ArrayList<>(List.of("getent", database));
     command.addAll(keys);
-    String entries;
-    try {
-      Process getent =
-          new ProcessBuilder(command).redirectError(ProcessBuilder.Redirect.DISCARD).start();
-      CompletableFuture.delayedExecutor(TIMEOUT_SECONDS, TimeUnit.SECONDS)
-          .execute(getent.toHandle()::destroyForcibly);
-      entries = new String(getent.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-    } catch (IOException e) {
-      return List.of(); // a minimal container has no getent
-    }
-    return entries
+    return output(command)
         .lines()
         .map(entry -> entry.split(":", -1))
         .filter(fields -> fields.length > 3 && fields[2].matches("[0-9]{1,10}"))
         .toList();
+  }
+
+  private static String output(List<String> command) {
+    try {
+      Process process =
+          new ProcessBuilder(command).redirectError(ProcessBuilder.Redirect.DISCARD).start();
+      CompletableFuture.delayedExecutor(TIMEOUT_SECONDS, TimeUnit.SECONDS)
+          .execute(process.toHandle()::destroyForcibly);
+      return new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+    } catch (IOException e) {
+      return ""; // a minimal container has no getent
+    }
   }
 }

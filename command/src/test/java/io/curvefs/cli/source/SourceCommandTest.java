@@ -5,9 +5,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.inspect.InspectionFixture;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.bulk.BatchRemover;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.inspect.InodeInfoJob;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -27,6 +30,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -102,6 +106,76 @@ class SourceCommandTest extends InspectionFixture {
         .filteredOn(ImportSource::hasUsers)
         .extracting(ImportSource::getPrefix)
         .containsExactly("set/val/");
+  }
+
+  private String refused(String url, Object... options) {
+    Said said = set(url, options);
+    assertThat(said.exit()).as(said.out()).isOne();
+    return said.err();
+  }
+
+  @Test
+  void a_removal_never_registers_a_source() throws IOException {
+    register();
+    set(URL, "--allow-user", "7", "--allow-group", "50");
+    List<ImportSource> before = sources();
+
+    assertThat(refused(URL + "val/", "--remove-user", "7"))
+        .contains(URL + " is still open to uid:7");
+    assertThat(refused(URL + "val/", "--remove-group", "50", "--allow-user", "8"))
+        .contains(URL + " is still open to gid:50");
+    assertThat(refused("s3://datasets/sett/", "--remove-user", "7")).contains("has no source");
+    assertThat(refused(URL, "--remove-user", "7", "--endpoint", s3.endpoint() + "/other"))
+        .contains("is not a source at that endpoint");
+    assertThat(sources()).isEqualTo(before);
+  }
+
+  @Test
+  void a_removal_takes_effect_but_fails_while_access_remains() throws IOException {
+    register();
+    String part = URL + "val/";
+    set(URL, "--allow-user", "0,7,8,9", "--allow-group", "0");
+    set(part, "--allow-user", "7,8", "--allow-group", "0");
+
+    assertThat(refused(part, "--remove-user", "7")).contains(URL + " is still open to uid:7");
+    assertThat(refused(URL, "--remove-user", "8")).contains(part + " is still open to uid:8");
+    assertThat(refused(URL, "--remove-user", "root")).contains("uid:0 through gid:0");
+    assertThat(refused(URL, "--remove-group", "0")).contains(part + " is still open to gid:0");
+    assertThat(refused(URL, "--remove-user", "9,61010"))
+        .contains(
+            "no grant for uid:61010, and is open to uid:7", "not know the groups of uid:61010");
+
+    set(URL, "--allow-user", "8");
+    assertThat(curvefs("source", "remove", fileSystem, part).err())
+        .contains(URL + " is still open to uid:8");
+    assertThat(set(URL, "--remove-user", "7,8").exit()).isZero();
+  }
+
+  @Test
+  void an_empty_prefix_is_registered_with_a_warning_unless_it_is_a_pattern() throws IOException {
+    assertThat(set(URL, "--endpoint", s3.endpoint(), "--anonymous").err())
+        .doesNotContain("warning");
+    assertThat(refused(URL + "*", "--allow-user", "7")).contains("leave out the '*'");
+    assertThat(set(URL + "later/", "--allow-user", "7").err())
+        .contains("warning: there are no objects");
+    assertThat(sources()).hasSize(2);
+  }
+
+  @Test
+  void info_in_the_mount_shows_a_source_only_to_its_users() throws IOException {
+    InodeId file = new InodeId(create(root, entry(register(), "e1")).getId());
+    set(URL, "--allow-group", "50");
+
+    assertThat(info(file, 50)).contains("datasets", "set/", s3.endpoint());
+    assertThat(info(file, 51))
+        .contains("(hidden)")
+        .doesNotContain("datasets", "set/", s3.endpoint());
+  }
+
+  private String info(InodeId file, int group) throws IOException {
+    TreeJobContext job = new TreeJobContext(new JobCaller(7, group, Set.of(), 0, true), file, 1);
+    job.run(new InodeInfoJob(mount.meta));
+    return job.status().toString();
   }
 
   @Test

@@ -153,7 +153,9 @@ class ImportedCacheTest {
         .contains("curvefs import s3://datasets/changed/train/ DIRECTORY");
     Shell.Result warmup = Warmup.run("add", file);
     assertThat(warmup.exit()).isNotZero();
-    assertThat(warmup.out() + warmup.err()).contains("has changed since it was imported");
+    assertThat(warmup.out() + warmup.err())
+        .contains("has changed since it was imported")
+        .doesNotContain("datasets");
 
     curvefs("import", "s3://datasets/changed/train/", importer.path("changed/train")).ok();
     assertContent(file, second.bytes());

@@ -8,6 +8,7 @@ import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.OrdinaryUser;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
@@ -213,6 +214,41 @@ class ExportTest {
     assertThat(TreeJobHandle.locations(mount.root(), "datasets", "").toString())
         .contains("images/")
         .doesNotContain(Cluster.ACCESS_KEY, Cluster.SECRET_KEY, "nonce");
+  }
+
+  @Test
+  void a_closed_source_is_refused_without_showing_its_location(@TempDir Path home)
+      throws Exception {
+    Shell.bash(mount.root(), "mkdir -m 755 mine; echo new > mine/f; chmod 644 mine/f");
+    s3.bucket("closed").put("é/secret/f", "source");
+    String at = "--endpoint=" + s3.endpoint();
+    InProcessCommand.curvefs(
+            line(
+                    "source",
+                    "set",
+                    mount.fileSystem(),
+                    "s3://closed/é/secret/",
+                    at,
+                    "--meta",
+                    cluster.addresses())
+                .toArray())
+        .ok();
+
+    Shell.run("chmod", "711", home, cluster.directory()).ok();
+    try (OrdinaryUser user = new OrdinaryUser(61001, 61001, home.resolve("user"), cluster, mount)) {
+      Path mine = mount.path("mine");
+      assertThat(
+              user.run(line("curvefs", "export", mine, "s3://closed/", at, "--other-service"))
+                  .out())
+          .contains("overlaps a source")
+          .doesNotContain("secret");
+      assertThat(s3.writeRequests()).isEmpty();
+      user.run(line("curvefs", "export", mine, "s3://closed/exports/", at)).ok();
+    }
+    assertThat(TreeJobHandle.locations(mount.root(), "closed", "é/secret/").getSourcesList())
+        .hasSize(1);
+    assertThat(TreeJobHandle.locations(mount.root(), "closed", "é/other/").getSourcesList())
+        .isEmpty();
   }
 
   @Test

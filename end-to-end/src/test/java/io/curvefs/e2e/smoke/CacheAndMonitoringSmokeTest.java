@@ -260,7 +260,7 @@ class CacheAndMonitoringSmokeTest {
         TIMEOUT,
         () -> {
           Shell.bash(writer.path("busy"), job);
-          return json(cluster.run(List.of("top", writer.fileSystem(), "--json")))
+          return json(cluster.run(List.of("top", writer.root().toString(), "--json")))
               .path("jobs")
               .valueStream()
               .anyMatch(

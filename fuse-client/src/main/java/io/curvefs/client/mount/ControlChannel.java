@@ -5,6 +5,7 @@ import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Objects;
@@ -62,7 +63,8 @@ record ControlChannel(Path path, IntFunction<IOException> failure) {
   /** Returns an attribute, or null if the call fails with an expected errno. */
   byte @Nullable [] find(String name, int... expected) throws IOException {
     byte[] value = new byte[VALUE_BYTES_MAX];
-    long length = LIBC.getxattr(FileNameCodec.cString(path), name, value, value.length);
+    byte[] encoded = (name + "\0").getBytes(StandardCharsets.UTF_8); // in any locale
+    long length = LIBC.getxattr(FileNameCodec.cString(path), encoded, value, value.length);
     return succeeded(length, expected) ? Arrays.copyOf(value, (int) length) : null;
   }
 

@@ -2,6 +2,7 @@ package io.curvefs.client.mount;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.tree.VisibleSources;
 import io.curvefs.client.tree.control.TreeJobs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.proto.FileSystem;
@@ -11,6 +12,8 @@ import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import io.curvefs.runtime.libc.Errno;
 import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.CharBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -176,9 +179,24 @@ public final class TreeJobHandle implements AutoCloseable {
    * may have sources that overlap only the beginning of the prefix.
    */
   public static FileSystem locations(Path path, String bucket, String prefix) throws IOException {
-    // An attribute's name has at most 255 bytes.
-    String target = (bucket + "/" + prefix).replaceFirst("(?s)([ -~]{0,200}).*", "$1");
-    return FileSystem.parseFrom(channel(path).get(TreeJobs.LOCATIONS + target));
+    return FileSystem.parseFrom(channel(path).get(TreeJobs.LOCATIONS + target(bucket, prefix)));
+  }
+
+  /** Whether a source at this endpoint that is closed to the caller overlaps the prefix. */
+  public static boolean overlapsClosedSource(
+      Path path, String endpoint, String bucket, String prefix) throws IOException {
+    String query = VisibleSources.queryAt(endpoint, target(bucket, prefix));
+    return FileSystem.parseFrom(channel(path).get(TreeJobs.LOCATIONS + query))
+        .getSourcesList()
+        .stream()
+        .anyMatch(source -> source.getStore().getEndpoint().equals(VisibleSources.HIDDEN));
+  }
+
+  /** Keeps the first 200 bytes, because an attribute's name has at most 255. */
+  private static String target(String bucket, String prefix) {
+    CharBuffer target = CharBuffer.wrap(bucket + "/" + prefix);
+    StandardCharsets.UTF_8.newEncoder().encode(target, ByteBuffer.allocate(200), true);
+    return target.flip().toString();
   }
 
   /** Returns {@link TreeJobs#SNAPSHOT} for a path; it is also empty if the path does not exist. */

@@ -1,5 +1,6 @@
 package io.curvefs.client.warmup;
 
+import io.curvefs.client.file.object.ImportedReadException;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
@@ -19,7 +20,10 @@ final class WarmupFailureReasons {
   private WarmupFailureReasons() {}
 
   static String of(Throwable failure) {
-    String message = failure instanceof IOException ? failure.getMessage() : "a defect: " + failure;
+    String message =
+        failure instanceof IOException
+            ? ImportedReadException.messageWithoutSource(failure)
+            : "a defect: " + failure;
     String line = message == null ? failure.getClass().getSimpleName() : message.replace('\n', ' ');
     return line.length() <= LENGTH_MAX ? line : line.substring(0, LENGTH_MAX);
   }

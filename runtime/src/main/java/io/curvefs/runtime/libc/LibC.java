@@ -150,6 +150,8 @@ public interface LibC {
 
   long getxattr(@In byte[] path, String name, @Out byte[] value, long size);
 
+  long getxattr(@In byte[] path, @In byte[] name, @Out byte[] value, long size);
+
   int setxattr(@In byte[] path, String name, @In byte[] value, long size, int flags);
 
   /** The time is seconds and nanoseconds. */

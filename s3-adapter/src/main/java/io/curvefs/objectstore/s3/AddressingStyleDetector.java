@@ -29,6 +29,16 @@ public final class AddressingStyleDetector {
     location.requireGeneralPurposeBucket();
     try (S3ObjectStore store = S3ObjectStore.open(location, LIMITS)) {
       store.requestListing(prefix, Position.after(""), 1);
+    } catch (ObjectStoreException e) {
+      if (e.kind() != Kind.NOT_FOUND) {
+        throw e;
+      }
+      // The store has taken the bucket's name for a key in the bucket that the endpoint names.
+      throw new ObjectStoreException(
+          Kind.NOT_FOUND,
+          "cannot list bucket '%s', because the endpoint %s seems to include a bucket: give only the address of the service"
+              .formatted(location.bucket(), location.display()),
+          e);
     }
   }
 

@@ -189,7 +189,7 @@ final class S3FailureClassifier {
     if (code.equals("NoSuchBucket")) {
       return new ObjectStoreException(
           Kind.NO_SUCH_BUCKET,
-          "bucket '%s' does not exist at %s: create it, or name another with --bucket or in the s3:// URL"
+          "bucket '%s' does not exist at %s: check its name and the endpoint, or create it"
               .formatted(location().bucket(), describeEndpoint()),
           response);
     }
@@ -285,7 +285,7 @@ final class S3FailureClassifier {
     }
     return new ObjectStoreException(
         Kind.REJECTED,
-        "%s was rejected by %s (%s): check that --endpoint is an S3 service and that --bucket or the s3:// URL is correct"
+        "%s was rejected by %s (%s): check that --endpoint is an S3 service and that the bucket's name is correct"
             .formatted(operation, describeEndpoint(), quote(response)),
         response);
   }

@@ -135,7 +135,7 @@ class S3RefusalsTest {
         .isEqualTo(
             "bucket 'nowhere' does not exist at "
                 + server.endpoint()
-                + ": create it, or name another with --bucket or in the s3:// URL");
+                + ": check its name and the endpoint, or create it");
   }
 
   @Test

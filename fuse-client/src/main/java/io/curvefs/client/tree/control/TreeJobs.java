@@ -14,6 +14,7 @@ import io.curvefs.client.state.HandoverParticipant;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
+import io.curvefs.client.tree.VisibleSources;
 import io.curvefs.client.tree.clone.CloneJob;
 import io.curvefs.client.tree.copy.CopyJob;
 import io.curvefs.client.tree.diff.SnapshotDiffJob;
@@ -43,8 +44,6 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.s3.SourcePolicy;
 import io.curvefs.proto.Deleter;
-import io.curvefs.proto.FileSystem;
-import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MountJob;
 import io.curvefs.proto.TreeProblem;
@@ -104,11 +103,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   /** Like {@link #TICKET}, but also for a caller whose groups and capabilities are unknown. */
   public static final String BASIC_TICKET = TICKET + ".basic";
 
-  /**
-   * Followed by {@code BUCKET/PREFIX}. Returns a {@code FileSystem} with nothing but the endpoint
-   * and region of its own bucket, and the locations of the import sources that overlap that prefix
-   * at any endpoint.
-   */
+  /** Followed by a query for {@link VisibleSources#overlapping}, whose result it returns. */
   public static final String LOCATIONS = TREE_PREFIX + "locations.";
 
   /**
@@ -363,7 +358,10 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       return top == null ? ByteString.EMPTY : SnapshotLayout.infoOf(top).toByteString();
     }
     if (name.startsWith(LOCATIONS)) {
-      return locations(name.substring(LOCATIONS.length())).toByteString();
+      return new VisibleSources(caller.uid(), caller::isInGroup)
+          .overlapping(
+              mount().namespace().meta().latestFileSystem(), name.substring(LOCATIONS.length()))
+          .toByteString();
     }
     if (name.startsWith(START_READING)) {
       NamedValue request = NamedValue.parse(name.substring(START_READING.length()));
@@ -403,29 +401,6 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       throw new ErrorCodeException(ErrorCode.EBUSY);
     }
     return mount;
-  }
-
-  /** Omits the credentials and nonces, because every local user may ask. */
-  private FileSystem locations(String target) throws ErrorCodeException {
-    FileSystem latest = mount().namespace().meta().latestFileSystem();
-    FileSystem.Builder reply = FileSystem.newBuilder().setName(latest.getName());
-    reply
-        .getObjectStoreBuilder()
-        .setEndpoint(latest.getObjectStore().getEndpoint())
-        .setRegion(latest.getObjectStore().getRegion());
-    for (ImportSource source : latest.getSourcesList()) {
-      String bucket = source.getStore().getBucket();
-      String path = bucket + "/" + source.getPrefix();
-      if (path.startsWith(target) || target.startsWith(path)) {
-        reply
-            .addSourcesBuilder()
-            .setPrefix(source.getPrefix())
-            .getStoreBuilder()
-            .setBucket(bucket)
-            .setEndpoint(source.getStore().getEndpoint());
-      }
-    }
-    return reply.build();
   }
 
   /** Never waits for a job, because the kernel holds the inode's lock during the call. */

@@ -89,10 +89,7 @@ public final class OpenSourceImportJob implements TreeJob {
             .filter(one -> one.getStore().getBucket().equals(request.getBucket()))
             .filter(one -> tree.getPrefix().startsWith(one.getPrefix()))
             .filter(one -> !request.hasEndpoint() || isAt(one, request.getEndpoint()))
-            .filter(
-                one ->
-                    one.getUsers().getUidsList().contains(caller.uid())
-                        || one.getUsers().getGidsList().stream().anyMatch(caller::isInGroup))
+            .filter(one -> ImportSources.isOpenTo(one, caller.uid(), caller::isInGroup))
             .sorted(Comparator.comparingInt(one -> -one.getPrefix().length()))
             .toList();
     if (open.isEmpty()) {

@@ -7,6 +7,7 @@ import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.VisibleSources;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.IndexedChunk;
@@ -44,8 +45,10 @@ public record InodeInfoJob(MetaClient meta) implements TreeJob {
             .setFileSystem(visible(fileSystem, isReadable));
     job.sendResult(facts.build());
     if (isReadable) {
+      VisibleSources sources = new VisibleSources(job.caller().uid(), job.caller()::isInGroup);
       Set<Integer> sentSources = new HashSet<>();
-      reads.chunks(inode, chunk -> job.sendResult(withSources(chunk, fileSystem, sentSources)));
+      reads.chunks(
+          inode, chunk -> job.sendResult(withSources(chunk, fileSystem, sources, sentSources)));
     }
   }
 
@@ -111,21 +114,13 @@ public record InodeInfoJob(MetaClient meta) implements TreeJob {
   }
 
   private static InodeFacts withSources(
-      IndexedChunk chunk, FileSystem fileSystem, Set<Integer> sentSources) {
+      IndexedChunk chunk, FileSystem fileSystem, VisibleSources sources, Set<Integer> sentSources) {
     InodeFacts.Builder facts = InodeFacts.newBuilder().addChunks(chunk);
     for (SourceObjectRange range : SourceObjectRange.of(chunk.getIndex(), chunk.getChunk())) {
       if (sentSources.add(range.object().getSource())) {
         ImportSources.find(fileSystem, range.object().getSource())
-            .ifPresent(
-                source ->
-                    facts
-                        .getFileSystemBuilder()
-                        .addSourcesBuilder()
-                        .setId(source.getId())
-                        .setPrefix(source.getPrefix())
-                        .getStoreBuilder()
-                        .setEndpoint(source.getStore().getEndpoint())
-                        .setBucket(source.getStore().getBucket()));
+            .map(sources::describe)
+            .ifPresent(source -> facts.getFileSystemBuilder().addSources(source));
       }
     }
     return facts.build();
