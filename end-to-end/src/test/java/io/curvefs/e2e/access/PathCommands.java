@@ -71,8 +71,11 @@ final class PathCommands {
           // Jobs are like processes: users control their own, and not root's.
           row("warmup status {job} --mount {tree}", "kill -0 $$").on(MIXED).after(Cell::warmAsUser),
           row("warmup cancel {job} --mount {tree}", "kill -0 $$").on(MIXED),
+          row("job cancel {job} --mount {tree}", "kill -0 $$").on(MIXED),
           privileged("warmup status {job} --mount {tree}").after(Cell::warmAsRoot),
           privileged("warmup cancel {job} --mount {tree}"),
+          privileged("job cancel {job} --mount {tree}"),
+          row("job list {tree}", "stat {tree}").on(MIXED),
           row("warmup list {tree}", "stat {tree}").on(MIXED),
           privileged("warmup add {tree} --pin"),
           privileged("warmup unpin {tree}"),
@@ -98,7 +101,7 @@ final class PathCommands {
                   "snapshot restore {tree} base --in-place",
                   READ_TREE + " && test -w {snapshots} && rm -f {tree}/added")
               .after(cell -> cell.asRoot("install -o {owner} /dev/null {tree}/added")),
-          row("snapshot delete {tree} base", "chmod u+r {tree} && ls {snapshots}"),
+          row("snapshot delete {tree} base", "chmod u+r {tree} && test -w {snapshots}"),
           row("copy {local} {tree}/copied", "cp -r {local} {tree}/copied"),
           row("import {objects}/open/ {tree}/imported", "cp -r {local} {tree}/imported"),
           row("trash list {tree}", "ls {tree}").after(cell -> cell.asRoot("rm {removed}")),
