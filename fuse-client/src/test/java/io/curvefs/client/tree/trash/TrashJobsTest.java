@@ -353,7 +353,7 @@ class TrashJobsTest {
     assertThat(list(ALICE.withMountPoints(covered), "")).isEmpty();
     assertThat(list(ALICE, "")).containsExactly("/covered/f");
     rmdir(BOB, top, "covered");
-    assertThat(lines(ALICE, select("").addMountPoints(name("covered")))).isEmpty();
+    assertThat(list(ALICE.withMountPoints(covered), "")).isEmpty();
   }
 
   @Test
