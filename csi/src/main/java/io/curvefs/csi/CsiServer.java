@@ -1,6 +1,6 @@
 package io.curvefs.csi;
 
-import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.job.JobBudget;
 import io.grpc.Server;
 import io.grpc.ServerServiceDefinition;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
@@ -38,7 +38,7 @@ final class CsiServer implements AutoCloseable {
       new MultiThreadIoEventLoopGroup(1, EpollIoHandler.newFactory());
 
   /** Calls run tree jobs, which need a large stack for deep trees. */
-  private final ExecutorService calls = Executors.newCachedThreadPool(TreeJobContext::newThread);
+  private final ExecutorService calls = Executors.newCachedThreadPool(JobBudget::newThread);
 
   private final Server server;
 

@@ -7,6 +7,7 @@ import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.client.inspect.ParallelTreeLister;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.inspect.UncachedInodeReader;
+import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.meta.bulk.InlineBlockDrain;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCode;
@@ -205,7 +206,8 @@ public final class TreeChunkCompactor {
                 compact(some, line);
               }
             };
-        new ParallelTreeLister<>(reads, visitor, TaskProgressListener.NONE)
+        new ParallelTreeLister<>(
+                reads, visitor, TaskProgressListener.NONE, JobReservation.unlimited())
             .walk(new InodeId(top.getId()), top);
       }
       line.finish();

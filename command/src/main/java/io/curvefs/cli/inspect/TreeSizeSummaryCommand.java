@@ -8,6 +8,7 @@ import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.JobResults;
 import io.curvefs.client.inspect.UsageScan;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
@@ -127,7 +128,8 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
     try (AdminClient client = connect()) {
       UncachedMetadataReader reads =
           new UncachedMetadataReader(new SessionlessFileSystemReader(client, fileSystem()));
-      new UsageScan(reads, JobCaller.ROOT, this::add).run(find(reads, path), bars::showTask);
+      new UsageScan(reads, JobCaller.ROOT, this::add)
+          .run(find(reads, path), bars::showTask, JobReservation.unlimited());
     } catch (ErrorCodeException e) {
       throw suggestPathForm(e, "summary PATH");
     }

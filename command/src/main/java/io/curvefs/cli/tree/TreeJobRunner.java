@@ -1,6 +1,7 @@
 package io.curvefs.cli.tree;
 
 import io.curvefs.cli.support.InterruptibleRunner;
+import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
@@ -19,6 +20,9 @@ import java.util.concurrent.atomic.AtomicBoolean;
 public final class TreeJobRunner {
   private static final long POLL_NANOS_MIN = TimeUnit.MILLISECONDS.toNanos(5);
   private static final long POLL_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(50);
+
+  /** A job that waits this long for the budget of the mount says so. */
+  private static final long NOTICE_NANOS = TimeUnit.SECONDS.toNanos(2);
 
   /** How long an interrupted command waits for the batches in flight. */
   private static final Duration STOP_TIMEOUT = Duration.ofSeconds(10);
@@ -85,13 +89,20 @@ public final class TreeJobRunner {
   }
 
   private static TreeStatus poll(TreeJobHandle job, Listener listener) throws IOException {
+    long begun = System.nanoTime();
+    boolean isNoticeShown = false;
     for (long pause = POLL_NANOS_MIN; ; pause = Math.min(POLL_NANOS_MAX, pause + pause / 4)) {
       TreeStatus status = job.poll();
       status
           .getNoticesList()
           .forEach(notice -> listener.notice("skipped " + describe(job.directory(), notice)));
       status.getSkippedList().forEach(listener::skipped);
-      if (status.getDone() || status.getWaiting().isEmpty()) {
+      boolean isQueued = status.getWaiting().equals(JobReservation.WAIT_REASON);
+      if (isQueued && !isNoticeShown && System.nanoTime() - begun > NOTICE_NANOS) {
+        isNoticeShown = true;
+        System.err.println("curvefs: waiting: " + status.getWaiting());
+      }
+      if (status.getDone() || status.getWaiting().isEmpty() || isQueued) {
         listener.progressed(status.getCountsMap());
       } else {
         listener.waiting("waiting: " + status.getWaiting());

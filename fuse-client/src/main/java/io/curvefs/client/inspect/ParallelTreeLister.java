@@ -2,6 +2,8 @@ package io.curvefs.client.inspect;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.InodeBitmap;
+import io.curvefs.client.job.JobReservation;
+import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.bulk.PagedTreeWalker;
 import io.curvefs.client.meta.bulk.PagedTreeWalker.Cursor;
@@ -32,13 +34,19 @@ import java.util.concurrent.CompletableFuture;
 public final class ParallelTreeLister<T> {
   private static final int PAGES_AT_ONCE = 16;
   private static final int NAMES_PER_PAGE = 2048;
+  private static final int PAGE_BYTES = 512 << 10;
 
   private final UncachedInodeReader reads;
   private final TreeVisitor<T> visitor;
   private final TaskProgressListener progress;
 
+  /** The heap that {@link #linked} has added during the current page. */
+  private long linkedGrowth;
+
   /** The hard-linked files seen so far. */
-  private final InodeBitmap linked = InodeBitmap.exact();
+  private final InodeBitmap linked = InodeBitmap.exact(bytes -> linkedGrowth += bytes);
+
+  private final JobReservation reservation;
 
   /** Receives everything below the top directory. */
   public interface TreeVisitor<T> {
@@ -73,7 +81,11 @@ public final class ParallelTreeLister<T> {
   private record PendingPage<T>(Cursor<Directory<T>> page, CompletableFuture<ReadReply> answer) {}
 
   public ParallelTreeLister(
-      UncachedInodeReader reads, TreeVisitor<T> visitor, TaskProgressListener progress) {
+      UncachedInodeReader reads,
+      TreeVisitor<T> visitor,
+      TaskProgressListener progress,
+      JobReservation reservation) {
+    this.reservation = reservation;
     this.reads = reads;
     this.visitor = visitor;
     this.progress = progress;
@@ -85,12 +97,18 @@ public final class ParallelTreeLister<T> {
     Deque<PendingPage<T>> asked = new ArrayDeque<>();
     PagedTreeWalker<Directory<T>> walker =
         new PagedTreeWalker<>(new Directory<>(handle, top), ByteString.EMPTY);
-    while (walker.hasNext() || !asked.isEmpty()) {
-      while (walker.hasNext() && asked.size() < PAGES_AT_ONCE) {
-        asked.add(requestPage(walker.next()));
+    try (MemoryAllowance pages = reservation.allowance(PAGE_BYTES);
+        MemoryAllowance links = reservation.allowance(PAGE_BYTES / 8)) {
+      while (walker.hasNext() || !asked.isEmpty()) {
+        while (walker.hasNext() && asked.size() < PAGES_AT_ONCE && pages.tryAdd(PAGE_BYTES)) {
+          asked.add(requestPage(walker.next()));
+        }
+        names += processPage(walker, asked.remove());
+        pages.remove(PAGE_BYTES);
+        links.require(linkedGrowth);
+        linkedGrowth = 0;
+        progress.show("listing names", names, total);
       }
-      names += processPage(walker, asked.remove());
-      progress.show("listing names", names, total);
     }
   }
 

@@ -2,6 +2,7 @@ package io.curvefs.client.inspect;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
@@ -37,9 +38,10 @@ public final class UsageScan implements ParallelTreeLister.TreeVisitor<ByteStrin
   }
 
   /** Measures a directory or a single file. */
-  public void run(Inode top, TaskProgressListener progress) throws IOException {
+  public void run(Inode top, TaskProgressListener progress, JobReservation reservation)
+      throws IOException {
     if (top.getType() == FileType.DIRECTORY) {
-      new ParallelTreeLister<>(reads, this, progress)
+      new ParallelTreeLister<>(reads, this, progress, reservation)
           .walk(new InodeId(top.getId()), ByteString.EMPTY);
     } else {
       files(ByteString.EMPTY, List.of(top));

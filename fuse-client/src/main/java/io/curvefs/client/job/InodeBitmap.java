@@ -3,6 +3,8 @@ package io.curvefs.client.job;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.function.LongConsumer;
+import java.util.function.LongPredicate;
 
 /**
  * A set of inode ids, as a sparse bitmap: inodes that are created together have consecutive ids.
@@ -12,28 +14,38 @@ import java.util.Map;
  * lacks.
  */
 public final class InodeBitmap {
+  static final int WORD_BYTES = 96;
+
   private final Map<Long, Long> words = new HashMap<>();
-  private final int wordsMax;
+  private final LongPredicate mayGrow;
 
-  private InodeBitmap(int wordsMax) {
-    this.wordsMax = wordsMax;
+  private InodeBitmap(LongPredicate mayGrow) {
+    this.mayGrow = mayGrow;
   }
 
-  /** Creates a set that keeps every id. */
-  public static InodeBitmap exact() {
-    return new InodeBitmap(Integer.MAX_VALUE);
+  /**
+   * Creates a set that keeps every id.
+   *
+   * @param growth receives the bytes of heap that the set adds
+   */
+  public static InodeBitmap exact(LongConsumer growth) {
+    return new InodeBitmap(
+        bytes -> {
+          growth.accept(bytes);
+          return true;
+        });
   }
 
-  /** Creates a set that drops ids beyond about 9 MiB, or six million consecutive ids. */
-  public static InodeBitmap bounded() {
-    return new InodeBitmap(100_000);
+  /** Creates a set that drops the ids for which an allowance has no room. */
+  public static InodeBitmap bounded(MemoryAllowance memory) {
+    return new InodeBitmap(memory::tryAdd);
   }
 
   /** Returns whether the id was absent. */
   @CanIgnoreReturnValue
   public synchronized boolean add(long inode) {
     long word = words.getOrDefault(inode / Long.SIZE, 0L);
-    if (word != 0 || words.size() < wordsMax) {
+    if (word != 0 || mayGrow.test(WORD_BYTES)) {
       words.put(inode / Long.SIZE, word | bit(inode));
     }
     return (word & bit(inode)) == 0;

@@ -1,21 +1,21 @@
 package io.curvefs.client.job;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.Set;
 import java.util.concurrent.ConcurrentSkipListMap;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
-import java.util.function.ToIntFunction;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -24,54 +24,72 @@ import org.slf4j.LoggerFactory;
  * Registers jobs by id, queues and runs them, and stops them at unmount. A job stays registered
  * until the scheduler's owner removes it. Thread-safe, and queries take no lock.
  *
- * <p>Users share the scheduler fairly: none can take all slots ({@link #hasRoomFor}), and no job
- * waits unless a job of the same user is running in its queue.
+ * <p>Users share the scheduler fairly: none can take all slots ({@link #hasRoomFor}), and a job
+ * waits only for jobs of the same user in its queue, or for room in the {@link JobBudget}. The
+ * scheduler admits a job's reservation, and its owner closes it.
  */
 public final class JobScheduler<K extends Comparable<K>, J> {
   private static final Logger log = LoggerFactory.getLogger(JobScheduler.class);
 
+  private final JobBudget budget;
   private final int slots;
-  private final ToIntFunction<J> uidOf;
+  private final Function<J, JobReservation> reservationOf;
   private final Consumer<J> runner;
   private final Map<K, J> jobs = new ConcurrentSkipListMap<>();
-  private final Map<JobQueue, QueueState> queues = new ConcurrentHashMap<>();
   private volatile boolean stopped;
 
+  /** Changed under this object's lock. */
+  private volatile int waitingCount;
+
+  @GuardedBy("this")
+  private final Map<JobQueue, QueueState> queues = new LinkedHashMap<>();
+
+  @GuardedBy("this")
+  private final Set<Thread> threads = new HashSet<>();
+
   /**
-   * Jobs wait only for jobs of the same queue.
+   * A line of jobs. A user's first job in it does not wait for their jobs in other queues.
    *
    * @param runningMax the number of running jobs from which only a user without one starts another
    */
-  public record JobQueue(int runningMax, ThreadFactory threads) {}
+  public record JobQueue(String name, int runningMax) {}
 
   /** The jobs of one queue. The lists are guarded by the scheduler's lock. */
   private final class QueueState {
     final int runningMax;
-    final ExecutorService threads;
     final List<J> waiting = new ArrayList<>();
     final List<J> running = new ArrayList<>();
 
     QueueState(JobQueue queue) {
       this.runningMax = queue.runningMax();
-      this.threads = Executors.newCachedThreadPool(queue.threads());
     }
 
-    /**
-     * Takes the oldest job of the user with the fewest running jobs, if it may start. Each
-     * submission and each end of a job lets at most one job start.
-     */
+    /** Takes a user's oldest job that may start. Users with fewer running jobs come first. */
     @Nullable J takeNext() {
-      J next = waiting.stream().min(Comparator.comparingLong(this::runningOfUser)).orElse(null);
-      if (next == null || (running.size() >= runningMax && runningOfUser(next) > 0)) {
-        return null;
+      Map<Integer, J> oldest = new LinkedHashMap<>();
+      for (J job : waiting) {
+        if (!oldest.containsKey(uidOf(job)) || reservationOf.apply(job).isAdmitted()) {
+          oldest.put(uidOf(job), job); // one that its owner has admitted must not hold and wait
+        }
       }
-      waiting.remove(next);
-      running.add(next);
-      return next;
+      List<J> candidates = new ArrayList<>(oldest.values());
+      candidates.sort(Comparator.comparingLong(this::runningOfUser));
+      for (J next : candidates) {
+        boolean isFirst = runningOfUser(next) == 0;
+        if (!isFirst && running.size() >= runningMax) {
+          break;
+        }
+        if (reservationOf.apply(next).tryAdmit(isFirst)) {
+          waiting.remove(next);
+          running.add(next);
+          return next;
+        }
+      }
+      return null;
     }
 
     private long runningOfUser(J job) {
-      return count(running, uidOf.applyAsInt(job));
+      return count(running, uidOf(job));
     }
   }
 
@@ -79,13 +97,19 @@ public final class JobScheduler<K extends Comparable<K>, J> {
    * Creates a scheduler.
    *
    * @param slots the number of jobs for {@link #hasRoomFor}; one user can have half of them
-   * @param uidOf returns the user of a job
-   * @param runner runs a job to its end, on a thread of its queue
+   * @param runner runs a job to its end, on a thread of the budget
    */
-  public JobScheduler(int slots, ToIntFunction<J> uidOf, Consumer<J> runner) {
+  public JobScheduler(
+      JobBudget budget, int slots, Function<J, JobReservation> reservationOf, Consumer<J> runner) {
+    this.budget = budget;
     this.slots = slots;
-    this.uidOf = uidOf;
+    this.reservationOf = reservationOf;
     this.runner = runner;
+    budget.addScheduler(this);
+  }
+
+  private int uidOf(J job) {
+    return reservationOf.apply(job).uid();
   }
 
   /**
@@ -107,11 +131,11 @@ public final class JobScheduler<K extends Comparable<K>, J> {
   }
 
   private long count(Collection<J> among, int uid) {
-    return among.stream().filter(job -> uidOf.applyAsInt(job) == uid).count();
+    return among.stream().filter(job -> uidOf(job) == uid).count();
   }
 
   /**
-   * Registers a job, and runs it as soon as its queue allows.
+   * Registers a job, and runs it as soon as its queue and the budget allow.
    *
    * @throws ErrorCodeException EEXIST if the id is in use; EBUSY after {@link #stop}
    */
@@ -121,34 +145,53 @@ public final class JobScheduler<K extends Comparable<K>, J> {
     }
     QueueState state = queues.computeIfAbsent(queue, QueueState::new);
     state.waiting.add(job);
-    J first = state.takeNext();
-    if (first != null) {
-      state.threads.execute(() -> work(state, first));
+    countWaiting(1); // first, so that a concurrent release does not miss the job
+    startJobs();
+    if (state.running.size() < state.runningMax) {
+      reservationOf.apply(job).markWaiting();
     }
   }
 
-  /** Runs a job, and then the jobs that can start in its place. */
-  private void work(QueueState queue, J first) {
-    for (J job = first; job != null; job = successor(queue, job)) {
-      try {
-        runner.accept(job);
-      } catch (RuntimeException | Error e) {
-        log.error("a job failed unexpectedly", e);
-      }
-      if (Thread.interrupted() && stopped) {
-        return;
+  int waitingCount() {
+    return waitingCount;
+  }
+
+  private synchronized void countWaiting(int change) {
+    waitingCount += change;
+  }
+
+  synchronized void startJobs() {
+    for (QueueState queue : queues.values()) {
+      for (J next; !stopped && (next = queue.takeNext()) != null; ) {
+        J job = next;
+        countWaiting(-1);
+        budget.pool.execute(() -> work(queue, job));
       }
     }
   }
 
-  private synchronized @Nullable J successor(QueueState queue, J ended) {
-    queue.running.remove(ended);
-    return queue.takeNext();
+  private void work(QueueState queue, J job) {
+    synchronized (this) {
+      threads.add(Thread.currentThread());
+    }
+    try {
+      runner.accept(job);
+    } catch (RuntimeException | Error e) {
+      log.error("a job failed unexpectedly", e);
+    }
+    synchronized (this) {
+      threads.remove(Thread.currentThread());
+      queue.running.remove(job);
+      notifyAll();
+      startJobs();
+    }
   }
 
   /** Keeps a queued job from ever running. Returns false if it is no longer queued. */
   public synchronized boolean dequeue(J job) {
-    return queues.values().stream().anyMatch(queue -> queue.waiting.remove(job));
+    boolean wasQueued = queues.values().stream().anyMatch(queue -> queue.waiting.remove(job));
+    countWaiting(wasQueued ? -1 : 0);
+    return wasQueued;
   }
 
   public @Nullable J get(K id) {
@@ -164,30 +207,33 @@ public final class JobScheduler<K extends Comparable<K>, J> {
     return stopped;
   }
 
-  /** Rejects new jobs and signals the others. Queued jobs still run, and see the signal. */
+  /** Rejects new jobs and signals the others. Queued jobs never run. */
   public synchronized void stop(Consumer<J> signal) {
     stopped = true;
     jobs.values().forEach(signal);
-    queues.values().forEach(queue -> queue.threads.shutdown());
+    budget.removeScheduler(this);
   }
 
-  /**
-   * Waits for the jobs after {@link #stop}.
-   *
-   * @param timeout for each queue
-   * @param overdue receives the threads of each queue whose jobs have not ended
-   */
-  public void awaitStopped(Duration timeout, Consumer<ExecutorService> overdue) {
-    for (QueueState queue : queues.values()) {
-      ExecutorService pool = queue.threads;
+  /** Waits for the running jobs after {@link #stop}, and returns whether all have ended. */
+  public synchronized boolean awaitStopped(Duration timeout) {
+    long deadline = System.nanoTime() + timeout.toNanos();
+    while (queues.values().stream().anyMatch(queue -> !queue.running.isEmpty())) {
+      long left = deadline - System.nanoTime();
+      if (left <= 0) {
+        return false;
+      }
       try {
-        pool.awaitTermination(timeout.toNanos(), TimeUnit.NANOSECONDS);
+        TimeUnit.NANOSECONDS.timedWait(this, left);
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
-      }
-      if (!pool.isTerminated()) {
-        overdue.accept(pool);
+        return false;
       }
     }
+    return true;
+  }
+
+  /** Interrupts the threads of the running jobs. */
+  public synchronized void interruptRunning() {
+    threads.forEach(Thread::interrupt);
   }
 }

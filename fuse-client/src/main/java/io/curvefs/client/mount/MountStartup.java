@@ -11,6 +11,7 @@ import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.fuse.jnr.FuseOptions;
 import io.curvefs.client.fuse.jnr.JnrFuseMount;
+import io.curvefs.client.job.JobBudget;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.mount.options.EffectiveSettings;
@@ -290,6 +291,8 @@ public final class MountStartup {
     MountControlAuthorizer authorizer =
         MountControlAuthorizer.ofThisProcess(root, namespace::attributes);
     CallerMounts mounts = new CallerMounts(namespace, root);
+    JobBudget jobBudget = JobBudget.forHost(heapBytes, Runtime.getRuntime().availableProcessors());
+    jobBudget.registerMetrics(registry);
     MountWarmupController warmup =
         resources.add(
             new MountWarmupController(
@@ -301,8 +304,9 @@ public final class MountStartup {
                 mountPoint,
                 options,
                 budget.transferBytes(),
+                jobBudget,
                 registry));
-    TreeJobs trees = new TreeJobs(options.readOnly(), options.acls());
+    TreeJobs trees = new TreeJobs(options.readOnly(), options.acls(), jobBudget);
     JobAccounting jobs = new JobAccounting(Path.of("/proc"), System::nanoTime);
     meta.reportJobLoads(new JobLoadReporter(jobs)::report);
     // The VFS and its control handler need each other.

@@ -7,6 +7,7 @@ import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.ReadPatternTracker;
+import io.curvefs.client.job.JobBudget;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.namespace.ListingFilter;
@@ -64,6 +65,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   private final CallerMounts mounts;
   private final boolean acls;
   private final long transferBytes;
+  private final JobBudget budget;
   private final MeterRegistry registry;
 
   private volatile @Nullable ActiveWarmup open;
@@ -90,6 +92,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
       Path mountPoint,
       MountOptions options,
       long transferBytes,
+      JobBudget budget,
       MeterRegistry registry) {
     this.namespace = namespace;
     this.data = path.fileIoProvider();
@@ -106,6 +109,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
     this.mounts = mounts;
     this.acls = options.acls();
     this.transferBytes = transferBytes;
+    this.budget = budget;
     this.registry = registry;
   }
 
@@ -186,6 +190,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
             filled,
             directory,
             transferBytes,
+            budget,
             registry,
             InstantSource.system(),
             System::nanoTime);

@@ -5,18 +5,16 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Deleter;
 import java.io.IOException;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Tasks that run in parallel and are awaited together. A task runs on a new worker if the job has
- * one to spare, and otherwise on the calling thread. Nothing is queued, so a tree is walked depth
- * first, with memory that depends only on its depth. Used by one thread of the job.
+ * Tasks that run in parallel and are awaited together. A task runs on a new worker if the job and
+ * the budget have one to spare, and otherwise on the calling thread. Nothing is queued, so a tree
+ * is walked depth first, with memory that depends only on its depth. Used by one thread of the job.
  */
 public final class TaskGroup {
   private final TreeJobContext job;
-  private final Executor threads;
   private final Semaphore spareWorkers;
   private final Semaphore finished = new Semaphore(0);
   private int started;
@@ -27,9 +25,8 @@ public final class TaskGroup {
     void run() throws IOException;
   }
 
-  TaskGroup(TreeJobContext job, Executor threads, Semaphore spareWorkers) {
+  TaskGroup(TreeJobContext job, Semaphore spareWorkers) {
     this.job = job;
-    this.threads = threads;
     this.spareWorkers = spareWorkers;
   }
 
@@ -41,7 +38,7 @@ public final class TaskGroup {
       return;
     }
     Deleter deleter = DeleterScope.current();
-    threads.execute(
+    Runnable work =
         () -> {
           try {
             DeleterScope.run(deleter, task::run);
@@ -51,8 +48,13 @@ public final class TaskGroup {
             spareWorkers.release();
             finished.release();
           }
-        });
-    started++;
+        };
+    if (job.tryStartWorker(work)) {
+      started++;
+    } else {
+      spareWorkers.release();
+      task.run();
+    }
   }
 
   /** Waits for the result of another task of the job. Another worker may run meanwhile. */

@@ -1,9 +1,15 @@
 package io.curvefs.client.tree;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedOutputStream;
+import com.google.protobuf.Message;
 import com.google.protobuf.MessageLite;
+import com.google.protobuf.Parser;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.JobReservation;
+import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.job.MountPoints;
 import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.namespace.UploadWaiter;
@@ -14,17 +20,17 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
 import java.util.Map;
 import java.util.Queue;
-import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.Phaser;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
@@ -40,12 +46,19 @@ public final class TreeJobContext {
   /** The count of skipped entries. It includes those whose reports were dropped. */
   public static final String SKIPPED = "skipped";
 
-  /** Jobs recurse once per directory level. The stack is only reserved until it is used. */
-  static final long STACK_BYTES = 32 << 20;
+  /** The heap of a task: a page of a listing or a batch, with its requests and replies. */
+  public static final int TASK_BYTES = 1 << 20;
+
+  /** The heap that a job needs besides its tasks: the included parts of its allowances. */
+  public static final int IDLE_BYTES = 256 << 10;
+
+  private static final int INCLUDED_BYTES = 64 << 10;
+  private static final int REPORT_BYTES = 256;
+  private static final int PATH_FIELD_BYTES = 128;
 
   private static final Logger log = LoggerFactory.getLogger(TreeJobContext.class);
 
-  /** Further reports are dropped until the command has fetched some. */
+  /** Further reports, or those beyond the budget, are dropped until the command fetches some. */
   private static final int UNREPORTED_MAX = 10_000;
 
   /** With one more report, a status still fits in the 64 KiB of an extended attribute. */
@@ -59,11 +72,20 @@ public final class TreeJobContext {
   private final int workers;
   private final BooleanSupplier isAbandoned;
   private final Semaphore spareWorkers;
-  private final ExecutorService threads = Executors.newCachedThreadPool(TreeJobContext::newThread);
-  private final TreeJobInput input = new TreeJobInput(this);
+  private final JobReservation reservation;
+  private final MemoryAllowance held;
+  private final MemoryAllowance reportMemory;
+
+  /** The job's own thread, and its workers. */
+  private final Phaser tasks = new Phaser(1);
+
+  private final TreeJobInput input;
   private final Map<String, LongAdder> counts = new ConcurrentHashMap<>();
-  private final BlockingQueue<TreeProblem> unreported = new LinkedBlockingQueue<>(UNREPORTED_MAX);
   private final Queue<TreeProblem> notices = new ConcurrentLinkedQueue<>();
+
+  @GuardedBy("unreported")
+  private final Deque<TreeProblem> unreported = new ArrayDeque<>();
+
   private final AtomicReference<@Nullable TreeJobException> failure = new AtomicReference<>();
   private volatile boolean cancelled;
   private volatile boolean done;
@@ -75,28 +97,29 @@ public final class TreeJobContext {
   private volatile @Nullable ObjLongConsumer<String> outerCounts;
 
   /**
-   * Creates the context of a job that no command polls.
+   * Creates the context of a job outside a mount, which no command polls.
    *
    * @param threads the number of tasks that may run at once
    */
   public TreeJobContext(JobCaller caller, InodeId directory, int threads) {
-    this(caller, directory, threads, () -> false);
+    this(caller, directory, threads, JobReservation.unlimited(), () -> false);
   }
 
   public TreeJobContext(
-      JobCaller caller, InodeId directory, int threads, BooleanSupplier isAbandoned) {
+      JobCaller caller,
+      InodeId directory,
+      int threads,
+      JobReservation reservation,
+      BooleanSupplier isAbandoned) {
     this.caller = caller;
     this.directory = directory;
     this.isAbandoned = isAbandoned;
     this.workers = threads;
     this.spareWorkers = new Semaphore(threads - 1, true);
-  }
-
-  /** Returns a daemon thread with enough stack to run a job. */
-  public static Thread newThread(Runnable work) {
-    Thread thread = new Thread(null, work, "tree-job", STACK_BYTES);
-    thread.setDaemon(true);
-    return thread;
+    this.reservation = reservation;
+    this.held = reservation.allowance(INCLUDED_BYTES);
+    this.reportMemory = reservation.allowance(INCLUDED_BYTES);
+    this.input = new TreeJobInput(this);
   }
 
   /**
@@ -111,18 +134,29 @@ public final class TreeJobContext {
       fail(e);
     }
     spareWorkers.release(); // tasks that outlive a failed job may be waiting to continue
-    threads.shutdown();
     try {
       // Each task ends with its current request, which has a timeout.
-      threads.awaitTermination(Long.MAX_VALUE, TimeUnit.NANOSECONDS);
+      tasks.awaitAdvanceInterruptibly(tasks.arrive());
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       fail(new ErrorCodeException(ErrorCode.EINTR));
     }
+    held.close();
     done = true;
     TreeJobException failed = failure.get();
     if (failed != null) {
       throw failed;
+    }
+  }
+
+  /** Ends a job that is not running and whose command has given up, and drops its reports. */
+  public void abandon() {
+    synchronized (unreported) {
+      if (!done || !unreported.isEmpty()) {
+        fail(new ErrorCodeException(ErrorCode.EINTR));
+      }
+      unreported.clear();
+      done = true;
     }
   }
 
@@ -133,13 +167,15 @@ public final class TreeJobContext {
    * @param countPrefix distinguishes its counters among those of this job
    */
   public TreeJobContext step(String countPrefix, InodeId start) {
-    return asStep(countPrefix, new TreeJobContext(caller, start, workers, this::isCancelled));
+    return asStep(
+        countPrefix, new TreeJobContext(caller, start, workers, reservation, this::isCancelled));
   }
 
   /** Like {@link #step}, but it runs to its end even if this job is cancelled. */
   public TreeJobContext uncancellableStep(
       String countPrefix, JobCaller credentials, InodeId start) {
-    return asStep(countPrefix, new TreeJobContext(credentials, start, workers));
+    return asStep(
+        countPrefix, new TreeJobContext(credentials, start, workers, reservation, () -> false));
   }
 
   private TreeJobContext asStep(String countPrefix, TreeJobContext step) {
@@ -173,7 +209,57 @@ public final class TreeJobContext {
   }
 
   public TaskGroup newGroup() {
-    return new TaskGroup(this, threads, spareWorkers);
+    return new TaskGroup(this, spareWorkers);
+  }
+
+  boolean tryStartWorker(Runnable task) {
+    tasks.register();
+    boolean started =
+        reservation.tryStartWorker(
+            TASK_BYTES,
+            () -> {
+              try {
+                task.run();
+              } finally {
+                tasks.arriveAndDeregister();
+              }
+            });
+    if (!started) {
+      tasks.arriveAndDeregister();
+    }
+    return started;
+  }
+
+  /** The job's part of the budget, which its steps share. */
+  public JobReservation reservation() {
+    return reservation;
+  }
+
+  /**
+   * Accounts for heap that the job keeps until it ends or calls {@link #release}. If the budget has
+   * no room, the job fails, and its tasks end at their next {@link #checkCancelled}.
+   */
+  public void hold(long bytes) {
+    try {
+      held.require(bytes);
+    } catch (ErrorCodeException e) {
+      fail(e);
+    }
+  }
+
+  public void release(long bytes) {
+    held.remove(bytes);
+  }
+
+  /** Reads the whole input as one message, which consists of paths. */
+  public <T extends Message> T readInput(Parser<T> parser) throws IOException {
+    ByteArrayOutputStream bytes = new ByteArrayOutputStream();
+    byte[] piece = new byte[RESULT_PIECE_BYTES];
+    for (int count = input.read(piece); count >= 0; count = input.read(piece)) {
+      held.require((long) count * InputParser.COPIES);
+      bytes.write(piece, 0, count);
+    }
+    return InputParser.parse(parser, bytes.toByteArray(), PATH_FIELD_BYTES, held::require);
   }
 
   /** Tells the command why the job is waiting; an empty reason ends the wait. */
@@ -214,7 +300,20 @@ public final class TreeJobContext {
       return;
     }
     count(SKIPPED, 1);
-    unreported.offer(shortened(new TreeJobException(path, code, detail).problem()));
+    offer(shortened(new TreeJobException(path, code, detail).problem()));
+  }
+
+  @CanIgnoreReturnValue
+  private boolean offer(TreeProblem report) {
+    synchronized (unreported) {
+      return unreported.size() < UNREPORTED_MAX
+          && reportMemory.tryAdd(heapOf(report))
+          && unreported.add(report);
+    }
+  }
+
+  private static int heapOf(TreeProblem report) {
+    return Math.min(INCLUDED_BYTES, REPORT_BYTES + report.getSerializedSize());
   }
 
   /**
@@ -235,8 +334,12 @@ public final class TreeJobContext {
   /** Sends a report that must not be dropped. Blocks until the command has room for it. */
   public void report(TreeProblem problem) throws ErrorCodeException {
     try {
-      while (!unreported.offer(shortened(problem), 100, TimeUnit.MILLISECONDS)) {
-        checkCancelled();
+      TreeProblem report = shortened(problem);
+      synchronized (unreported) {
+        while (!offer(report)) {
+          unreported.wait(100);
+          checkCancelled();
+        }
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
@@ -327,13 +430,22 @@ public final class TreeJobContext {
 
   /** Returns the counters and the reason for waiting. Unlike {@link #status}, consumes nothing. */
   public TreeStatus.Builder progress() {
-    TreeStatus.Builder status = TreeStatus.newBuilder().setWaiting(waiting.get());
+    String reason = reservation.isAdmitted() ? waiting.get() : reservation.waitReason();
+    TreeStatus.Builder status = TreeStatus.newBuilder().setWaiting(reason);
     counts.forEach((name, count) -> status.putCounts(name, count.sum()));
     return status;
   }
 
   /** Returns the progress, and the skipped entries that no earlier call has returned. */
   public TreeStatus status() {
+    synchronized (unreported) {
+      unreported.notifyAll();
+      return takeStatus();
+    }
+  }
+
+  @GuardedBy("unreported")
+  private TreeStatus takeStatus() {
     boolean ended = done;
     TreeStatus.Builder status = progress();
     for (int bytes = 0; bytes < STATUS_BYTES; ) {
@@ -351,6 +463,7 @@ public final class TreeJobContext {
         }
         return status.setDone(ended).build();
       }
+      reportMemory.remove(heapOf(next));
       status.addSkipped(next);
       bytes += CodedOutputStream.computeMessageSize(TreeStatus.SKIPPED_FIELD_NUMBER, next);
     }

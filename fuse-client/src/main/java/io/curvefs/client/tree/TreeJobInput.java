@@ -1,6 +1,7 @@
 package io.curvefs.client.tree;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
@@ -12,18 +13,25 @@ import java.util.concurrent.TimeUnit;
 
 /** The bytes that a command sends to its job. Thread-safe, with one reader. */
 final class TreeJobInput extends InputStream {
-  /** Each message has at most 64 KiB. */
+  /** More would not make a job faster. Each message has at most 64 KiB. */
   private static final int MESSAGES_MAX = 64;
+
+  private static final int INCLUDED_BYTES = 128 << 10;
+
+  /** A job that waits for the budget takes a short input, so that its command goes on to poll. */
+  private static final int WAITING_BYTES = 1 << 10;
 
   private static final int POLL_MILLIS = 100;
 
   private final TreeJobContext job;
   private final BlockingQueue<ByteString> messages = new ArrayBlockingQueue<>(MESSAGES_MAX);
+  private final MemoryAllowance memory;
   private ByteBuffer current = ByteBuffer.allocate(0);
   private boolean ended;
 
   TreeJobInput(TreeJobContext job) {
     this.job = job;
+    this.memory = job.reservation().allowance(INCLUDED_BYTES);
   }
 
   /**
@@ -31,8 +39,13 @@ final class TreeJobInput extends InputStream {
    *
    * @return false if the buffer is full
    */
-  boolean offer(ByteString message) {
-    return messages.offer(message);
+  synchronized boolean offer(ByteString message) {
+    boolean isFull =
+        messages.remainingCapacity() == 0
+            || (!job.reservation().isAdmitted()
+                && message.size() + messages.stream().mapToInt(ByteString::size).sum()
+                    > WAITING_BYTES);
+    return !isFull && memory.tryAdd(message.size()) && messages.add(message);
   }
 
   @Override
@@ -66,6 +79,7 @@ final class TreeJobInput extends InputStream {
       try {
         ByteString next = messages.poll(POLL_MILLIS, TimeUnit.MILLISECONDS);
         if (next != null) {
+          memory.remove(next.size());
           current = next.asReadOnlyByteBuffer();
           ended = next.isEmpty();
         }

@@ -21,12 +21,15 @@ final class BlockListFetcher {
   /** Maximum attempts for a large file that changes between two of its parts. */
   private static final int ATTEMPTS = 3;
 
+  private static final int PATHS_BYTES_MAX = 128 << 10;
+
   private final WarmupNamespace tree;
   private final WarmupShare share;
   private final int filesPerRequest;
   private final FileSink sink;
   private final CancellationToken cancellation;
   private final List<TargetFile> waiting = new ArrayList<>();
+  private int pathsBytes;
 
   /** A file for a job to process. */
   record TargetFile(ByteString path, InodeId inode, long length) {
@@ -75,7 +78,8 @@ final class BlockListFetcher {
 
   void add(TargetFile target) throws InterruptedException {
     waiting.add(target);
-    if (waiting.size() >= filesPerRequest) {
+    pathsBytes += target.path().size();
+    if (waiting.size() >= filesPerRequest || pathsBytes > PATHS_BYTES_MAX) {
       flush();
     }
   }
@@ -87,6 +91,7 @@ final class BlockListFetcher {
     }
     List<TargetFile> targets = List.copyOf(waiting);
     waiting.clear();
+    pathsBytes = 0;
     HashSet<InodeId> inodes = new HashSet<>();
     targets.forEach(target -> inodes.add(target.inode()));
     Map<InodeId, FilePart> parts = new HashMap<>();

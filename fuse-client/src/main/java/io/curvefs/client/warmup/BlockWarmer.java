@@ -7,27 +7,27 @@ import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.cache.WarmupHold;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.job.InodeBitmap;
+import io.curvefs.client.job.JobReservation;
+import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.client.warmup.BlockListFetcher.FileBlockHandler;
 import io.curvefs.client.warmup.BlockListFetcher.TargetFile;
 import io.curvefs.client.warmup.BlockPresencePrefetcher.BlockPresence;
 import io.curvefs.id.InodeId;
-import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.util.List;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Transfers blocks into cache tiers on a thread pool; a single thread submits them. A file counts
- * as cached when all its blocks are in every target tier. Queued blocks are limited in number, and
- * blocks in flight are limited in bytes across all jobs.
+ * Transfers blocks into cache tiers through a {@link TransferQueue}; a single thread submits them.
+ * A file counts as cached when all its blocks are in every target tier. Queued blocks are limited
+ * in number, and blocks in flight are limited in bytes across all jobs.
  */
 final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
-  private static final int WAITING_PER_THREAD = 4;
+  /** The heap of a queued block, besides its file's path. */
+  private static final int TRANSFER_BYTES = 384;
+
   private static final long CLOSE_NANOS_MAX = TimeUnit.SECONDS.toNanos(5);
 
   private final WarmupCacheAccess tiers;
@@ -48,9 +48,9 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
   private final CancellationToken cancellation;
   private final @Nullable OrderedPrefetchWindow window;
   private final BlockPresencePrefetcher memcached;
-  private final ExecutorService threads;
-  private final Semaphore waiting;
-  private final int waitingMax;
+  private final TransferQueue transfers;
+  private final MemoryAllowance failedMemory;
+  private final MemoryAllowance skippedMemory;
 
   /** Whether the job has stopped waiting for transfers. */
   private volatile boolean closed;
@@ -59,15 +59,16 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
   private volatile boolean retrying;
 
   @GuardedBy("this")
-  private InodeBitmap failedFiles = InodeBitmap.bounded();
+  private InodeBitmap failedFiles;
 
   @GuardedBy("this")
-  private InodeBitmap skippedFiles = InodeBitmap.bounded();
+  private InodeBitmap skippedFiles;
 
   BlockWarmer(
       WarmupCacheAccess tiers,
       WarmupJobRequest request,
       WarmupHoldLimiter.JobHolds holds,
+      JobReservation reservation,
       InFlightByteLimiter inFlight,
       ByteRateLimiter bandwidth,
       WarmupResults outcomes,
@@ -85,11 +86,16 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
     this.cancellation = cancellation;
     this.window = window;
     this.memcached = new BlockPresencePrefetcher(tiers);
-    this.waitingMax = request.threads() * WAITING_PER_THREAD;
-    this.waiting = new Semaphore(waitingMax);
-    this.threads =
-        Executors.newFixedThreadPool(
-            request.threads(), new DefaultThreadFactory("warmup-" + hold.job(), true));
+    this.transfers = new TransferQueue(reservation, request.threads(), cancellation);
+    this.failedMemory = reservation.allowance(WarmupJob.SET_BYTES);
+    this.skippedMemory = reservation.allowance(WarmupJob.SET_BYTES);
+    this.failedFiles = emptySet(failedMemory);
+    this.skippedFiles = emptySet(skippedMemory);
+  }
+
+  private static InodeBitmap emptySet(MemoryAllowance memory) {
+    memory.close();
+    return InodeBitmap.bounded(memory);
   }
 
   /**
@@ -123,14 +129,14 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
   /** Starts the pass that retries failed files. */
   synchronized void beginRetryPass() {
     retrying = true;
-    failedFiles = InodeBitmap.bounded();
+    failedFiles = emptySet(failedMemory);
     memcached.invalidate();
   }
 
   /** Starts another pass over all files. */
   synchronized void beginRepeatPass() {
-    failedFiles = InodeBitmap.bounded();
-    skippedFiles = InodeBitmap.bounded();
+    failedFiles = emptySet(failedMemory);
+    skippedFiles = emptySet(skippedMemory);
     retrying = false;
     memcached.invalidate();
     tiers.resetJobUsage(hold.job());
@@ -147,8 +153,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
 
   /** Waits until every submitted block is cached or has failed. */
   void finish() throws InterruptedException {
-    cancellation.acquire(waiting, waitingMax);
-    waiting.release(waitingMax);
+    transfers.finish();
     cancellation.throwIfCancelled(); // blocks were skipped if the job was cancelled
   }
 
@@ -162,18 +167,8 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
   }
 
   void close(long nanosMax) {
-    threads.shutdown();
-    try {
-      if (!threads.awaitTermination(nanosMax, TimeUnit.NANOSECONDS)) {
-        threads.shutdownNow();
-        threads.awaitTermination(nanosMax, TimeUnit.NANOSECONDS);
-      }
-    } catch (InterruptedException e) {
-      threads.shutdownNow();
-      Thread.currentThread().interrupt();
-    } finally {
-      closed = true;
-    }
+    transfers.stop(nanosMax);
+    closed = true;
   }
 
   /** Skips a file that the reader has already passed. */
@@ -252,14 +247,13 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
         announceToReaders(blocks);
       }
       for (SliceBlockId block : blocks) {
-        cancellation.acquire(waiting, 1);
         BlockPresence there = inMemcached(block);
         int version;
         synchronized (this) {
           left++;
           version = changes;
         }
-        threads.execute(() -> move(block, there, version));
+        transfers.submit(() -> move(block, there, version), TRANSFER_BYTES + target.path().size());
       }
     }
 
@@ -288,7 +282,6 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
           if (closed) {
             tiers.release(hold.job()); // this block arrived after the job released its holds
           }
-          waiting.release(); // last, because finish() callers then read the counters
         }
       }
     }

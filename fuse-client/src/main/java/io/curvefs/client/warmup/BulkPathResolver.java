@@ -1,6 +1,7 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient.EntryWithAttributes;
 import io.curvefs.client.meta.namespace.NamespaceClient.PageWithAttributes;
@@ -22,12 +23,17 @@ final class BulkPathResolver {
   /** The cost of a listing page, in lookups. */
   private static final int PAGE_COST = 8;
 
-  /** Maximum number of cached entries with attributes: about 15 MiB. */
+  /** The heap of a cached entry with its attributes. */
+  static final int NAME_BYTES = 300;
+
+  static final int INCLUDED_BYTES = 512 << 10;
+
+  /** Maximum number of cached entries, if the budget has room for them. */
   private static final int NAMES_MAX = 50_000;
 
   private final WarmupNamespace tree;
   private final WarmupPathResolver paths;
-  private final int namesMax;
+  private final MemoryAllowance memory;
 
   /** In least-recently-used order. */
   private final Map<ByteString, CachedListing> directories = new LinkedHashMap<>(16, 0.75f, true);
@@ -41,18 +47,17 @@ final class BulkPathResolver {
     ByteString end = ByteString.EMPTY;
     boolean complete;
 
+    /** The number of entries that the directory itself counts as. */
+    int weight;
+
     /** Number of lookups since the last page. */
     int lookups;
   }
 
-  BulkPathResolver(WarmupNamespace tree, WarmupPathResolver paths) {
-    this(tree, paths, NAMES_MAX);
-  }
-
-  BulkPathResolver(WarmupNamespace tree, WarmupPathResolver paths, int namesMax) {
+  BulkPathResolver(WarmupNamespace tree, WarmupPathResolver paths, MemoryAllowance memory) {
     this.tree = tree;
     this.paths = paths;
-    this.namesMax = namesMax;
+    this.memory = memory;
   }
 
   /** Resolves a path like {@link WarmupPathResolver#resolve}. */
@@ -78,9 +83,10 @@ final class BulkPathResolver {
     if (known != null) {
       return known;
     }
-    evictToFit(null, 1);
-    names++;
     CachedListing directory = new CachedListing();
+    directory.weight = 1 + path.size() / NAME_BYTES;
+    evictToFit(null, directory.weight);
+    names += directory.weight;
     directories.put(path, directory);
     return directory;
   }
@@ -102,6 +108,10 @@ final class BulkPathResolver {
     directory.complete = page.last() || page.entries().isEmpty();
   }
 
+  private boolean hasRoomFor(int count) {
+    return count <= NAMES_MAX && memory.tryResize((long) count * NAME_BYTES);
+  }
+
   /**
    * Evicts the least recently used directories.
    *
@@ -110,13 +120,13 @@ final class BulkPathResolver {
    */
   private void evictToFit(@Nullable CachedListing listed, int more) {
     Iterator<CachedListing> oldest = directories.values().iterator();
-    while (names + more > namesMax && oldest.hasNext()) {
+    while (!hasRoomFor(names + more) && oldest.hasNext()) {
       CachedListing directory = oldest.next();
       names -= directory.children.size();
       directory.children.clear();
       if (directory != listed) {
         oldest.remove();
-        names--;
+        names -= directory.weight;
       }
     }
   }

@@ -17,10 +17,15 @@ final class HeldSpaceCounter implements BlockListFetcher.FileSink {
   private final WarmupCacheAccess tiers;
   private final WarmupShare share;
   private final CancellationToken cancellation;
-  private final InodeBitmap counted = InodeBitmap.bounded();
+  private final InodeBitmap counted;
   private WarmupSpaceEstimate held = WarmupSpaceEstimate.NOTHING;
 
-  HeldSpaceCounter(WarmupCacheAccess tiers, WarmupShare share, CancellationToken cancellation) {
+  HeldSpaceCounter(
+      WarmupCacheAccess tiers,
+      WarmupShare share,
+      InodeBitmap counted,
+      CancellationToken cancellation) {
+    this.counted = counted;
     this.tiers = tiers;
     this.share = share;
     this.cancellation = cancellation;

@@ -4,6 +4,8 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupCacheAccess;
+import io.curvefs.client.job.JobReservation;
+import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.warmup.WarmupEntryFile.EntryPage;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
@@ -57,7 +59,15 @@ final class OrderedPrefetchWindow {
 
   private static final int OPENED_MAX = 10_000;
 
-  private static final int PAGE_BYTES = 1 << 20;
+  private static final int PAGE_BYTES = 64 << 10;
+
+  /** The heap of a position, and of a file in the window without its blocks. */
+  private static final int POSITION_BYTES = 96;
+
+  private static final int FILE_BYTES = 400;
+
+  /** What the job's minimum includes for the window, and again for the upcoming files. */
+  private static final int INCLUDED_BYTES = 512 << 10;
 
   /** Maximum number of files in the window, including those already read, regardless of size. */
   static final int FILES_MAX = 100_000;
@@ -77,6 +87,8 @@ final class OrderedPrefetchWindow {
   private final long bytesMax;
   private final WarmupCacheAccess tiers;
   private final Path manifest;
+  private final MemoryAllowance windowMemory;
+  private final MemoryAllowance upcomingMemory;
   private final CancellationToken cancellation;
   private final LongSupplier nanoTime;
 
@@ -180,12 +192,15 @@ final class OrderedPrefetchWindow {
       long bytesMax,
       WarmupCacheAccess tiers,
       Path manifest,
+      JobReservation reservation,
       CancellationToken cancellation,
       LongSupplier nanoTime) {
     this.job = job;
     this.bytesMax = bytesMax;
     this.tiers = tiers;
     this.manifest = manifest;
+    this.windowMemory = reservation.allowance(INCLUDED_BYTES);
+    this.upcomingMemory = reservation.allowance(INCLUDED_BYTES);
     this.cancellation = cancellation;
     this.nanoTime = nanoTime;
     this.readAt = nanoTime.getAsLong();
@@ -204,7 +219,9 @@ final class OrderedPrefetchWindow {
     synchronized (this) {
       position = admitted++;
     }
-    indexUpcoming();
+    while (indexUpcoming()) {
+      cancellation.throwIfCancelled();
+    }
     synchronized (this) {
       if (position == upcoming.getOrDefault(target.inode(), -1L)) {
         upcoming.remove(target.inode());
@@ -218,7 +235,7 @@ final class OrderedPrefetchWindow {
           return null;
         }
         boolean fits = bytes + target.length() <= bytesMax && files < FILES_MAX;
-        if (fits || files == 0) {
+        if ((fits || files == 0) && windowMemory.tryAdd(heapOf(target.length()))) {
           WindowEntry next = new WindowEntry(target.inode(), target.length());
           ahead.put(position, next);
           positions.computeIfAbsent(target.inode(), inode -> new TreeSet<>()).add(position);
@@ -244,6 +261,11 @@ final class OrderedPrefetchWindow {
         locateReader(sought);
       }
     }
+  }
+
+  /** Assumes 64 bytes for each block of 4 MiB. A single file always fits. */
+  private static long heapOf(long length) {
+    return Math.min(INCLUDED_BYTES, FILE_BYTES + (length >> 16));
   }
 
   @GuardedBy("this")
@@ -317,12 +339,17 @@ final class OrderedPrefetchWindow {
   /**
    * Indexes the positions of upcoming files. Reads the disk outside the lock, because opens wait
    * for that lock.
+   *
+   * @return whether it has read a page
    */
-  private void indexUpcoming() {
+  private boolean indexUpcoming() {
     long from;
     synchronized (this) {
-      if (manifestOffset < 0 || upcoming.size() >= UPCOMING_MAX / 2) {
-        return;
+      long afterPage = (long) (upcoming.size() + opened.size()) * POSITION_BYTES + 4 * PAGE_BYTES;
+      if (manifestOffset < 0
+          || indexedCount - admitted >= UPCOMING_MAX
+          || !upcomingMemory.tryResize(afterPage)) {
+        return false;
       }
       from = manifestOffset;
     }
@@ -334,6 +361,7 @@ final class OrderedPrefetchWindow {
       page = new EntryPage(List.of(), 0);
     }
     indexPage(from, page);
+    return true;
   }
 
   private synchronized void indexPage(long from, EntryPage page) {
@@ -471,6 +499,7 @@ final class OrderedPrefetchWindow {
       }
     }
     synchronized (this) {
+      windowMemory.remove(heapOf(file.length));
       bytes -= file.length;
       files--;
     }

@@ -12,13 +12,13 @@ import java.util.StringJoiner;
  * capacity of the tiers. Not thread-safe.
  *
  * <p>The sum is an estimate. It omits the tiers' overhead, and the pending data of concurrent jobs,
- * which may be warming the same files. Beyond about six million files, a file counts once per hard
- * link.
+ * which may be warming the same files. A file that the set of counted files has no room for counts
+ * once per hard link.
  */
 final class WarmupCapacityCheck {
   private final WarmupJobRequest request;
   private final WarmupCacheAccess tiers;
-  private final InodeBitmap counted = InodeBitmap.bounded();
+  private final InodeBitmap counted;
   private long files;
 
   /** Only this host's share, because the disks are local. */
@@ -33,7 +33,8 @@ final class WarmupCapacityCheck {
     WarmupSpaceEstimate held() throws IOException, InterruptedException;
   }
 
-  WarmupCapacityCheck(WarmupJobRequest request, WarmupCacheAccess tiers) {
+  WarmupCapacityCheck(WarmupJobRequest request, WarmupCacheAccess tiers, InodeBitmap counted) {
+    this.counted = counted;
     this.request = request;
     this.tiers = tiers;
   }

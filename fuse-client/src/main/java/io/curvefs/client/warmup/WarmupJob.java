@@ -3,7 +3,11 @@ package io.curvefs.client.warmup;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.WarmupCacheAccess;
+import io.curvefs.client.job.InodeBitmap;
+import io.curvefs.client.job.JobBudget;
 import io.curvefs.client.job.JobMessages;
+import io.curvefs.client.job.JobReservation;
+import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.client.warmup.WarmupEntry.Kind;
@@ -45,6 +49,14 @@ final class WarmupJob {
   private static final String UNRECORDED_SUFFIX =
       " files are counted but not listed: there are too many, or the disk is full";
 
+  /**
+   * The heap for a page of a listing, a batch of block lists, and the included parts of allowances.
+   */
+  private static final int MINIMUM_BYTES = 5 << 19;
+
+  /** The part of a set of inodes that the minimum includes. */
+  static final int SET_BYTES = 64 << 10;
+
   private static final int TIER_POLLS_MAX = 300;
   private static final long TIER_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
@@ -59,6 +71,7 @@ final class WarmupJob {
   private final WarmupEntryFile failed;
   private final WarmupEntryFile skipped;
   private final WarmupResults outcomes;
+  private final JobReservation reservation;
 
   private volatile WarmupJobState state = WarmupJobState.WAITING;
   private volatile String message = "";
@@ -79,6 +92,7 @@ final class WarmupJob {
       WarmupJobStore store,
       WarmupHoldLimiter holds,
       InFlightByteLimiter inFlight,
+      JobBudget budget,
       WarmupResults.WarmupCounters counters,
       InstantSource clock,
       LongSupplier nanoTime) {}
@@ -100,6 +114,11 @@ final class WarmupJob {
     this.failed = new WarmupEntryFile(part(JobFileKind.FAILED), WarmupResults.FAILED_BYTES_MAX);
     this.skipped = new WarmupEntryFile(part(JobFileKind.SKIPPED), WarmupResults.SKIPPED_BYTES_MAX);
     this.outcomes = new WarmupResults(failed, skipped, context.counters);
+    this.reservation = context.budget.newReservation(owner.uid(), MINIMUM_BYTES, 1);
+  }
+
+  JobReservation reservation() {
+    return reservation;
   }
 
   int id() {
@@ -148,7 +167,8 @@ final class WarmupJob {
     WarmupJobState now = state;
     OrderedPrefetchWindow ordered = window;
     boolean runs = now == WarmupJobState.RUNNING || now == WarmupJobState.RETRYING;
-    return status(now, 0, ordered != null && runs ? ordered.describe() : message);
+    String text = now == WarmupJobState.WAITING ? reservation.waitReason() : message;
+    return status(now, 0, ordered != null && runs ? ordered.describe() : text);
   }
 
   private WarmupJobStatus status(WarmupJobState now, long endedSeconds, String text) {
@@ -219,6 +239,7 @@ final class WarmupJob {
       log.error("warmup job {} failed unexpectedly", id, e);
       return Optional.of(end(WarmupJobState.BROKEN, WarmupFailureReasons.of(e)));
     } finally {
+      reservation.close();
       context.tiers.release(id);
       closeQuietly(failed);
       closeQuietly(skipped);
@@ -272,16 +293,25 @@ final class WarmupJob {
    * @return why the job would not fit, or an empty string if there is no known problem
    */
   private String count() throws IOException, InterruptedException {
-    WarmupCapacityCheck room = new WarmupCapacityCheck(request, context.tiers);
+    try (MemoryAllowance counted = reservation.allowance(SET_BYTES);
+        MemoryAllowance listings = reservation.allowance(BulkPathResolver.INCLUDED_BYTES)) {
+      return count(InodeBitmap.bounded(counted), listings);
+    }
+  }
+
+  private String count(InodeBitmap counted, MemoryAllowance listings)
+      throws IOException, InterruptedException {
+    WarmupCapacityCheck room = new WarmupCapacityCheck(request, context.tiers, counted);
     WarmupTreeWalker walk =
         new WarmupTreeWalker(
             context.tree,
             resolver,
+            reservation,
             (path, file) -> {
               cancellation.throwIfCancelled();
               count(file, room);
             });
-    BulkPathResolver listed = new BulkPathResolver(context.tree, resolver);
+    BulkPathResolver listed = new BulkPathResolver(context.tree, resolver, listings);
     try (WarmupEntryFile entries =
             new WarmupEntryFile(part(JobFileKind.LOOKED_AT), Long.MAX_VALUE);
         WarmupPathListReader paths = new WarmupPathListReader(part(JobFileKind.LIST))) {
@@ -368,9 +398,13 @@ final class WarmupJob {
 
   /** Returns how much of the counted files is held or pinned in the disk cache. */
   private WarmupSpaceEstimate held() throws IOException, InterruptedException {
-    HeldSpaceCounter files = new HeldSpaceCounter(context.tiers, request.share(), cancellation);
-    pass(fetcher(FILES_PER_REQUEST, files), uncounted());
-    return files.held();
+    try (MemoryAllowance counted = reservation.allowance(SET_BYTES)) {
+      HeldSpaceCounter files =
+          new HeldSpaceCounter(
+              context.tiers, request.share(), InodeBitmap.bounded(counted), cancellation);
+      pass(fetcher(FILES_PER_REQUEST, files), uncounted());
+      return files.held();
+    }
   }
 
   /** For a pass whose outcomes are not the job's. */
@@ -419,6 +453,7 @@ final class WarmupJob {
               request.windowBytes(),
               context.tiers,
               part(JobFileKind.LOOKED_AT),
+              reservation,
               cancellation,
               context.nanoTime);
     }
@@ -430,6 +465,7 @@ final class WarmupJob {
                 context.tiers,
                 request,
                 limited,
+                reservation,
                 context.inFlight,
                 bandwidth,
                 outcomes,
@@ -486,7 +522,8 @@ final class WarmupJob {
   private void pass(BlockListFetcher parts, WarmupResults into)
       throws IOException, InterruptedException {
     WarmupTreeWalker walk =
-        new WarmupTreeWalker(context.tree, resolver, new ProcessingVisitor(parts, into));
+        new WarmupTreeWalker(
+            context.tree, resolver, reservation, new ProcessingVisitor(parts, into));
     WarmupEntryFile.forEach(
         part(JobFileKind.LOOKED_AT),
         entry -> {
@@ -523,7 +560,8 @@ final class WarmupJob {
     failed.moveTo(part(JobFileKind.RETRY));
     outcomes.beginRetry(unnamed);
     WarmupTreeWalker walk =
-        new WarmupTreeWalker(context.tree, resolver, new ProcessingVisitor(parts, outcomes));
+        new WarmupTreeWalker(
+            context.tree, resolver, reservation, new ProcessingVisitor(parts, outcomes));
     WarmupEntryFile.forEach(
         part(JobFileKind.RETRY),
         entry -> {

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.WarmupCacheAccess;
+import io.curvefs.client.job.JobBudget;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.job.JobScheduler;
 import io.curvefs.client.job.JobScheduler.JobQueue;
@@ -13,7 +14,6 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
-import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.file.Files;
@@ -74,23 +74,24 @@ public final class WarmupJobScheduler implements AutoCloseable {
 
   private final WarmupJob.WarmupContext context;
   private final WarmupJobStore store;
-  private final JobQueue fillQueue = queue("warmup-job", RUNNING_MAX);
+  private final JobQueue fillQueue = new JobQueue("warmup-job", RUNNING_MAX);
 
-  /** Runs ordered jobs, which mostly wait for their reader and are therefore never queued. */
-  private final JobQueue orderedQueue = queue("warmup-order", ACTIVE_MAX);
+  /**
+   * Runs ordered jobs, which mostly wait for their reader and therefore wait only for the budget.
+   */
+  private final JobQueue orderedQueue = new JobQueue("warmup-order", ACTIVE_MAX);
 
   /**
    * Runs short jobs that a command waits for, so that they do not queue behind jobs that take
    * hours.
    */
-  private final JobQueue shortJobQueue = queue("warmup-look", RUNNING_MAX);
+  private final JobQueue shortJobQueue = new JobQueue("warmup-look", RUNNING_MAX);
 
   /**
    * The running and queued jobs. Changed under this object's lock, which is held while a job is
    * saved; opens and statistics read it without the lock.
    */
-  private final JobScheduler<Integer, WarmupJob> active =
-      new JobScheduler<>(ACTIVE_MAX, WarmupJob::uid, this::run);
+  private final JobScheduler<Integer, WarmupJob> active;
 
   @GuardedBy("this")
   private final Map<Integer, SavedWarmupJob> ended = new TreeMap<>();
@@ -120,11 +121,13 @@ public final class WarmupJobScheduler implements AutoCloseable {
       WarmupCacheAccess tiers,
       Path directory,
       long bytesInFlightMax,
+      JobBudget budget,
       MeterRegistry registry,
       InstantSource clock,
       LongSupplier nanoTime)
       throws IOException {
     this.store = WarmupJobStore.open(directory);
+    this.active = new JobScheduler<>(budget, ACTIVE_MAX, WarmupJob::reservation, this::run);
     this.context =
         new WarmupJob.WarmupContext(
             tree,
@@ -133,6 +136,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
             store,
             new WarmupHoldLimiter(tiers, nanoTime),
             new InFlightByteLimiter(bytesInFlightMax),
+            budget,
             new WarmupResults.WarmupCounters(registry),
             clock,
             nanoTime);
@@ -143,10 +147,6 @@ public final class WarmupJobScheduler implements AutoCloseable {
       throw e;
     }
     Gauge.builder("curvefs.warmup.jobs", this, jobs -> jobs.active.all().size()).register(registry);
-  }
-
-  private static JobQueue queue(String threadName, int runningMax) {
-    return new JobQueue(runningMax, new DefaultThreadFactory(threadName, true));
   }
 
   private JobQueue queueOf(WarmupJob job) {
@@ -446,12 +446,10 @@ public final class WarmupJobScheduler implements AutoCloseable {
     synchronized (this) {
       active.stop(WarmupJob::interrupt);
     }
-    active.awaitStopped(
-        STOP_TIMEOUT,
-        overdue -> {
-          overdue.shutdownNow();
-          log.warn("warmup jobs did not stop in time");
-        });
+    if (!active.awaitStopped(STOP_TIMEOUT)) {
+      active.interruptRunning();
+      log.warn("warmup jobs did not stop in time");
+    }
     store.close();
   }
 }

@@ -1,6 +1,8 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobReservation;
+import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.job.MountPoints;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.PagedTreeWalker;
@@ -27,15 +29,14 @@ final class WarmupTreeWalker {
   /** Maximum directory depth; more than a path of PATH_MAX can have. */
   private static final int DEPTH_MAX = 2048;
 
-  /**
-   * Maximum number of directories entered through symbolic links; further links are not followed.
-   */
-  private static final int LINKED_MAX = 100_000;
+  /** The heap for a directory that was entered through a symbolic link. */
+  private static final int LINKED_BYTES = 80;
 
   private final WarmupNamespace tree;
   private final WarmupPathResolver paths;
   private final WalkVisitor visitor;
   private final Set<InodeId> linked = new HashSet<>();
+  private final MemoryAllowance linkedMemory;
 
   /** Receives the entries of a walk. By default, everything except files is ignored. */
   @FunctionalInterface
@@ -67,7 +68,12 @@ final class WarmupTreeWalker {
     }
   }
 
-  WarmupTreeWalker(WarmupNamespace tree, WarmupPathResolver paths, WalkVisitor visitor) {
+  WarmupTreeWalker(
+      WarmupNamespace tree,
+      WarmupPathResolver paths,
+      JobReservation reservation,
+      WalkVisitor visitor) {
+    this.linkedMemory = reservation.allowance(WarmupJob.SET_BYTES);
     this.tree = tree;
     this.paths = paths;
     this.visitor = visitor;
@@ -158,13 +164,16 @@ final class WarmupTreeWalker {
       Attributes target = paths.resolve(path);
       if (!target.isDirectory()) {
         leaf(path, target);
-      } else if (directory.isWithin(target.id()) || linked.size() >= LINKED_MAX) {
+      } else if (directory.isWithin(target.id())) {
         visitor.skipped(path, "a symbolic link to a directory that is being walked");
       } else if (!paths.mayUse(target)) {
         visitor.failed(path, WarmupFailureReasons.DENIED);
-      } else if (!linked.add(target.id())) {
+      } else if (linked.contains(target.id())) {
         visitor.skipped(path, "a symbolic link to a directory that has been walked");
+      } else if (!linkedMemory.tryRequire(LINKED_BYTES)) {
+        visitor.skipped(path, "too many symbolic links to directories for the job's memory");
       } else {
+        linked.add(target.id());
         subdirectories.add(directory.child(path, target.id()));
       }
     } catch (WarmupPathResolver.UnresolvablePathException e) {

@@ -6,10 +6,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.client.job.JobScheduler.JobQueue;
 import io.curvefs.error.ErrorCode;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.BlockingQueue;
-import java.util.concurrent.ExecutorService;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.AfterEach;
@@ -20,11 +20,16 @@ import org.junit.jupiter.api.Timeout;
 class JobSchedulerTest {
   private final BlockingQueue<String> started = new LinkedBlockingQueue<>();
   private final Semaphore mayEnd = new Semaphore(0);
-  private final JobQueue serial = new JobQueue(1, Thread::new);
+  private final JobQueue serial = new JobQueue("serial", 1);
+  private final JobBudget budget = JobBudget.forHost(4L << 30, 128);
+  private final Map<String, JobReservation> reservations = new ConcurrentHashMap<>();
   private final JobScheduler<Integer, String> jobs =
       new JobScheduler<>(
+          budget,
           8,
-          job -> job.indexOf(':'),
+          job ->
+              reservations.computeIfAbsent(
+                  job, name -> budget.newReservation(name.indexOf(':'), 1, 1)),
           job -> {
             started.add(job);
             mayEnd.acquireUninterruptibly();
@@ -33,13 +38,7 @@ class JobSchedulerTest {
   @AfterEach
   void endAllJobs() {
     jobs.stop(job -> mayEnd.release());
-    assertThat(overdue(Duration.ofMinutes(1))).isEmpty();
-  }
-
-  private List<ExecutorService> overdue(Duration timeout) {
-    List<ExecutorService> overdue = new ArrayList<>();
-    jobs.awaitStopped(timeout, overdue::add);
-    return overdue;
+    assertThat(jobs.awaitStopped(Duration.ofMinutes(1))).isTrue();
   }
 
   @Test
@@ -48,13 +47,15 @@ class JobSchedulerTest {
     assertThat(started.take()).isEqualTo("running");
     jobs.submit(2, "queued", serial);
     jobs.submit(3, "dequeued", serial);
-    jobs.submit(4, "other", new JobQueue(2, Thread::new));
+    jobs.submit(4, "other", new JobQueue("other", 2));
     assertThat(started.take()).isEqualTo("other");
 
     assertThat(jobs.dequeue("running")).isFalse();
     assertThat(jobs.dequeue("dequeued")).isTrue();
+    mayEnd.release(3);
+    assertThat(started.take()).isEqualTo("queued");
     endAllJobs();
-    assertThat(started).containsExactly("queued");
+    assertThat(started).isEmpty();
   }
 
   /** The position of the colon in a job's name is its user. */
@@ -73,8 +74,9 @@ class JobSchedulerTest {
 
     assertThat(List.of(jobs.countOf(1), jobs.countOf(2))).containsExactly(4L, 2L);
     assertThat(jobs.hasRoomFor(3)).isTrue();
-    endAllJobs();
-    assertThat(started).containsExactlyInAnyOrder("a:2", "a:3", "a:4", "bb:6");
+    mayEnd.release(6);
+    assertThat(List.of(started.take(), started.take(), started.take(), started.take()))
+        .containsExactlyInAnyOrder("a:2", "a:3", "a:4", "bb:6");
   }
 
   @Test
@@ -91,6 +93,6 @@ class JobSchedulerTest {
   void a_job_that_ignores_the_stop_signal_is_reported() throws Exception {
     jobs.submit(1, "stuck", serial);
     jobs.stop(job -> {});
-    assertThat(overdue(Duration.ZERO)).hasSize(1);
+    assertThat(jobs.awaitStopped(Duration.ZERO)).isFalse();
   }
 }

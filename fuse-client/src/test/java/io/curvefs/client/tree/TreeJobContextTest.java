@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.JobReservation;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -60,7 +61,8 @@ class TreeJobContextTest {
 
   @Test
   void a_job_whose_command_is_gone_stops_waiting_for_input() {
-    TreeJobContext context = new TreeJobContext(JobCaller.ROOT, InodeId.ROOT, 1, () -> true);
+    TreeJobContext context =
+        new TreeJobContext(JobCaller.ROOT, InodeId.ROOT, 1, JobReservation.unlimited(), () -> true);
     assertThatThrownBy(() -> context.run(job -> job.count("read", job.input().read())))
         .hasMessage("interrupted");
   }

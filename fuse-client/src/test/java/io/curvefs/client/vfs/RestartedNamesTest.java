@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobBudget;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.session.MetadataReader;
 import io.curvefs.client.state.MountState;
@@ -164,7 +165,7 @@ class RestartedNamesTest extends OnLocalMount {
             .setCopy(CopyTree.getDefaultInstance())
             .build()
             .toByteString();
-    try (TreeJobs jobs = new TreeJobs(false, false)) {
+    try (TreeJobs jobs = new TreeJobs(false, false, JobBudget.forHost(4L << 30, 128))) {
       jobs.serve(vfs, SourcePolicy.DEFAULT);
       assertThat(refusal(() -> jobs.set(caller, root, TreeJobs.START + "admin-1", copy)))
           .isEqualTo(ErrorCode.EBADF);
@@ -180,7 +181,7 @@ class RestartedNamesTest extends OnLocalMount {
             .setCopy(CopyTree.getDefaultInstance())
             .build()
             .toByteString();
-    try (TreeJobs jobs = new TreeJobs(false, false)) {
+    try (TreeJobs jobs = new TreeJobs(false, false, JobBudget.forHost(4L << 30, 128))) {
       jobs.serve(vfs, SourcePolicy.DEFAULT);
       jobs.set(caller, root, TreeJobs.START + "a", copy);
       assertThatThrownBy(vfs.state()::prepare).hasMessageContaining("is running in the mount");

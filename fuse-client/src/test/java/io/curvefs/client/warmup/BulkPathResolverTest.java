@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobBudget;
+import io.curvefs.client.job.JobReservation;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
@@ -43,28 +45,34 @@ class BulkPathResolverTest {
     return tree.lookups.get() - before;
   }
 
+  /** A reservation that is not admitted grants only the included bytes. */
+  private BulkPathResolver withRoomFor(long names) {
+    JobReservation none = new JobBudget(0, 1).newReservation(0, 0, 0);
+    return new BulkPathResolver(tree, paths, none.allowance(names * BulkPathResolver.NAME_BYTES));
+  }
+
   @Test
   void a_list_in_any_order_costs_a_few_lookups_for_each_page_of_its_directories()
       throws IOException {
     List<String> files = files(5, 400);
-    assertThat(lookups(new BulkPathResolver(tree, paths), files, files)).isLessThan(200);
+    assertThat(lookups(withRoomFor(50_000), files, files)).isLessThan(200);
 
     List<String> order = new ArrayList<>(files);
     Collections.reverse(order);
-    assertThat(lookups(new BulkPathResolver(tree, paths), order, files)).isLessThan(400);
+    assertThat(lookups(withRoomFor(50_000), order, files)).isLessThan(400);
 
     Collections.shuffle(order, new Random(1));
-    assertThat(lookups(new BulkPathResolver(tree, paths), order, files)).isLessThan(400);
+    assertThat(lookups(withRoomFor(50_000), order, files)).isLessThan(400);
   }
 
   @Test
   void a_directory_larger_than_what_is_remembered_is_still_cheap_in_order() throws IOException {
     List<String> files = files(1, 2000);
-    assertThat(lookups(new BulkPathResolver(tree, paths, 250), files, files)).isLessThan(100);
+    assertThat(lookups(withRoomFor(250), files, files)).isLessThan(100);
 
     List<String> order = new ArrayList<>(files);
     Collections.shuffle(order, new Random(1));
-    assertThat(lookups(new BulkPathResolver(tree, paths, 250), order, files))
+    assertThat(lookups(withRoomFor(250), order, files))
         .as("two for each, and one for each page")
         .isLessThan(2 * files.size() + 20);
   }
@@ -72,14 +80,13 @@ class BulkPathResolverTest {
   @Test
   void directories_with_a_file_each_are_not_listed_and_many_are_forgotten() throws IOException {
     List<String> files = files(1000, 1);
-    assertThat(lookups(new BulkPathResolver(tree, paths, 50), files, files))
-        .isEqualTo(2 * files.size());
+    assertThat(lookups(withRoomFor(50), files, files)).isEqualTo(2 * files.size());
   }
 
   @Test
   void what_is_not_there_is_not_found_and_what_is_new_is() throws IOException {
     List<String> files = files(1, 50);
-    BulkPathResolver listed = new BulkPathResolver(tree, paths);
+    BulkPathResolver listed = withRoomFor(50_000);
     lookups(listed, files, files);
 
     assertThatThrownBy(() -> listed.resolve(ByteString.copyFromUtf8("/d0000/none")))

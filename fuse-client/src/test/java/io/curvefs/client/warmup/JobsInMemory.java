@@ -1,6 +1,7 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobBudget;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.id.InodeId;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -32,6 +33,7 @@ abstract class JobsInMemory {
   FakeTiers tiers = FakeTiers.disk(PLENTY);
   final SimpleMeterRegistry registry = new SimpleMeterRegistry();
   final List<WarmupJobScheduler> opened = new ArrayList<>();
+  JobBudget budget = JobBudget.forHost(4L << 30, 128);
   private int uploads;
 
   @AfterEach
@@ -57,6 +59,7 @@ abstract class JobsInMemory {
             tiers,
             where,
             32 * MIB,
+            budget,
             registry,
             InstantSource.system(),
             () -> System.nanoTime() + passed.get());

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobReservation;
 import io.curvefs.id.InodeId;
 import io.curvefs.testing.BlockedThreads;
 import java.io.RandomAccessFile;
@@ -26,7 +27,13 @@ class OrderedPrefetchWindowTest {
     assertThat(new ProcessBuilder("mkfifo", manifest.toString()).start().waitFor()).isZero();
     OrderedPrefetchWindow window =
         new OrderedPrefetchWindow(
-            1, 10, FakeTiers.disk(10), manifest, new CancellationToken(), System::nanoTime);
+            1,
+            10,
+            FakeTiers.disk(10),
+            manifest,
+            JobReservation.unlimited(),
+            new CancellationToken(),
+            System::nanoTime);
     CompletableFuture<Path> task = new CompletableFuture<>();
     FutureTask<Void> admission =
         new FutureTask<>(

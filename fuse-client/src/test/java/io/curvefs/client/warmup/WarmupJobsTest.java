@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
@@ -278,6 +279,7 @@ class WarmupJobsTest extends JobsInMemory {
               tiers,
               add(),
               new WarmupHoldLimiter(tiers, System::nanoTime).begin(7, add(), WarmupOwner.ROOT),
+              JobReservation.unlimited(),
               new InFlightByteLimiter(32 * MIB),
               new ByteRateLimiter(0, System::nanoTime, nanos -> {}),
               outcomes,

@@ -6,6 +6,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupHold;
+import io.curvefs.client.job.JobReservation;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -242,6 +243,7 @@ class WarmupOrderTest extends JobsInMemory {
         bytesMax,
         tiers,
         directory.resolve("no-manifest"),
+        JobReservation.unlimited(),
         new CancellationToken(),
         System::nanoTime);
   }

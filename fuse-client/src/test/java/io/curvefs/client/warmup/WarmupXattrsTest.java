@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.PersistentCacheTier;
+import io.curvefs.client.job.JobBudget;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -38,6 +39,7 @@ class WarmupXattrsTest {
             tiers,
             directory,
             32 << 20,
+            JobBudget.forHost(4L << 30, 128),
             new SimpleMeterRegistry(),
             InstantSource.system(),
             System::nanoTime);

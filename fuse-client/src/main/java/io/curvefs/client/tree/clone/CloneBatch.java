@@ -235,7 +235,7 @@ final class CloneBatch {
 
   private boolean isAdditionalName(BatchEntry entry, Inode source) {
     if (entry.claim == null && source.getNlink() > 1) {
-      entry.claim = hardLinks.claim(source);
+      entry.claim = hardLinks.claim(source, job);
     }
     return entry.claim != null && !entry.claim.isFirst();
   }

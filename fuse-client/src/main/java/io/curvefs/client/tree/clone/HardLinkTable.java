@@ -1,6 +1,7 @@
 package io.curvefs.client.tree.clone;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;
 import java.util.HashMap;
@@ -13,6 +14,8 @@ import org.jspecify.annotations.Nullable;
  * Thread-safe.
  */
 final class HardLinkTable {
+  private static final int FILE_BYTES = 160;
+
   @GuardedBy("this")
   private final Map<Long, LinkedFile> files = new HashMap<>();
 
@@ -31,10 +34,14 @@ final class HardLinkTable {
    */
   record LinkClaim(LinkedFile file, boolean isFirst) {}
 
-  synchronized LinkClaim claim(Inode source) {
+  synchronized LinkClaim claim(Inode source, TreeJobContext job) {
     LinkedFile file = files.computeIfAbsent(source.getId(), id -> new LinkedFile());
+    if (file.namesSeen == 0) {
+      job.hold(FILE_BYTES);
+    }
     if (++file.namesSeen >= source.getNlink()) {
       files.remove(source.getId());
+      job.release(FILE_BYTES);
     }
     return new LinkClaim(file, file.namesSeen == 1);
   }

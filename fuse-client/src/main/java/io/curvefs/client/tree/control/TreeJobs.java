@@ -3,8 +3,11 @@ package io.curvefs.client.tree.control;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
+import com.google.protobuf.DiscardUnknownFieldsParser;
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.curvefs.client.job.JobBudget;
 import io.curvefs.client.job.JobMessages;
+import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.job.JobScheduler;
 import io.curvefs.client.job.JobScheduler.JobQueue;
 import io.curvefs.client.job.TreeServices;
@@ -116,7 +119,22 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   private static final Logger log = LoggerFactory.getLogger(TreeJobs.class);
   private static final String ADMIN_TICKET_PREFIX = "admin-";
   private static final int JOBS_MAX = 512;
-  private static final JobQueue QUEUE = new JobQueue(JOBS_MAX, TreeJobContext::newThread);
+  private static final JobQueue QUEUE = new JobQueue("tree", JOBS_MAX);
+
+  /** Waits for uploads can take hours, so other commands do not queue behind them. */
+  private static final JobQueue WAIT_QUEUE = new JobQueue("wait", JOBS_MAX);
+
+  /**
+   * A waiting job holds nothing of the budget, so a longer request starts at once or is refused.
+   */
+  private static final int WAITING_REQUEST_BYTES_MAX = 1 << 10;
+
+  /** The most heap that a byte of a request takes when it is parsed. */
+  private static final int REQUEST_EXPANSION = 32;
+
+  /** Two for a listing, and those of its S3 client. */
+  private static final int SOURCE_THREADS = 4;
+
   private static final int ECANCELED = 125;
   private static final int TICKETS_MAX = 10_000;
 
@@ -130,8 +148,8 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
 
   private final boolean readOnly;
   private final boolean acls;
-  private final JobScheduler<String, RunningJob> jobs =
-      new JobScheduler<>(JOBS_MAX, job -> job.caller.credentials().uid(), RunningJob::run);
+  private final JobBudget budget;
+  private final JobScheduler<String, RunningJob> jobs;
   private final Cache<String, InodeId> tickets;
 
   /** Stops while the mount is paused, because no command can reach it then. */
@@ -168,7 +186,11 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       this.isRestartable = request.getFindUploads().getWait();
       this.context =
           new TreeJobContext(
-              caller.credentials(), directory, request.getThreads(), this::isAbandoned);
+              caller.credentials(),
+              directory,
+              request.getThreads(),
+              newReservation(caller.credentials().uid(), request),
+              this::isAbandoned);
       this.description = TreeJobDescription.of(caller, directory, request);
       this.job = job;
     }
@@ -197,13 +219,16 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
    *
    * @param acls whether the mount enforces ACLs
    */
-  public TreeJobs(boolean readOnly, boolean acls) {
-    this(readOnly, acls, new ProgressClock(System::nanoTime));
+  public TreeJobs(boolean readOnly, boolean acls, JobBudget budget) {
+    this(readOnly, acls, budget, new ProgressClock(System::nanoTime));
   }
 
-  TreeJobs(boolean readOnly, boolean acls, ProgressClock clock) {
+  TreeJobs(boolean readOnly, boolean acls, JobBudget budget, ProgressClock clock) {
     this.readOnly = readOnly;
     this.acls = acls;
+    this.budget = budget;
+    this.jobs =
+        new JobScheduler<>(budget, JOBS_MAX, job -> job.context.reservation(), RunningJob::run);
     this.clock = clock;
     this.tickets =
         Caffeine.newBuilder()
@@ -225,8 +250,42 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
 
   public void serve(Vfs vfs, SourcePolicy sources, CallerMounts mounts) {
     timer.scheduleWithFixedDelay(clock::recordProgress, 0, 1, TimeUnit.SECONDS);
+    timer.scheduleWithFixedDelay(this::releaseAbandoned, 1, 1, TimeUnit.SECONDS);
     served = new ServedMount(vfs, sources, mounts);
     vfs.state().register(this);
+  }
+
+  /** Returns what a job needs to run one task at a time. */
+  private JobReservation newReservation(int uid, TreeRequest request) {
+    int tasks = request.hasCopy() || request.hasImportOpenSource() ? 2 : 1; // one is for the source
+    long bytes =
+        TreeJobContext.IDLE_BYTES
+            + (long) tasks * TreeJobContext.TASK_BYTES
+            + (long) REQUEST_EXPANSION * request.getSerializedSize();
+    boolean readsSource = request.hasImportOpenSource() || request.hasCheckSource();
+    return budget.newReservation(uid, bytes, readsSource ? 1 + SOURCE_THREADS : 1);
+  }
+
+  /** Frees the budget of the jobs whose result no command will fetch. */
+  private void releaseAbandoned() {
+    for (RunningJob job : jobs.all()) {
+      endIfCancelledInQueue(job);
+      if (job.context.isDone() && job.isAbandoned()) {
+        job.context.abandon();
+        job.context.reservation().close();
+      }
+    }
+  }
+
+  private void endIfCancelledInQueue(RunningJob job) {
+    if (!job.context.reservation().isAdmitted() && job.context.isCancelled() && jobs.dequeue(job)) {
+      job.context.abandon();
+    }
+  }
+
+  private void forget(RunningJob job) {
+    jobs.all().remove(job);
+    job.context.reservation().close();
   }
 
   /** Gives short jobs time to end before an upgrade. */
@@ -382,9 +441,10 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       return null;
     }
     RunningJob job = find(caller, name.substring(STATUS.length()));
+    endIfCancelledInQueue(job);
     TreeStatus status = job.context.status();
     if (status.getDone()) {
-      jobs.all().remove(job);
+      forget(job);
     }
     if (status.getFailure().getErrno() == ErrorCode.EINTR.code() && !job.cancellation.isEmpty()) {
       // Commands take EINTR for their own cancellation, and would not print the reason.
@@ -471,7 +531,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       throws ErrorCodeException {
     TreeRequest request;
     try {
-      request = TreeRequest.parseFrom(value);
+      request = DiscardUnknownFieldsParser.wrap(TreeRequest.parser()).parseFrom(value);
     } catch (InvalidProtocolBufferException e) {
       throw new ErrorCodeException(ErrorCode.EINVAL);
     }
@@ -481,7 +541,9 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     if (request.getThreads() < 1 || request.getThreads() > THREADS_MAX) {
       throw new ErrorCodeException(ErrorCode.EINVAL);
     }
-    jobs.all().removeIf(job -> job.context.isDone() && job.isAbandoned());
+    jobs.all().stream()
+        .filter(job -> job.context.isDone() && job.isAbandoned())
+        .forEach(this::forget);
     ServedMount mount = served;
     if (mount == null || !jobs.hasRoomFor(caller.uid())) {
       throw new ErrorCodeException(ErrorCode.EBUSY);
@@ -516,7 +578,16 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
             directory,
             request,
             context -> DeleterScope.run(deleter, () -> work.run(context)));
-    jobs.submit(id, job, QUEUE);
+    JobReservation reservation = job.context.reservation();
+    try {
+      if (value.size() > WAITING_REQUEST_BYTES_MAX && !reservation.tryAdmit(true)) {
+        throw new ErrorCodeException(ErrorCode.EBUSY);
+      }
+      jobs.submit(id, job, request.getFindUploads().getWait() ? WAIT_QUEUE : QUEUE);
+    } catch (ErrorCodeException e) {
+      reservation.close();
+      throw e;
+    }
   }
 
   private static void reject(TreeJobContext job) throws ErrorCodeException {
@@ -532,6 +603,6 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     served = null;
     timer.shutdownNow();
     jobs.stop(job -> job.context.cancel());
-    jobs.awaitStopped(STOP_TIMEOUT, overdue -> {}); // each batch ends with its request's timeout
+    jobs.awaitStopped(STOP_TIMEOUT); // each batch ends with its request's timeout
   }
 }

@@ -4,8 +4,10 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.file.SliceUploader.SliceUpload;
+import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchWriter;
+import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -42,6 +44,8 @@ final class CopyBatcher {
   /** Limits the memory for a source that alternates between many directories. */
   private static final int UNSUBMITTED_MAX = 8192;
 
+  private static final int ENTRY_BYTES = 1024;
+
   /** After this time, 'curvefs gc' may come to delete the objects of a session that has ended. */
   private static final long ORPHAN_NANOS_MAX = TimeUnit.MINUTES.toNanos(30);
 
@@ -58,6 +62,8 @@ final class CopyBatcher {
   private final Map<CopyDirectory, Batch> unsubmitted = new LinkedHashMap<>();
 
   private int unsubmittedEntries;
+  private long unsubmittedBytes;
+  private final MemoryAllowance memory;
 
   private record PendingEntry(NewEntry entry, @Nullable SliceUpload upload) {}
 
@@ -68,6 +74,8 @@ final class CopyBatcher {
     final Map<ByteString, PendingEntry> entries = new LinkedHashMap<>();
     final CompletableFuture<Void> ended = new CompletableFuture<>();
     final BatchWriter.Size size = new BatchWriter.Size();
+
+    long heapBytes;
 
     /** Whether a request that references the uploads may have been applied. */
     boolean mayBeApplied;
@@ -86,6 +94,7 @@ final class CopyBatcher {
   CopyBatcher(CopyContext copy, @Nullable SliceUploader uploader) {
     this.copy = copy;
     this.uploader = uploader;
+    this.memory = copy.job.reservation().allowance(TreeJobContext.TASK_BYTES / 2);
   }
 
   /**
@@ -118,6 +127,9 @@ final class CopyBatcher {
     batch.size.add(pending.entry());
     parent.inFlight.put(name, batch.ended);
     unsubmittedEntries++;
+    int heapBytes = ENTRY_BYTES + pending.entry().getSerializedSize();
+    batch.heapBytes += heapBytes;
+    unsubmittedBytes += heapBytes;
     if (batch.size.isFull()) {
       submit(parent);
     }
@@ -136,11 +148,12 @@ final class CopyBatcher {
     }
   }
 
-  /** Submits the batches that have waited long enough. */
+  /** Submits the batches that have waited long enough, or that the budget has no room for. */
   void submitDue() throws IOException {
     while (!unsubmitted.isEmpty()) {
       Batch oldest = unsubmitted.values().iterator().next();
       if (unsubmittedEntries < UNSUBMITTED_MAX
+          && memory.tryResize(unsubmittedBytes)
           && System.nanoTime() - oldest.begun < AGE_NANOS_MAX) {
         return;
       }
@@ -159,6 +172,7 @@ final class CopyBatcher {
     Batch batch = unsubmitted.remove(parent);
     if (batch != null) {
       unsubmittedEntries -= batch.entries.size();
+      unsubmittedBytes -= batch.heapBytes;
       copy.start(() -> commit(batch), () -> end(batch));
     }
   }

@@ -53,13 +53,14 @@ public final class CopyContext {
 
   private final JobCaller caller;
 
-  private final InodeBitmap copied = InodeBitmap.exact();
+  private final InodeBitmap copied;
 
   public CopyContext(TreeJobContext job, Vfs vfs) {
     this.job = job;
     this.namespace = vfs.trees().namespace();
     this.vfs = vfs;
     this.caller = job.caller();
+    this.copied = InodeBitmap.exact(job::hold);
     this.workers = job.newGroup();
   }
 

@@ -2,6 +2,7 @@ package io.curvefs.client.tree.copy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.error.ErrorCode;
@@ -28,6 +29,8 @@ import org.jspecify.annotations.Nullable;
 final class CopyDestination {
   static final int OPEN_MAX = 4096;
 
+  private static final int INCLUDED_BYTES = 128 << 10;
+
   private final CopyContext copy;
   private final CopyTree request;
   private final CopyBatcher batches;
@@ -36,12 +39,16 @@ final class CopyDestination {
   /** By the names that lead to them, least recently used first. */
   private final Map<List<ByteString>, CopyDirectory> open = new LinkedHashMap<>(16, 0.75f, true);
 
+  private final MemoryAllowance memory;
+  private long openBytes;
+
   CopyDestination(
       CopyContext copy, CopyTree request, CopyBatcher batches, CopyOwnership ownership) {
     this.copy = copy;
     this.request = request;
     this.batches = batches;
     this.ownership = ownership;
+    this.memory = copy.job.reservation().allowance(INCLUDED_BYTES);
   }
 
   /**
@@ -93,8 +100,14 @@ final class CopyDestination {
     if (!isNew && copy.isCopied(directory.id)) {
       directory.times = CopyContext.inode(attributes);
     }
-    open.put(List.copyOf(names), directory);
+    if (open.put(List.copyOf(names), directory) == null) {
+      openBytes += heapOf(names, directory);
+    }
     return directory;
+  }
+
+  private static long heapOf(List<ByteString> names, CopyDirectory directory) {
+    return 1024 + 64L * names.size() + 2L * directory.path().size();
   }
 
   /**
@@ -149,10 +162,10 @@ final class CopyDestination {
     directory.refresh();
   }
 
-  /** Closes the least recently used directories if too many are open. */
+  /** Closes the least recently used directories if too many are open for the budget. */
   void trim() throws IOException {
-    if (open.size() > OPEN_MAX) {
-      closeOldest(open.size() - OPEN_MAX * 3 / 4);
+    while (open.size() > OPEN_MAX || !memory.tryResize(openBytes)) {
+      closeOldest(open.size() - Math.min(open.size(), OPEN_MAX) * 3 / 4);
     }
   }
 
@@ -163,8 +176,11 @@ final class CopyDestination {
 
   private void closeOldest(int count) throws IOException {
     List<CopyDirectory> closing = new ArrayList<>();
-    for (Iterator<CopyDirectory> each = open.values().iterator(); closing.size() < count; ) {
-      CopyDirectory directory = each.next();
+    Iterator<Map.Entry<List<ByteString>, CopyDirectory>> each = open.entrySet().iterator();
+    while (closing.size() < count) {
+      Map.Entry<List<ByteString>, CopyDirectory> oldest = each.next();
+      CopyDirectory directory = oldest.getValue();
+      openBytes -= heapOf(oldest.getKey(), directory);
       each.remove();
       closing.add(directory);
       batches.submit(directory);

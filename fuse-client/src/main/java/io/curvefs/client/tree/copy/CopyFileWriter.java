@@ -1,8 +1,10 @@
 package io.curvefs.client.tree.copy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.tree.TaskGroup;
+import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
@@ -15,7 +17,6 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Semaphore;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -34,9 +35,6 @@ final class CopyFileWriter {
 
   /** Workers compare files up to this length, so that their reads from the store overlap. */
   private static final int COMPARED_WHOLE_BYTES_MAX = 8 << 20;
-
-  /** Limits the data of the entries that workers are comparing. */
-  private final Semaphore comparedBytes = new Semaphore(32 << 20);
 
   private final CopyContext copy;
   private final Vfs vfs;
@@ -80,15 +78,20 @@ final class CopyFileWriter {
       CopyStreamReader data)
       throws IOException {
     TemporaryFile file = new TemporaryFile(parent, name, inode, true);
-    if (inode.getLength() > COMPARED_WHOLE_BYTES_MAX) {
+    MemoryAllowance memory = copy.job.reservation().allowance(TreeJobContext.TASK_BYTES);
+    if (inode.getLength() > COMPARED_WHOLE_BYTES_MAX || !memory.tryAdd(inode.getLength())) {
       try (existing) {
         compareLarge(file, existing, beforeReplacing, data);
       }
       return;
     }
     byte[] whole = new byte[(int) inode.getLength()];
-    data.readNBytes(whole, 0, whole.length);
-    comparedBytes.acquireUninterruptibly(whole.length);
+    try {
+      data.readNBytes(whole, 0, whole.length);
+    } catch (IOException e) {
+      memory.close();
+      throw e;
+    }
     complete(
         file,
         () -> {
@@ -100,7 +103,7 @@ final class CopyFileWriter {
           beforeReplacing.run();
           file.publishWhole(whole);
         },
-        () -> comparedBytes.release(whole.length));
+        memory::close);
   }
 
   /**

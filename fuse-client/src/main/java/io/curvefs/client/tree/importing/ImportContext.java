@@ -36,14 +36,16 @@ final class ImportContext {
   final CopyContext destination;
 
   /** The files and directories that the listing accounts for. */
-  final InodeBitmap listed = InodeBitmap.exact();
+  final InodeBitmap listed;
 
   /** The inodes that a dry run would have removed by now. */
-  final InodeBitmap wouldRemove = InodeBitmap.exact();
+  final InodeBitmap wouldRemove;
 
   ImportContext(TreeJobContext job, Vfs vfs, ImportTree request, ImportSource source)
       throws ErrorCodeException {
     this.job = job;
+    this.listed = InodeBitmap.exact(job::hold);
+    this.wouldRemove = InodeBitmap.exact(job::hold);
     this.request = request;
     this.source = source;
     this.trees = vfs.trees();

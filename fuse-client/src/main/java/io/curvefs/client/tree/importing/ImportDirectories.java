@@ -2,8 +2,10 @@ package io.curvefs.client.tree.importing;
 
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.tree.copy.CopyContext;
@@ -25,7 +27,8 @@ import org.jspecify.annotations.Nullable;
  * Thread-safe.
  */
 final class ImportDirectories {
-  private static final int CACHED_MAX = 65_536;
+  private static final int CACHED_BYTES_MAX = 48 << 20;
+  private static final int CACHED_BYTES_MIN = 256 << 10;
   private static final int LOCKS = 1024;
 
   private final ImportContext context;
@@ -33,7 +36,16 @@ final class ImportDirectories {
 
   /** By path. Empty for a directory that a dry run would create. */
   private final Cache<String, Optional<CopyDirectory>> cached =
-      Caffeine.newBuilder().maximumSize(CACHED_MAX).build();
+      Caffeine.newBuilder()
+          .maximumWeight(CACHED_BYTES_MIN)
+          .<String, Optional<CopyDirectory>>weigher((path, directory) -> heapOf(path))
+          .executor(Runnable::run)
+          .build();
+
+  private final MemoryAllowance memory;
+
+  @GuardedBy("this")
+  private long cachedBytes;
 
   /** Let one worker resolve each path. A thread holds at most one. */
   private final List<Object> locks = Stream.generate(Object::new).limit(LOCKS).toList();
@@ -41,6 +53,19 @@ final class ImportDirectories {
   ImportDirectories(ImportContext context) {
     this.context = context;
     this.destination = context.destination;
+    this.memory = context.job.reservation().allowance(CACHED_BYTES_MIN);
+  }
+
+  private static int heapOf(String path) {
+    return 640 + 2 * path.length();
+  }
+
+  /** Enlarges the cache for a directory if the budget allows it. Otherwise it evicts another. */
+  private synchronized void makeRoomFor(String path) {
+    if (cachedBytes < CACHED_BYTES_MAX && memory.tryAdd(heapOf(path))) {
+      cachedBytes += heapOf(path);
+      cached.policy().eviction().orElseThrow().setMaximum(Math.max(CACHED_BYTES_MIN, cachedBytes));
+    }
   }
 
   /** Returns the text before the last slash; empty if there is none. */
@@ -72,6 +97,7 @@ final class ImportDirectories {
         known = cached.getIfPresent(path);
         if (known == null) {
           known = Optional.ofNullable(path.isEmpty() ? root() : child(parent, path));
+          makeRoomFor(path);
           cached.put(path, known);
         }
       }

@@ -2,7 +2,10 @@ package io.curvefs.client.tree.importing;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedInputStream;
+import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.tree.InputParser;
+import io.curvefs.client.tree.InputParser.MemoryClaim;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
@@ -27,7 +30,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Queue;
 import java.util.Set;
-import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -55,14 +58,19 @@ public final class ImportJob implements TreeJob {
 
   private static final int PAGE_BYTES_MAX = 16 << 20;
 
-  /** A page usually postpones one object. Beyond this limit, objects are imported at once. */
-  private static final int POSTPONED_MAX = 200_000;
+  /** The heap of an object, besides its strings. */
+  private static final int ENTRY_BYTES = 512;
+
+  private static final int POSTPONED_INCLUDED_BYTES = 64 << 10;
 
   private final Vfs vfs;
   private final ImportTree request;
 
-  /** Objects that wait for the end, because a directory has their name or may get it. */
-  private final Queue<ImportEntry> postponed = new LinkedBlockingQueue<>(POSTPONED_MAX);
+  /**
+   * Objects that wait for the end, because a directory has their name or may get it. A page usually
+   * has one. Those that the budget has no room for are imported at once.
+   */
+  private final Queue<ImportEntry> postponed = new ConcurrentLinkedQueue<>();
 
   public ImportJob(Vfs vfs, ImportTree request) {
     this.vfs = vfs;
@@ -71,13 +79,13 @@ public final class ImportJob implements TreeJob {
 
   @Override
   public void run(TreeJobContext job) throws IOException {
-    run(job, source(), () -> read(job.input()));
+    run(job, source(), memory -> read(job.input(), memory));
   }
 
   /** Supplies the pages of a listing, up to the one that completes it. */
   @FunctionalInterface
   interface PageSupplier {
-    ImportPage next() throws IOException;
+    ImportPage next(MemoryClaim memory) throws IOException;
   }
 
   /** Imports from a source that the caller may use. */
@@ -91,10 +99,24 @@ public final class ImportJob implements TreeJob {
     ImportSweep sweep = new ImportSweep(context);
     CopyDirectory root = directories.open("");
     TaskGroup workers = job.newGroup();
+    MemoryAllowance postponedMemory = job.reservation().allowance(POSTPONED_INCLUDED_BYTES);
     for (boolean isComplete = false; !isComplete; ) {
-      ImportPage page = pages.next();
+      MemoryAllowance memory = job.reservation().allowance(TreeJobContext.TASK_BYTES);
+      ImportPage page =
+          pages.next(
+              bytes -> {
+                if (!memory.tryAdd(bytes)) {
+                  workers.join(); // the earlier pages return their memory
+                  memory.require(bytes);
+                }
+              });
       isComplete = page.getComplete();
-      workers.run(() -> importPage(context, directories, page.getEntriesList()));
+      workers.run(
+          () -> {
+            try (memory) {
+              importPage(context, directories, page.getEntriesList(), postponedMemory);
+            }
+          });
     }
     workers.join();
     if (request.getDelete() && root != null && !root.isNew) {
@@ -128,22 +150,27 @@ public final class ImportJob implements TreeJob {
         : registeredSource(vfs.trees().namespace().meta(), source.getId(), source.getNonce());
   }
 
-  private static ImportPage read(InputStream input) throws IOException {
+  static ImportPage read(InputStream input, MemoryClaim memory) throws IOException {
     int first = input.read();
     if (first < 0) {
       throw new ErrorCodeException(ErrorCode.EINTR, "the listing is incomplete");
     }
     int length = CodedInputStream.readRawVarint32(first, input);
-    byte[] bytes = length < 0 || length > PAGE_BYTES_MAX ? null : input.readNBytes(length);
+    boolean isValid = length >= 0 && length <= PAGE_BYTES_MAX;
+    memory.require(isValid ? (long) length * InputParser.COPIES : 0);
+    byte[] bytes = isValid ? input.readNBytes(length) : null;
     if (bytes == null || bytes.length < length) {
       throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST, "the input of the import job is malformed");
     }
-    return ImportPage.parseFrom(bytes);
+    return InputParser.parse(ImportPage.parser(), bytes, ENTRY_BYTES, memory);
   }
 
   private void importPage(
-      ImportContext context, ImportDirectories directories, List<ImportEntry> page)
+      ImportContext context,
+      ImportDirectories directories,
+      List<ImportEntry> page,
+      MemoryAllowance postponedMemory)
       throws IOException {
     List<ImportEntry> valid = new ArrayList<>();
     for (ImportEntry entry : page) {
@@ -159,6 +186,7 @@ public final class ImportJob implements TreeJob {
     ImportBatch.Postponer postponer =
         (entry, isDirectory) ->
             (isDirectory ? request.getDelete() : mayBeDirectory.test(entry.getPath()))
+                && postponedMemory.tryRequire((long) ENTRY_BYTES + entry.getSerializedSize())
                 && postponed.offer(entry);
     TaskGroup workers = context.job.newGroup();
     for (Map.Entry<String, List<ImportEntry>> some : groups.entrySet()) {

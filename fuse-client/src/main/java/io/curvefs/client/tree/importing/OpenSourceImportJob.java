@@ -3,6 +3,7 @@ package io.curvefs.client.tree.importing;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.text.ShellQuoter;
+import io.curvefs.client.tree.InputParser.MemoryClaim;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.vfs.Vfs;
@@ -40,8 +41,6 @@ public final class OpenSourceImportJob implements TreeJob {
   /** The count that becomes 1 once the source has passed all checks. */
   public static final String STARTED = "started";
 
-  // These bound what one user's listing takes from the mount.
-  private static final int QUEUED_BYTES_MAX = 8 << 20;
   private static final int LISTING_THREADS_MAX = 32;
 
   private static final Pattern FILE_SYSTEM_PREFIX =
@@ -120,10 +119,15 @@ public final class OpenSourceImportJob implements TreeJob {
 
   private void importFrom(TreeJobContext job, FileSystem fileSystem, ImportSource source)
       throws IOException {
-    int threads = Math.min(job.workers(), LISTING_THREADS_MAX);
+    // The job's minimum covers one thread. Half of each thread's memory is for queued pages.
+    int further = Math.min(job.workers(), LISTING_THREADS_MAX) - 1;
+    int threads = 1 + job.reservation().reserveThreads(further, TreeJobContext.TASK_BYTES);
     ImportListing listing =
         new ImportListing(
-            tree.getPrefix(), filter(fileSystem), request.getArchived(), QUEUED_BYTES_MAX);
+            tree.getPrefix(),
+            filter(fileSystem),
+            request.getArchived(),
+            threads * (TreeJobContext.TASK_BYTES / 2));
     try (S3PrefixListing bucket =
         S3PrefixListing.open(
             S3Location.of(source), tree.getPrefix(), !request.getNoVersionIds(), threads)) {
@@ -135,7 +139,7 @@ public final class OpenSourceImportJob implements TreeJob {
         checkReading(job, source, listing);
       }
       job.count(STARTED, 1);
-      new ImportJob(vfs, tree).run(job, source, () -> nextPage(job, listing));
+      new ImportJob(vfs, tree).run(job, source, memory -> nextPage(job, listing, memory));
     } finally {
       listing.abort(new ErrorCodeException(ErrorCode.EINTR));
     }
@@ -180,7 +184,8 @@ public final class OpenSourceImportJob implements TreeJob {
         SourceCheckJob.TIMEOUT);
   }
 
-  private ImportPage nextPage(TreeJobContext job, ImportListing listing) throws IOException {
+  private ImportPage nextPage(TreeJobContext job, ImportListing listing, MemoryClaim memory)
+      throws IOException {
     byte[] page = null;
     while (page == null) {
       job.checkCancelled();
@@ -188,7 +193,7 @@ public final class OpenSourceImportJob implements TreeJob {
       publish(job, listing);
     }
     if (page.length > 0) {
-      return ImportPage.parseDelimitedFrom(new ByteArrayInputStream(page));
+      return ImportJob.read(new ByteArrayInputStream(page), memory);
     }
     if (listing.failure() instanceof IOException known) {
       throw known;

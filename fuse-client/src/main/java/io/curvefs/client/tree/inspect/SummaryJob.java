@@ -17,6 +17,6 @@ public record SummaryJob(MetaClient meta) implements TreeJob {
     UncachedInodeReader reads = new UncachedInodeReader(MetadataConnection.of(meta));
     job.noticeMountPoints(Access.ALL);
     new UsageScan(reads, job.caller(), job::sendResult)
-        .run(reads.inode(job.directory()), TaskProgressListener.NONE);
+        .run(reads.inode(job.directory()), TaskProgressListener.NONE, job.reservation());
   }
 }

@@ -34,7 +34,7 @@ import java.util.function.BiConsumer;
  */
 public record RollbackJob(TreeServices mount, InodeId snapshot, RollBackTree request)
     implements TreeJob {
-  private static final long PLAN_BYTES_MAX = Runtime.getRuntime().maxMemory() / 4;
+  private static final int INCLUDED_BYTES = 64 << 10;
 
   @Override
   public void run(TreeJobContext job) throws IOException {
@@ -52,7 +52,7 @@ public record RollbackJob(TreeServices mount, InodeId snapshot, RollBackTree req
     InodeId tree = name.isEmpty() ? job.directory() : namespace.fetchChild(job.directory(), name);
     RestoreStaging.removeAbandoned(mount, job, snapshots.id());
 
-    RollbackPlan plan = new RollbackPlan(job.caller(), PLAN_BYTES_MAX);
+    RollbackPlan plan = new RollbackPlan(job.caller(), job.reservation().allowance(INCLUDED_BYTES));
     source.read(
         () -> job.step("", tree).run(step -> new TreeDiff(mount, step, plan).run(snapshot, tree)));
     plan.reportSkipped(job, name);

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.job.MountPoints;
 import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
@@ -68,8 +69,7 @@ final class RollbackPlan implements TreeDiff.Visitor {
   @GuardedBy("this")
   private final Map<Long, Growth> growth = new HashMap<>();
 
-  @GuardedBy("this")
-  private long memoryLeft;
+  private final MemoryAllowance memory;
 
   /**
    * A name to restore, replace or remove, with everything below it.
@@ -111,10 +111,9 @@ final class RollbackPlan implements TreeDiff.Visitor {
     double inodes;
   }
 
-  RollbackPlan(JobCaller caller, long memoryBytesMax) {
+  RollbackPlan(JobCaller caller, MemoryAllowance memory) {
     this.caller = caller.withOwnerOverride();
-
-    this.memoryLeft = memoryBytesMax;
+    this.memory = memory;
   }
 
   synchronized List<DirectoryChanges> directories() {
@@ -261,7 +260,7 @@ final class RollbackPlan implements TreeDiff.Visitor {
       }
     }
     if (file.isReplaced || isLast) {
-      memoryLeft += (long) PAIR_BYTES * file.undecided.size();
+      memory.remove((long) PAIR_BYTES * file.undecided.size());
       file.undecided.clear();
     }
     if (isLast) {
@@ -337,11 +336,10 @@ final class RollbackPlan implements TreeDiff.Visitor {
 
   @GuardedBy("this")
   private void reserve(int bytes) throws ErrorCodeException {
-    memoryLeft -= bytes;
-    if (memoryLeft < 0) {
+    if (!memory.tryRequire(bytes)) {
       throw new ErrorCodeException(
           ErrorCode.E2BIG,
-          "too many changes or hard links for this mount's memory: restore to a new directory, or mount with a larger -Xmx in CURVEFS_JAVA_FLAGS");
+          "too many changes or hard links for the memory that this mount has for you: restore to a new directory, or mount with a larger -Xmx in CURVEFS_JAVA_FLAGS");
     }
   }
 

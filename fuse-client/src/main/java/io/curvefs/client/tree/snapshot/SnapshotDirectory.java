@@ -439,7 +439,7 @@ public final class SnapshotDirectory {
       throws IOException {
     RemoveTree tree = RemoveTree.newBuilder().setName(staging.name()).build();
     try {
-      new TreeJobContext(JobCaller.ROOT, id, job.workers(), isCancelled)
+      new TreeJobContext(JobCaller.ROOT, id, job.workers(), job.reservation(), isCancelled)
           .run(new RemoveJob(namespace, tree, (parent, batch) -> onRemoved(job, batch)));
     } finally {
       invalidate(kernel, id, staging.name());

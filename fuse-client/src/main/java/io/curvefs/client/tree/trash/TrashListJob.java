@@ -8,7 +8,6 @@ import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.trash.TrashScope;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.TrashSelection;
 import io.curvefs.proto.TreeProblem;
@@ -17,16 +16,11 @@ import java.util.List;
 
 /** Reports what the caller deleted at or below the paths of the selection in the job's input. */
 public record TrashListJob(NamespaceClient namespace) implements TreeJob {
-  private static final int SELECTION_BYTES_MAX = 1 << 20;
   private static final ByteString SLASH = ByteString.copyFromUtf8("/");
 
   @Override
   public void run(TreeJobContext job) throws IOException {
-    byte[] input = job.input().readNBytes(SELECTION_BYTES_MAX + 1);
-    if (input.length > SELECTION_BYTES_MAX) {
-      throw new ErrorCodeException(ErrorCode.ENAMETOOLONG);
-    }
-    TrashSelection selection = TrashSelection.parseFrom(input);
+    TrashSelection selection = job.readInput(TrashSelection.parser());
     TrashPathFinder finder = finder(namespace, job, selection, Access.READ);
     for (ByteString path : selection.getPathsList()) {
       finder.list(

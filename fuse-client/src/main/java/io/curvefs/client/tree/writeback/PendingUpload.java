@@ -29,6 +29,11 @@ record PendingUpload(
     return !lost.isEmpty();
   }
 
+  /** Returns an estimate of the heap that this object takes. */
+  int heapBytes() {
+    return 1024 + path.size() + inode.getSerializedSize();
+  }
+
   boolean isPending() {
     return !marks.isEmpty() || (own != null && own.isPending().getAsBoolean());
   }

@@ -61,7 +61,7 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
     found = visitor;
     Inode top = reads.inode(job.directory());
     if (top.getType() == FileType.DIRECTORY) {
-      new ParallelTreeLister<>(reads, this, TaskProgressListener.NONE)
+      new ParallelTreeLister<>(reads, this, TaskProgressListener.NONE, job.reservation())
           .walk(job.directory(), ByteString.EMPTY);
     } else {
       files(ByteString.EMPTY, List.of(top));

@@ -69,10 +69,10 @@ public final class RestoreAfterLossJob {
           ErrorCode.ENOTDIR, "not a directory: name the directory that contains it");
     }
     List<PendingUpload> pending = new ArrayList<>();
-    scan.run(pending::add);
+    scan.run(upload -> keep(upload, pending));
     pending.stream().filter(PendingUpload::isLost).forEach(lostInTree::add);
     List<PendingUpload> removed = new ArrayList<>();
-    new RemovedUploadScan(namespace.meta(), scan).run(removed::add);
+    new RemovedUploadScan(namespace.meta(), scan).run(upload -> keep(upload, removed));
     lostInTree.forEach(this::addLost);
     removed.forEach(this::addLost);
     if (!lostInodes.isEmpty()) {
@@ -82,13 +82,19 @@ public final class RestoreAfterLossJob {
     }
     if (hasRenamed) {
       pending.clear();
-      scan.run(pending::add);
+      scan.run(upload -> keep(upload, pending));
     }
     pending.addAll(removed);
     String host = namespace.meta().pendingWrites().newMark().getHost();
     for (PendingUpload upload : pending) {
       job.sendResult(WritebackResult.newBuilder().setFile(upload.describe(host)).build());
     }
+  }
+
+  private void keep(PendingUpload upload, List<PendingUpload> list) throws ErrorCodeException {
+    job.hold(upload.heapBytes());
+    job.checkCancelled();
+    list.add(upload);
   }
 
   private void addLost(PendingUpload upload) {

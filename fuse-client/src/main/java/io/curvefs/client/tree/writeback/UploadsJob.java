@@ -1,6 +1,7 @@
 package io.curvefs.client.tree.writeback;
 
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.WritebackInheritance;
@@ -32,11 +33,9 @@ public final class UploadsJob {
   /** With the pauses, this bounds the load of a waiting job, however many files it awaits. */
   static final int FILES_PER_POLL = 32;
 
+  private static final int INCLUDED_BYTES = 64 << 10;
   private static final Duration PAUSE_MIN = Duration.ofMillis(20);
   private static final Duration PAUSE_MAX = Duration.ofSeconds(1);
-
-  /** With this many, a job waits for them before it continues to search. */
-  private static final int AWAITED_MAX = 20_000;
 
   private final TreeServices mount;
   private final TreeJobContext job;
@@ -66,13 +65,16 @@ public final class UploadsJob {
   /** Returns when the data that was pending is committed, or after reporting lost files. */
   public void await() throws IOException {
     PendingUploadScan scan = new PendingUploadScan(mount, job, Access.READ);
+    MemoryAllowance memory = job.reservation().allowance(INCLUDED_BYTES);
     scan.run(
         upload -> {
           addAwaited(upload);
-          if (awaited.size() >= AWAITED_MAX) {
-            drain(scan);
+          if (!memory.tryAdd(upload.heapBytes())) {
+            drain(scan); // before the search continues
+            memory.close();
           }
         });
+    job.reservation().shrinkMinimum(TreeJobContext.IDLE_BYTES);
     drain(scan);
   }
 

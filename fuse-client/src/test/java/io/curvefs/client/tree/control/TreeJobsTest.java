@@ -4,13 +4,19 @@ import static io.curvefs.id.InodeId.ROOT;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobBudget;
+import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.objectstore.s3.SourcePolicy;
 import io.curvefs.proto.CopyTree;
+import io.curvefs.proto.FindQuota;
 import io.curvefs.proto.FindUploads;
+import io.curvefs.proto.ImportTree;
+import io.curvefs.proto.ListTrashTree;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import io.curvefs.runtime.time.ProgressClock;
@@ -23,11 +29,13 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 @Timeout(120)
+@Tag("extended")
 class TreeJobsTest {
   private record Caller(int uid, int gid, int thread) implements CallerCredentials {
     @Override
@@ -49,7 +57,8 @@ class TreeJobsTest {
             clockReads.release();
             return nanos.get();
           });
-  private final TreeJobs jobs = new TreeJobs(false, false, clock);
+  private final JobBudget budget = JobBudget.forHost(384 << 20, 128);
+  private final TreeJobs jobs = new TreeJobs(false, false, budget, clock);
   private String unusedTicket;
 
   @BeforeAll
@@ -115,6 +124,70 @@ class TreeJobsTest {
         .isFalse();
   }
 
+  private void start(Caller caller, String id, TreeRequest.Builder request) throws IOException {
+    jobs.set(caller, ROOT, TreeJobs.START + id, request.setThreads(256).build().toByteString());
+  }
+
+  private TreeStatus status(Caller caller, String id) throws IOException {
+    return TreeStatus.parseFrom(jobs.get(caller, ROOT, TreeJobs.STATUS + id));
+  }
+
+  private TreeStatus awaitEnd(Caller caller, String id) throws Exception {
+    TreeStatus status = status(caller, id);
+    for (; !status.getDone(); status = status(caller, id)) {
+      Thread.sleep(1);
+    }
+    return status;
+  }
+
+  @Test
+  void jobs_beyond_the_share_queue_and_all_end_while_waits_and_other_users_start_at_once()
+      throws Exception {
+    FindUploads wait = FindUploads.newBuilder().setWait(true).build();
+    for (int i = 0; i < 250; i++) {
+      start(
+          CALLER,
+          "list" + i,
+          TreeRequest.newBuilder().setListTrash(ListTrashTree.getDefaultInstance()));
+    }
+    assertThat(budget.bytesUsed()).isBetween(30L << 20, 36L << 20);
+    assertThat(status(CALLER, "list249").getWaiting()).isEqualTo(JobReservation.WAIT_REASON);
+    start(CALLER, "wait", TreeRequest.newBuilder().setFindUploads(wait));
+    assertThat(awaitEnd(CALLER, "wait").hasFailure()).isFalse();
+    Caller other = new Caller(1, 1, 0);
+    start(other, "info", TreeRequest.newBuilder().setFindQuota(FindQuota.getDefaultInstance()));
+    assertThat(awaitEnd(other, "info").hasFailure()).isFalse();
+
+    jobs.get(CALLER, ROOT, TreeJobs.CANCEL + "list249");
+    assertThat(status(CALLER, "list249").getFailure().getErrno()).isEqualTo(ErrorCode.EINTR.code());
+    for (int i = 248; i >= 0; i--) {
+      jobs.set(CALLER, ROOT, TreeJobs.INPUT + "list" + i, ByteString.EMPTY);
+    }
+    for (int i = 0; i < 249; i++) {
+      assertThat(awaitEnd(CALLER, "list" + i).hasFailure()).isFalse();
+    }
+    assertThat(budget.threadsUsed()).as("the copy's").isOne();
+  }
+
+  @Test
+  void input_that_would_exceed_the_share_ends_only_its_job() throws Exception {
+    long before = budget.bytesUsed();
+    ImportTree dryRun = ImportTree.newBuilder().setDryRun(true).build();
+    start(CALLER, "long", TreeRequest.newBuilder().setImportObjects(dryRun));
+    jobs.set(CALLER, ROOT, TreeJobs.INPUT + "long", ByteString.fromHex("80808008"));
+    assertThat(awaitEnd(CALLER, "long").getFailure().getDetail()).contains("more memory");
+
+    // 256 KiB of empty entries, each of which takes hundreds of bytes.
+    start(CALLER, "dense", TreeRequest.newBuilder().setImportObjects(dryRun));
+    jobs.set(CALLER, ROOT, TreeJobs.INPUT + "dense", ByteString.fromHex("808010"));
+    for (int i = 0; i < 4; i++) {
+      jobs.set(CALLER, ROOT, TreeJobs.INPUT + "dense", ByteString.fromHex("0a00".repeat(32 << 10)));
+    }
+    assertThat(awaitEnd(CALLER, "dense").getFailure().getDetail()).contains("more memory");
+    assertThat(poll().getDone()).isFalse();
+    assertThat(budget.bytesUsed()).isEqualTo(before);
+  }
+
   @Test
   void jobs_and_tickets_time_out_while_the_mount_runs() throws Exception {
     for (int second = 0; second <= 30; second++) {
@@ -125,6 +198,9 @@ class TreeJobsTest {
       Thread.sleep(20);
     }
 
+    while (budget.threadsUsed() > 0) { // although nobody fetches the result
+      Thread.sleep(20);
+    }
     assertThat(poll().getFailure().getErrno()).isEqualTo(ErrorCode.EINTR.code());
     assertThatThrownBy(() -> startCopy(unusedTicket))
         .extracting("errorCode")

@@ -6,7 +6,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
+import io.curvefs.client.job.JobBudget;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.job.MountPoints;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
@@ -291,7 +293,9 @@ class SnapshotRestoreJobTest {
   void a_plan_that_exceeds_its_memory_is_rejected() throws IOException {
     InodeId snapshot = snapshotAndChange();
     fill("more", 100);
-    RollbackPlan plan = new RollbackPlan(JobCaller.ROOT, 10_000);
+    JobReservation reservation = new JobBudget(20_000, 16).newReservation(0, 0, 1);
+    assertThat(reservation.tryAdmit(true)).isTrue();
+    RollbackPlan plan = new RollbackPlan(JobCaller.ROOT, reservation.allowance(0));
     assertThatThrownBy(
             () ->
                 context().run(job -> new TreeDiff(services(mount), job, plan).run(snapshot, tree)))

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
@@ -451,6 +452,7 @@ class SnapshotDirectoryTest {
             JobCaller.ROOT,
             ROOT,
             1,
+            JobReservation.unlimited(),
             () ->
                 assertDoesNotThrow(
                     () ->
