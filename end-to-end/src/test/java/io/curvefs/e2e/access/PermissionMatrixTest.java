@@ -135,7 +135,7 @@ class PermissionMatrixTest {
         .ok();
     curvefs("snapshot", "create", project.resolve("tree"), "base").ok();
     user.sh(
-            "cd %s/tree; echo current > ref/data; touch added ref/gone hid*/secret/gone; rm ref/gone hid*/secret/gone"
+            "cd %s/tree; echo current > ref/data; touch added ref/gone 'hid den/secret/gone'; rm ref/gone 'hid den/secret/gone'"
                 .formatted(project))
         .ok();
     changeMounts(
@@ -189,7 +189,7 @@ class PermissionMatrixTest {
             "tree.snapshots/partial/ref/data");
     String warmed =
         user.run(List.of("curvefs", "warmup", "check", bound + "/tree", "--json")).out();
-    assertThat(warmed).contains("hid den").doesNotContain("secret");
+    assertThat(warmed).contains("\"files\" : 1,", "\"skipped\" : 2,");
 
     curvefs("snapshot", "restore", project.resolve("tree"), "partial", "--in-place").ok();
     assertThat(project.resolve("tree/added")).exists();
