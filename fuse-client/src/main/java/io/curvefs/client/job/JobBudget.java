@@ -104,15 +104,17 @@ public final class JobBudget {
     return threads.used();
   }
 
+  /** Returns the number of queued jobs. */
+  public int waitingCount() {
+    return schedulers.stream().mapToInt(JobScheduler::waitingCount).sum();
+  }
+
   public void registerMetrics(MeterRegistry registry) {
     Gauge.builder("curvefs.jobbudget.memory.bytes", this::bytesUsed).register(registry);
     Gauge.builder("curvefs.jobbudget.memory.limit.bytes", memory::total).register(registry);
     Gauge.builder("curvefs.jobbudget.threads", this::threadsUsed).register(registry);
     Gauge.builder("curvefs.jobbudget.threads.limit", threads::total).register(registry);
-    Gauge.builder(
-            "curvefs.jobbudget.waiting",
-            () -> schedulers.stream().mapToInt(JobScheduler::waitingCount).sum())
-        .register(registry);
+    Gauge.builder("curvefs.jobbudget.waiting", this::waitingCount).register(registry);
   }
 
   void addScheduler(JobScheduler<?, ?> scheduler) {

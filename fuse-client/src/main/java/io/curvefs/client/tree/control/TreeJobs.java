@@ -177,6 +177,8 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     /** Not empty once the job was cancelled by another command than its own. */
     volatile String cancellation = "";
 
+    volatile boolean hasFailed;
+
     private final TreeJob job;
     volatile long lastPoll = clock.nanos();
     private volatile long nextCheck = System.nanoTime();
@@ -199,6 +201,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       try {
         context.run(job);
       } catch (TreeJobException e) {
+        hasFailed = true;
         log.info("a tree job of user {} ended: {}", caller.credentials().uid(), e.getMessage());
       }
     }
@@ -266,11 +269,16 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     return budget.newReservation(uid, bytes, readsSource ? 1 + SOURCE_THREADS : 1);
   }
 
-  /** Frees the budget of the jobs whose result no command will fetch. */
+  /**
+   * Frees the budget of the jobs whose result no command will fetch. A command that is only slow,
+   * as behind a pager, keeps its result unless another job is queued.
+   */
   private void releaseAbandoned() {
     for (RunningJob job : jobs.all()) {
       endIfCancelledInQueue(job);
-      if (job.context.isDone() && job.isAbandoned()) {
+      if (job.context.isDone()
+          && job.isAbandoned()
+          && (job.hasFailed || job.caller.hasExited() || budget.waitingCount() > 0)) {
         job.context.abandon();
         job.context.reservation().close();
       }

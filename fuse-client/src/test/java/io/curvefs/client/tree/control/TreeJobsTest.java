@@ -208,6 +208,28 @@ class TreeJobsTest {
   }
 
   @Test
+  void a_command_behind_a_pager_gets_the_result_of_its_finished_job() throws Exception {
+    TreeRequest.Builder info = TreeRequest.newBuilder();
+    info.getDescribeInodeBuilder();
+    start(CALLER, "info", info);
+    while (jobs.list(uid -> true).size() > 1) {
+      Thread.sleep(20);
+    }
+
+    for (int second = 0; second <= 30; second++) {
+      nanos.addAndGet(TimeUnit.SECONDS.toNanos(1));
+      clock.recordProgress();
+    }
+    while (budget.threadsUsed() > 1) { // until the copy, which has timed out, is released
+      Thread.sleep(20);
+    }
+
+    TreeStatus status = status(CALLER, "info");
+    assertThat(status.hasFailure()).isFalse();
+    assertThat(status.getSkippedList()).isNotEmpty();
+  }
+
+  @Test
   void an_upgrade_names_a_job_and_its_command_learns_who_cancelled_it() throws Exception {
     assertThat(jobs.list(uid -> uid == 7)).isEmpty();
     String id = jobs.list(uid -> true).get(0).job().getId();
