@@ -40,6 +40,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -301,6 +302,7 @@ public final class TrashCommand {
       MountedTrash trash = MountedTrash.of(arguments, to, selection.build());
       ProgressLine progress = new ProgressLine();
       List<MountedTrash> parts = trash.parts();
+      Predicate<ByteString> cameBack = trash.existsBelowSelected();
       try {
         for (MountedTrash part : parts) {
           Map<String, Long> earlier = counts;
@@ -315,6 +317,10 @@ public final class TrashCommand {
 
                 @Override
                 public void skipped(TreeProblem problem) {
+                  if (problem.getErrno() == ErrorCode.ENODATA.code()
+                      && cameBack.test(problem.getPath())) {
+                    return; // a listing has lines for both a directory and its entries
+                  }
                   progress.clear();
                   reportFailure(
                       trash.pathOf(problem.getPath()),

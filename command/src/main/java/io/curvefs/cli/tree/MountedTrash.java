@@ -18,7 +18,12 @@ import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -132,6 +137,20 @@ public record MountedTrash(Path top, Path directory, TrashSelection selection) {
   /** Returns the absolute path of a path that a job has reported. */
   public String pathOf(ByteString reported) {
     return FileNameCodec.of(top) + FileNameCodec.of(reported);
+  }
+
+  /** Tests whether a reported path exists, and is below another of the selected paths. */
+  public Predicate<ByteString> existsBelowSelected() {
+    Set<Path> selected =
+        selection.getPathsList().stream()
+            .map(path -> FileNameCodec.path(pathOf(path)))
+            .collect(Collectors.toSet());
+    return reported -> {
+      Path path = FileNameCodec.path(pathOf(reported));
+      return Stream.iterate(path.getParent(), Objects::nonNull, Path::getParent)
+              .anyMatch(selected::contains)
+          && Files.exists(path, LinkOption.NOFOLLOW_LINKS);
+    };
   }
 
   /** Lists the trash. The listener receives each line as a skipped entry. */

@@ -5,12 +5,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -158,6 +160,23 @@ class TrashTest {
         ls $names > /dev/null
         """
             .formatted(Checkout.CURVEFS));
+  }
+
+  @Test
+  void the_lines_of_a_directory_and_of_its_entries_are_restored_together() {
+    Shell.bash(mount.root(), "mkdir -p out/d; touch out/f out/d/g; rm -r out; mkdir out");
+    Path out = mount.path("out");
+
+    Shell.Result result =
+        InProcessCommand.curvefs(
+            "trash", "restore", out, out.resolve("d"), out.resolve("f"), out.resolve("typo"));
+
+    assertThat(result.out()).contains("restored 2 files");
+    assertThat(result.err().lines())
+        .singleElement()
+        .asString()
+        .contains("typo is not in the trash");
+    assertThat(InProcessCommand.curvefs("trash", "restore", out.resolve("f")).exit()).isOne();
   }
 
   /** By the command itself: what Java makes of arguments depends on the locale. */
