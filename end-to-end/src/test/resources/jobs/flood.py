@@ -1,6 +1,6 @@
 """Starts as many jobs of every kind as a user may, through the attributes of the current directory, and keeps doing so.
 
-Usage: flood.py UID. Prints one line once the mount refuses both warmups and tree jobs.
+Usage: flood.py UID FILES_IN_AN_ORDER. Prints one line once the mount refuses both warmups and tree jobs.
 """
 import errno
 import itertools
@@ -38,9 +38,9 @@ def start_warmup(number):
         request["kind"] = "CHECK"
     elif number % 4 == 1:
         request["bytesPerSecond"] = 1
-    else:  # more files than a window holds, and no reader
-        request["windowBytes"] = 1 << 20
-        paths = b"".join(b"/data/%d\0" % i for i in range(100)) * 1010
+    else:  # the window holds most of the files, and there is no reader
+        request["windowBytes"] = int(sys.argv[2]) * 2
+        paths = b"".join(b"/data/%d\0" % i for i in range(100)) * (int(sys.argv[2]) // 100)
     token, upload = b"t%d" % number, json.dumps(request).encode() + b"\0" + paths
     for at in range(0, len(upload), PIECE):
         os.setxattr(".", WARMUP + "part", token + b"\n" + upload[at:at + PIECE])

@@ -7,7 +7,6 @@ import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.OrdinaryUser;
-import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -15,6 +14,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -30,21 +30,33 @@ class JobFloodTest {
   /** Those of FUSE, the network and the JVM. */
   private static final int OTHER_THREADS_MAX = 128;
 
-  private final Cluster cluster = SharedCluster.get();
-  private final Mount mount =
-      cluster.mount(
-          SharedCluster.newFileSystemWithoutSmallWrites(), "memory_limit=1G", "allow_other");
+  private final Cluster cluster = new Cluster(1);
   private final List<Process> floods = new ArrayList<>();
+
+  private Mount mount;
+
+  @BeforeEach
+  void start() {
+    Shell.bash(cluster.directory(), "chmod 755 .");
+    cluster.createFileSystem("flood", Cluster.NO_SMALL_WRITES);
+    mount = cluster.mount("flood", "memory_limit=1G", "allow_other");
+  }
 
   @AfterEach
   void stop() {
     floods.forEach(flood -> flood.destroyForcibly().onExit().join());
-    mount.unmount();
+    cluster.close();
   }
 
-  private void flood(int uid) throws IOException {
+  private void flood(int uid, int orderLength) throws IOException {
     Process flood =
-        Checkout.process(List.of("python3", "-I", FLOOD.toString(), Integer.toString(uid)))
+        Checkout.process(
+                List.of(
+                    "python3",
+                    "-I",
+                    FLOOD.toString(),
+                    Integer.toString(uid),
+                    Integer.toString(orderLength)))
             .directory(mount.root().toFile())
             .redirectError(ProcessBuilder.Redirect.INHERIT)
             .start();
@@ -59,6 +71,16 @@ class JobFloodTest {
 
   @Test
   void a_fifth_user_reads_writes_and_warms_up_while_four_fill_the_budget() throws Exception {
+    floodAndWork(5000);
+  }
+
+  @Test
+  @Tag("long")
+  void the_same_holds_with_orders_that_are_longer_than_the_largest_window() throws Exception {
+    floodAndWork(101_000);
+  }
+
+  private void floodAndWork(int orderLength) throws Exception {
     Shell.bash(
         mount.root(),
         """
@@ -71,7 +93,7 @@ class JobFloodTest {
     Path home = cluster.directory().resolve("fifth-user");
     try (OrdinaryUser fifth = new OrdinaryUser(61005, 61005, home, cluster, mount)) {
       for (int uid = 61001; uid <= 61004; uid++) {
-        flood(uid);
+        flood(uid, orderLength);
         assertThat(workerStatus("Threads")).isLessThan(JOB_THREADS_MAX + OTHER_THREADS_MAX);
       }
       String own = mount.path("61005").toString();

@@ -16,7 +16,6 @@ import io.curvefs.proto.CopyTree;
 import io.curvefs.proto.FindQuota;
 import io.curvefs.proto.FindUploads;
 import io.curvefs.proto.ImportTree;
-import io.curvefs.proto.ListTrashTree;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import io.curvefs.runtime.time.ProgressClock;
@@ -144,27 +143,27 @@ class TreeJobsTest {
   void jobs_beyond_the_share_queue_and_all_end_while_waits_and_other_users_start_at_once()
       throws Exception {
     FindUploads wait = FindUploads.newBuilder().setWait(true).build();
+    ImportTree dryRun = ImportTree.newBuilder().setDryRun(true).setNoDestination(true).build();
     for (int i = 0; i < 250; i++) {
-      start(
-          CALLER,
-          "list" + i,
-          TreeRequest.newBuilder().setListTrash(ListTrashTree.getDefaultInstance()));
+      start(CALLER, "import" + i, TreeRequest.newBuilder().setImportObjects(dryRun));
     }
     assertThat(budget.bytesUsed()).isBetween(30L << 20, 36L << 20);
-    assertThat(status(CALLER, "list249").getWaiting()).isEqualTo(JobReservation.WAIT_REASON);
+    assertThat(status(CALLER, "import249").getWaiting()).isEqualTo(JobReservation.WAIT_REASON);
     start(CALLER, "wait", TreeRequest.newBuilder().setFindUploads(wait));
     assertThat(awaitEnd(CALLER, "wait").hasFailure()).isFalse();
     Caller other = new Caller(1, 1, 0);
     start(other, "info", TreeRequest.newBuilder().setFindQuota(FindQuota.getDefaultInstance()));
     assertThat(awaitEnd(other, "info").hasFailure()).isFalse();
 
-    jobs.get(CALLER, ROOT, TreeJobs.CANCEL + "list249");
-    assertThat(status(CALLER, "list249").getFailure().getErrno()).isEqualTo(ErrorCode.EINTR.code());
+    jobs.get(CALLER, ROOT, TreeJobs.CANCEL + "import249");
+    assertThat(status(CALLER, "import249").getFailure().getErrno())
+        .isEqualTo(ErrorCode.EINTR.code());
+    ByteString lastPage = ByteString.fromHex("021001");
     for (int i = 248; i >= 0; i--) {
-      jobs.set(CALLER, ROOT, TreeJobs.INPUT + "list" + i, ByteString.EMPTY);
+      jobs.set(CALLER, ROOT, TreeJobs.INPUT + "import" + i, lastPage);
     }
     for (int i = 0; i < 249; i++) {
-      assertThat(awaitEnd(CALLER, "list" + i).hasFailure()).isFalse();
+      assertThat(awaitEnd(CALLER, "import" + i).hasFailure()).isFalse();
     }
     assertThat(budget.threadsUsed()).as("the copy's").isOne();
   }
