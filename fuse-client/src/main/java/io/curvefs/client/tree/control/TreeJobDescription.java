@@ -8,7 +8,6 @@ import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import java.time.Instant;
 import java.util.List;
-import java.util.Locale;
 import java.util.UUID;
 import java.util.stream.Collectors;
 
@@ -32,7 +31,7 @@ public record TreeJobDescription(MountJob job, InodeId directory, ByteString nam
             .setId(ID_PREFIX + UUID.randomUUID().toString().substring(0, 8))
             .setUid(caller.credentials().uid())
             .setPid(process == null ? 0 : process.pid())
-            .setKind(request.getKindCase().name().toLowerCase(Locale.ROOT))
+            .setKind(commandOf(request))
             .setStartedSeconds(Instant.now().getEpochSecond())
             .build();
     ByteString name =
@@ -47,6 +46,29 @@ public record TreeJobDescription(MountJob job, InodeId directory, ByteString nam
         };
     return new TreeJobDescription(
         job, directory, name.substring(0, Math.min(name.size(), NAME_BYTES_MAX)));
+  }
+
+  /** Returns the subcommand that sends such a request. */
+  private static String commandOf(TreeRequest request) {
+    return switch (request.getKindCase()) {
+      case CLONE -> "clone";
+      case REMOVE -> "remove";
+      case COPY -> "copy";
+      case IMPORT_OBJECTS, IMPORT_MOVED_OBJECTS, IMPORT_OPEN_SOURCE, CHECK_SOURCE -> "import";
+      case CREATE_SNAPSHOT,
+          DELETE_SNAPSHOT,
+          DIFF_SNAPSHOT,
+          RESTORE_SNAPSHOT,
+          ROLL_BACK,
+          SEARCH_SNAPSHOTS ->
+          "snapshot";
+      case LIST_TRASH, RESTORE_TRASH -> "trash";
+      case SUMMARIZE -> "summary";
+      case DESCRIBE_INODE -> "info";
+      case FIND_QUOTA -> "quota";
+      case CHOOSE_WRITEBACK, FIND_UPLOADS, DISCARD_UPLOADS, RESTORE_AFTER_LOSS -> "writeback";
+      case KIND_NOT_SET -> "unknown";
+    };
   }
 
   TreeJobDescription with(TreeStatus.Builder progress) {
