@@ -75,6 +75,11 @@ final class MetricHelpTexts {
       curvefs.warmup.files Files of warmup jobs that are finished, by outcome.
       curvefs.warmup.bytes Bytes that warmup jobs transferred into a tier.
       curvefs.warmup.jobs Warmup jobs that are running or queued.
+      curvefs.jobbudget.memory.bytes Heap that warmups and commands such as copy have reserved.
+      curvefs.jobbudget.memory.limit.bytes Heap that jobs may reserve in total.
+      curvefs.jobbudget.threads Threads that jobs have reserved.
+      curvefs.jobbudget.threads.limit Threads that jobs may reserve in total.
+      curvefs.jobbudget.waiting Jobs that are queued.
       curvefs.volume.reads Reads of the volumes.
       curvefs.volume.writes Writes to the volumes.
       curvefs.volume.flushes Flushes of the volumes.
