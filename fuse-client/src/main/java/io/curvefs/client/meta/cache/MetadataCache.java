@@ -8,6 +8,7 @@ import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.MetadataCachePolicy;
 import io.curvefs.client.meta.cache.DirectoryListingCache.DirectoryRead;
 import io.curvefs.client.meta.cache.InodeCache.FirstChunks;
+import io.curvefs.client.meta.lease.EntryName;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.meta.session.ReadResponse;
 import io.curvefs.client.meta.table.CacheSpace;
@@ -48,6 +49,7 @@ public final class MetadataCache {
   private final long attributeNanos;
   private final long entryNanos;
   private final CacheSpace space;
+  private final MetadataReadLeaseTracker leases;
   private final CacheExpiry expiry;
   private final InodeCache inodes;
   private final DirectoryListingCache directories;
@@ -66,6 +68,7 @@ public final class MetadataCache {
     this.entryNanos = options.entryTimeout().toNanos();
 
     this.space = new CacheSpace(options.knownFiles(), FILE_BYTES);
+    this.leases = leases;
     this.expiry = new CacheExpiry(leases, nanoTime);
     this.inodes = new InodeCache(options, policy, space, expiry, clock);
     this.directories = new DirectoryListingCache(options, policy, space, expiry);
@@ -106,13 +109,16 @@ public final class MetadataCache {
    */
   public @Nullable LookupResult leasedName(InodeId parent, ByteString name) {
     CachedDentry known = directories.peek(parent, name);
-    return known != null && (expiry.isLeased(known) || isChildUnchanged(known))
+    return known != null && (expiry.isLeased(known) || isChildUnchanged(parent, name, known))
         ? new LookupResult(known.childId(), null, true, true)
         : null;
   }
 
-  private boolean isChildUnchanged(CachedDentry known) {
-    CachedInode now = known.childVersion == 0 ? null : inodeOf(known);
+  private boolean isChildUnchanged(InodeId parent, ByteString name, CachedDentry known) {
+    if (known.childVersion == 0 || leases.isBeingRemoved(new EntryName(parent, name))) {
+      return false;
+    }
+    CachedInode now = inodeOf(known);
     return now != null && expiry.isLeased(now) && now.version == known.childVersion;
   }
 
@@ -123,6 +129,9 @@ public final class MetadataCache {
 
   /** Whether a name leads to an inode whose lease does not expire within the given time. */
   public boolean staysLeased(InodeId parent, ByteString name, InodeId child, long nanos) {
+    if (leases.isBeingRemoved(new EntryName(parent, name))) {
+      return false;
+    }
     CachedInode inode = inodes.get(child);
     if (inode == null || !expiry.staysLeased(inode, nanos)) {
       return false;

@@ -10,6 +10,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Queue;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -63,6 +64,9 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
 
   /** This mount's in-flight mutations, by Raft group. */
   private final Map<RaftGroupId, InFlightMutations> inFlight = new ConcurrentHashMap<>();
+
+  /** The in-flight mutations that remove or replace names. */
+  private final Queue<PendingMutation> removals = new ConcurrentLinkedQueue<>();
 
   /** The leases that have not been released, by epoch. */
   private final Map<Integer, Lease> byEpoch = new ConcurrentHashMap<>();
@@ -157,8 +161,14 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
     private final LeaseStamp stamp;
     private final long sentAt = nanoTime.getAsLong();
     private final @Nullable List<InodeId> scope;
+    private final Set<EntryName> removed;
 
-    private PendingMutation(RaftGroupId group, LeaseStamp stamp, @Nullable List<InodeId> scope) {
+    private PendingMutation(
+        RaftGroupId group,
+        LeaseStamp stamp,
+        @Nullable List<InodeId> scope,
+        Set<EntryName> removed) {
+      this.removed = removed;
       this.scope = scope;
       this.group = group;
       this.stamp = stamp;
@@ -298,18 +308,38 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
    * mutations.
    */
   public PendingMutation beginMutation(RaftGroupId group) {
-    return beginMutation(group, null);
+    return beginMutation(group, null, Set.of());
   }
 
   /**
    * Begins a mutation that changes only the given inodes without a recall.
    *
    * @param scope null for all inodes of the group
+   * @param removed the names that it removes or replaces
    */
-  public PendingMutation beginMutation(RaftGroupId group, @Nullable List<InodeId> scope) {
-    PendingMutation change = new PendingMutation(group, stamp(group), scope);
+  public PendingMutation beginMutation(
+      RaftGroupId group, @Nullable List<InodeId> scope, Set<EntryName> removed) {
+    PendingMutation change = new PendingMutation(group, stamp(group), scope, removed);
     inFlightOf(group).add(change);
+    if (!removed.isEmpty()) {
+      removals.add(change);
+    }
     return change;
+  }
+
+  /**
+   * Whether an in-flight mutation of this mount removes or replaces a name. Once it is applied,
+   * another mount can change that name without recalling its former inode, so the lease on that
+   * inode does not cover the name. Call it before reading the inode from the cache: a removal ends
+   * the inode's lease before it stops counting here.
+   */
+  public boolean isBeingRemoved(EntryName name) {
+    for (PendingMutation removal : removals) {
+      if (removal.removed.contains(name)) {
+        return true;
+      }
+    }
+    return false;
   }
 
   private static int bucket(InodeId inode) {
@@ -335,6 +365,7 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
     listeners.forEach(listener -> inodes.forEach(inode -> listener.endLease(inode, false)));
     LeaseStamp stamp = change.stamp;
     stamp.inFlight.remove(change);
+    removals.remove(change);
     return new LeaseStamp(
         stamp.inFlight, stamp.lease, stamp.epoch, stamp.invalidationSequence, number);
   }
@@ -378,6 +409,7 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
     Lease held = leases.get(group);
     long now = nanoTime.getAsLong();
     replace(group, held == null ? 0 : held.number, now, now + IN_DOUBT_PERIOD.toNanos());
+    removals.remove(change);
   }
 
   /** Switches to the given session and releases the leases of any other session. */

@@ -1,13 +1,18 @@
 package io.curvefs.client.meta.session;
 
+import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.lease.EntryName;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.MutateRequest.KindCase;
 import io.curvefs.proto.MutateRequestOrBuilder;
 import io.curvefs.proto.MutationScope;
+import io.curvefs.proto.Rename;
 import java.util.EnumSet;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -66,5 +71,39 @@ public final class MutationScopes {
     return request.hasScope()
         ? request.getScope().getInodesList().stream().map(InodeId::new).toList()
         : null;
+  }
+
+  /** Returns the names that a request may remove or give to another inode. */
+  static Set<EntryName> removedNames(MutateRequestOrBuilder request) {
+    return switch (request.getKindCase()) {
+      case UNLINK -> Set.of(entry(request.getUnlink().getParent(), request.getUnlink().getName()));
+      case REMOVE_DIR ->
+          Set.of(entry(request.getRemoveDir().getParent(), request.getRemoveDir().getName()));
+      case RENAME -> bothNames(List.of(request.getRename()));
+      case RENAME_TO_NEW -> bothNames(List.of(request.getRenameToNew()));
+      case EXCHANGE -> bothNames(List.of(request.getExchange()));
+      case SWAP_ENTRIES -> bothNames(request.getSwapEntries().getPairsList());
+      case REMOVE_ENTRIES -> {
+        long parent = request.getRemoveEntries().getParent();
+        yield request.getRemoveEntries().getEntriesList().stream()
+            .map(each -> entry(parent, each.getName()))
+            .collect(Collectors.toSet());
+      }
+      default -> Set.of();
+    };
+  }
+
+  private static Set<EntryName> bothNames(List<Rename> renames) {
+    return renames.stream()
+        .flatMap(
+            each ->
+                Stream.of(
+                    entry(each.getParent(), each.getName()),
+                    entry(each.getNewParent(), each.getNewName())))
+        .collect(Collectors.toSet());
+  }
+
+  private static EntryName entry(long parent, ByteString name) {
+    return new EntryName(new InodeId(parent), name);
   }
 }

@@ -477,7 +477,8 @@ public final class MutationSender {
       MutationScopes.declareIfEmpty(request);
     }
     MetadataReadLeaseTracker.PendingMutation change =
-        leases.beginMutation(group, MutationScopes.of(request));
+        leases.beginMutation(
+            group, MutationScopes.of(request), MutationScopes.removedNames(request));
     request.setLease(change.lease());
     BlockReservationRetryQueue.SlottedRequest slotted =
         new BlockReservationRetryQueue.SlottedRequest(group, session, slot, request.build());

@@ -10,6 +10,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import java.time.Duration;
 import java.util.List;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.BeforeEach;
@@ -48,7 +49,7 @@ class OverdueMutationTest {
   }
 
   private PendingMutation overdue(@Nullable List<InodeId> scope) {
-    PendingMutation mutation = fixture.leases.beginMutation(CacheFixture.GROUP, scope);
+    PendingMutation mutation = fixture.leases.beginMutation(CacheFixture.GROUP, scope, Set.of());
     fixture.now += Duration.ofSeconds(2).toNanos();
     return mutation;
   }
