@@ -25,6 +25,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -40,6 +41,7 @@ public final class FaultyLink implements AutoCloseable {
   private volatile boolean losesCommitReplies;
   private volatile Predicate<MessageLite> dropped = request -> false;
   private volatile Fault fault = new Fault(request -> false, Loss.REQUEST);
+  private final AtomicReference<@Nullable Hold> hold = new AtomicReference<>();
 
   /** What is lost of the request at which the link goes down. */
   public enum Loss {
@@ -52,6 +54,8 @@ public final class FaultyLink implements AutoCloseable {
       this(at, loss, new CompletableFuture<>());
     }
   }
+
+  private record Hold(Predicate<MessageLite> at, CompletableFuture<Runnable> held) {}
 
   public FaultyLink(LocalCluster cluster) throws IOException {
     this.cluster = cluster;
@@ -70,6 +74,15 @@ public final class FaultyLink implements AutoCloseable {
   public CompletableFuture<Boolean> failAt(Predicate<MessageLite> at, Loss loss) {
     fault = new Fault(at, loss);
     return fault.happened;
+  }
+
+  /**
+   * Holds the reply to the next such request. The result then gives the action that delivers it.
+   */
+  public CompletableFuture<Runnable> holdReply(Predicate<MessageLite> at) {
+    Hold next = new Hold(at, new CompletableFuture<>());
+    hold.set(next);
+    return next.held;
   }
 
   public void fail() {
@@ -145,6 +158,16 @@ public final class FaultyLink implements AutoCloseable {
     }
     if (losesCommitReplies && request instanceof MutateRequest change && change.hasCommit()) {
       return forward(method, request).thenCompose(applied -> unreachable());
+    }
+    Hold wanted = hold.get();
+    if (wanted != null && wanted.at.test(request) && hold.compareAndSet(wanted, null)) {
+      CompletableFuture<MessageLite> delivered = new CompletableFuture<>();
+      return forward(method, request)
+          .thenCompose(
+              reply -> {
+                wanted.held.complete(() -> delivered.complete(reply));
+                return delivered;
+              });
     }
     Fault next = fault;
     if (next.happened.isDone() || !next.at.test(request)) {

@@ -3,19 +3,24 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.protobuf.MessageLite;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
 import io.curvefs.proto.PendingWrite;
+import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
@@ -124,6 +129,59 @@ class WritebackMarksTest extends WritebackFixture {
             () -> open.withUncommitted(() -> mount.namespace.freshAttributes(file)));
 
     assertThat(slower.length()).isZero();
+  }
+
+  @Test
+  void the_next_mount_sees_a_truncation_on_another_mount_during_its_recovery() throws Exception {
+    shut();
+    InodeId file = write("file", random(2, 100_000));
+    try (FaultyLink link = new FaultyLink(cluster)) {
+      CompletableFuture<Runnable> held = link.holdReply(WritebackMarksTest::readsWatermarks);
+      crashAndConnectThrough(link);
+      Runnable deliver = held.get();
+      other.vfs.attributes().set(set(file).setLength(0));
+      deliver.run();
+
+      assertThat(read(mount, file)).hasSize(0);
+      assertThat(staged().blocks()).isZero();
+      crash(true);
+    }
+  }
+
+  @Test
+  void a_slow_stat_does_not_make_the_writer_miss_the_next_truncation() throws Exception {
+    try (FaultyLink link = new FaultyLink(cluster)) {
+      crashAndConnectThrough(link);
+      InodeId file = write("file", random(2, 200_000));
+      mount.vfs.handles().open(file, OpenMode.WRITE); // keeps the file's state between writes
+      other.vfs.attributes().set(set(file).setLength(0));
+      mount.namespace.freshAttributes(file);
+      CompletableFuture<Runnable> held = link.holdReply(WritebackMarksTest::readsWatermarks);
+      FutureTask<Attributes> slow = new FutureTask<>(() -> mount.vfs.attributes().get(file));
+      new Thread(slow).start();
+      Runnable deliver = held.get();
+      assertThat(read(mount, file)).isEmpty();
+      overwrite(file, 0, random(3, 100_000));
+      deliver.run();
+      slow.get();
+
+      other.vfs.attributes().set(set(file).setLength(0));
+      assertThat(read(mount, file)).hasSize(0);
+      crash(true);
+    }
+  }
+
+  private static boolean readsWatermarks(MessageLite request) {
+    return request instanceof ReadRequest read && read.hasGetChunks();
+  }
+
+  private void crashAndConnectThrough(FaultyLink link) throws IOException {
+    cluster.connectThrough(link.address());
+    try {
+      crash(true);
+    } finally {
+      cluster.connectThrough(null);
+    }
   }
 
   @Test

@@ -23,6 +23,11 @@ final class SentMarks {
   /** Forgets all marks, and adopts those that the file has. */
   void reset(Attributes file) {
     sequences.clear();
+    adopt(file);
+  }
+
+  /** Adds the marks that the file has. Those that have ended stay, for {@link #haveEnded}. */
+  void adopt(Attributes file) {
     file.pending().forEach(mark -> add(mark.getWriter(), mark.getSequence(), file));
   }
 

@@ -790,20 +790,24 @@ public final class UncommittedFileWrites {
       count--;
     }
     covered = covered.subList(0, count);
-    if (covered.isEmpty()) {
-      marks.reset(Attributes.of(file)); // the metadata was restored from a backup
-    } else {
+    if (!covered.isEmpty()) {
       chunks.requireVersion(file.getDataVersion());
       chunks.invalidate();
       truncated(covered);
+    } else if (hasEndedMark(Attributes.of(file))) { // false if the inode predates a newer mark
+      marks.reset(Attributes.of(file)); // the metadata was restored from a backup
     }
     return covered;
   }
 
-  /** Adopts the marks that an earlier mount has set for the recovered blocks. */
+  /**
+   * Adopts the marks that an earlier mount has set for the recovered blocks. The caller passes
+   * every version of the inode whose watermarks it relies on: a mark that ends later is then
+   * noticed.
+   */
   public synchronized void adoptMarks(Attributes file) {
     if (recovering) {
-      marks.reset(file);
+      marks.adopt(file);
     }
   }
 

@@ -22,6 +22,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SliceId;
 import io.curvefs.proto.InlineBlock;
+import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
 import java.io.IOException;
@@ -410,8 +411,7 @@ final class JournaledBlockUploader
       marks().markIfIncomplete(unchecked);
       unchecked = List.of();
       CommitReconciler.CommitOutcome outcome =
-          CommitReconciler.of(
-              blocks, chunk -> store.namespace().meta().reads().chunks(inode, chunk, 1));
+          CommitReconciler.of(blocks, this::readChunkAndAdoptMarks);
       // Always refresh: the file may be gone, and its length has changed if any block is committed.
       state.adoptMarks(store.namespace().freshAttributes(inode));
       Map<PendingBlock, PendingBlock> replacements = new HashMap<>();
@@ -425,6 +425,12 @@ final class JournaledBlockUploader
       onInDoubt(null);
       throw e;
     }
+  }
+
+  private ReadReply readChunkAndAdoptMarks(int chunk) throws ErrorCodeException {
+    ReadReply reply = store.namespace().meta().reads().chunks(inode, chunk, 1);
+    state.adoptMarks(Attributes.of(reply.getInodes(0)));
+    return reply;
   }
 
   void applyReconciliation(
