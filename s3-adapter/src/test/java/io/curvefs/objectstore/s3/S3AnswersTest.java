@@ -112,7 +112,7 @@ class S3AnswersTest {
     "400, RequestTimeout, OVERLOADED, RequestTimeout",
     "429, TooManyRequests, OVERLOADED, overloaded",
     "529, Overloaded, OVERLOADED, overloaded",
-    "400, InvalidBucketName, REJECTED, --bucket",
+    "400, InvalidBucketName, REJECTED, name is correct",
     "501, NotImplemented, REJECTED, NotImplemented"
   })
   @Tag("extended")
