@@ -23,7 +23,7 @@ class FileIoRegistryTest {
             getClass().getClassLoader(),
             new Class<?>[] {FileIo.class},
             (proxy, method, arguments) -> {
-              if (!method.getName().equals("flush")) {
+              if (!method.getName().equals("makeDurable")) {
                 return inode;
               }
               waiting.countDown();
