@@ -158,7 +158,10 @@ final class WarmupHoldLimiter {
     return over;
   }
 
-  private void revokeFor(int uid) {
+  /**
+   * Does nothing if a revocation since {@code before} has freed space and outdated the capacity.
+   */
+  private void revokeFor(int uid, long before) {
     synchronized (this) {
       if (holding.stream().noneMatch(job -> job.limited && job.uid != uid)) {
         return;
@@ -166,6 +169,9 @@ final class WarmupHoldLimiter {
     }
     TierCapacity disk = TierCapacity.of(PersistentCacheTier.DISK, tiers); // may wait for a disk
     synchronized (this) {
+      if (revocations != before) {
+        return;
+      }
       for (JobHolds job : overShare(uid, disk)) {
         revoke(job, "its user held more than a share of the cache, and another user needed space");
       }
@@ -236,7 +242,7 @@ final class WarmupHoldLimiter {
         try {
           return tiers.warm(block, PersistentCacheTier.DISK, hold);
         } catch (CacheFullException e) {
-          revokeFor(uid);
+          revokeFor(uid, before);
           if (revocations() == before) {
             throw e;
           }

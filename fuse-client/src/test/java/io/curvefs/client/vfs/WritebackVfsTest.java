@@ -335,6 +335,7 @@ class WritebackVfsTest extends WritebackFixture {
     int length = 0;
     InodeId file = write("file", new byte[0]);
     boolean shut = false;
+    int crashes = 0;
     for (int step = 0; step < 120; step++) {
       String where = "seed " + seed + ", step " + step;
       switch (random.nextInt(10)) {
@@ -347,9 +348,14 @@ class WritebackVfsTest extends WritebackFixture {
           }
         }
         case 1 -> {
-          // With more marks, a close would wait for the upload.
-          if (other.namespace.freshAttributes(file).pending().size() < PendingWrites.MAX) {
-            crash(shut);
+          crash(shut);
+          // After this many writers, a new mount's first close waits for the upload.
+          if (++crashes >= PendingWrites.MAX) {
+            shut = false;
+            endOutage("marker-" + step);
+            overwrite(file, 0, Arrays.copyOf(expected, 1));
+            length = Math.max(length, 1);
+            awaitUploaded();
           }
         }
         case 2 -> {
