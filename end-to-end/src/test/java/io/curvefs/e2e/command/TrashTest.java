@@ -160,6 +160,7 @@ class TrashTest {
         ls $names > /dev/null
         """
             .formatted(Checkout.CURVEFS));
+    removeForGood("again");
   }
 
   @Test
@@ -177,6 +178,13 @@ class TrashTest {
         .asString()
         .contains("typo is not in the trash");
     assertThat(InProcessCommand.curvefs("trash", "restore", out.resolve("f")).exit()).isOne();
+    removeForGood("out");
+  }
+
+  /** The last test expects an empty trash. */
+  private static void removeForGood(String directory) {
+    Shell.run("rm", "-r", mount.path(directory)).ok();
+    cluster.trash("empty", mount.fileSystem(), "/" + directory).ok();
   }
 
   /** By the command itself: what Java makes of arguments depends on the locale. */
