@@ -89,11 +89,37 @@ class InstallRequestsTest {
   }
 
   @Test
-  void filling_a_new_directory_takes_one_read() throws Exception {
+  void a_new_directory_of_a_small_tree_is_cached_as_empty_until_another_mount_changes_it()
+      throws Exception {
+    WritebackFixture.awaitThat(
+        "a directory without a read",
+        () -> {
+          InodeId top = make(ROOT, FileType.DIRECTORY);
+          InodeId directory =
+              mount.vfs.entries().make(CALLER, top, name("src"), FileType.DIRECTORY, 0755, 0).id();
+          double before = reads(mount);
+          for (int i = 0; i < 5; i++) {
+            make(directory, FileType.REGULAR);
+          }
+          boolean wasCached = reads(mount) == before;
+
+          InodeId file =
+              other
+                  .vfs
+                  .entries()
+                  .make(CALLER, directory, name("f"), FileType.REGULAR, 0644, 0)
+                  .id();
+          assertThat(mount.vfs.paths().lookup(directory, name("f")).id()).isEqualTo(file);
+          return wasCached;
+        });
+  }
+
+  @Test
+  void filling_a_new_directory_in_another_group_takes_one_read() throws Exception {
     WritebackFixture.awaitThat(
         "a directory with one read",
         () -> {
-          InodeId directory = make(ROOT, FileType.DIRECTORY);
+          InodeId directory = mount.namespace.child(ROOT, directoryInAnotherGroup(ROOT));
           double before = reads(mount);
           for (int i = 0; i < 5; i++) {
             make(directory, FileType.REGULAR);

@@ -1,11 +1,16 @@
 package io.curvefs.metaserver.group;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.state.InodeNumbering;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.Partition;
 import io.curvefs.runtime.time.WallClock;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.IntPredicate;
@@ -18,10 +23,19 @@ import java.util.function.IntPredicate;
 public final class InodeAllocator {
   private record PartitionKey(int fileSystem, int partition) {}
 
+  /** The most inodes and subdirectories that a small tree has. */
+  private static final int SMALL_TREE_INODES = 1024;
+
+  private static final int SMALL_TREE_DIRECTORIES = 64;
+
   private final RowView rows;
   private final IntPredicate hasEarlierHistory;
   private final WallClock clock;
   private final ConcurrentHashMap<PartitionKey, AtomicLong> next = new ConcurrentHashMap<>();
+
+  /** For each partition, its next ID at each of the latest calls that grew a small tree. */
+  @GuardedBy("this")
+  private final Map<PartitionKey, Deque<Long>> subdirectories = new HashMap<>();
 
   InodeAllocator(RowView rows, IntPredicate hasEarlierHistory, WallClock clock) {
     this.hasEarlierHistory = hasEarlierHistory;
@@ -48,6 +62,27 @@ public final class InodeAllocator {
           "partition " + partition + " of file system " + fileSystem + " has no inode id left");
     }
     return new InodeId(id);
+  }
+
+  /**
+   * Counts a new subdirectory, unless its parent's partition has grown by more than a small tree
+   * since the parent was created. That growth bounds the parent's tree in this partition without a
+   * stored size.
+   */
+  public synchronized boolean tryGrowSmallTree(int fileSystem, InodeId parent) {
+    PartitionKey key = new PartitionKey(fileSystem, parent.partition());
+    long nextId = next.computeIfAbsent(key, this::firstFree).get();
+    Deque<Long> latest = subdirectories.computeIfAbsent(key, unused -> new ArrayDeque<>());
+    boolean isFull = latest.size() == SMALL_TREE_DIRECTORIES;
+    if (nextId - parent.value() > SMALL_TREE_INODES
+        || (isFull && latest.getFirst() > parent.value())) {
+      return false;
+    }
+    if (isFull) {
+      latest.removeFirst();
+    }
+    latest.addLast(nextId);
+    return true;
   }
 
   private AtomicLong firstFree(PartitionKey range) {

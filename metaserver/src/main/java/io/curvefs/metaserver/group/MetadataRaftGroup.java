@@ -17,6 +17,7 @@ import io.curvefs.metaserver.state.ChangedInodes;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Effect;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Mutation;
@@ -289,7 +290,10 @@ public final class MetadataRaftGroup {
     List<Effect> effects = mutation.getEffectsList();
     InodeChange change =
         begin(leader, mutation.getFileSystem(), ChangedInodes.withNew(effects), effects, session);
-    if (ChangedInodes.createDirectoryOrSymlink(effects)) {
+    if (ChangedInodes.create(FileType.DIRECTORY, effects)) {
+      change.skipCooldown(
+          ChangedInodes.withNew(effects)); // paths through both are about to be used
+    } else if (ChangedInodes.create(FileType.SYMLINK, effects)) {
       change.skipCooldownIfUncontended(ChangedInodes.of(effects));
     }
     return proposeAfterRecall(

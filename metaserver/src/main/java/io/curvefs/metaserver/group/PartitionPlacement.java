@@ -16,11 +16,12 @@ public interface PartitionPlacement {
   RaftGroupId groupOf(int fileSystem, int partition) throws ErrorCodeException;
 
   /**
-   * Chooses a random partition for a new directory, favoring emptier ones.
+   * Chooses a partition for a new directory, favoring emptier ones.
    *
+   * @param draw uniformly distributed from 0 to 1
    * @throws ErrorCodeException BUSY when this server does not know the file system (yet)
    */
-  int choosePartition(int fileSystem) throws ErrorCodeException;
+  int choosePartition(int fileSystem, double draw) throws ErrorCodeException;
 
   /**
    * Returns the volumes of a file system.

@@ -17,7 +17,6 @@ import io.curvefs.proto.VolumeStorage;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.time.HostClock;
-import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.SmallWritesStates;
 import java.util.Collections;
 import java.util.HashMap;
@@ -28,7 +27,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
-import java.util.random.RandomGenerator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -40,7 +38,6 @@ public final class ClusterMap implements PartitionPlacement {
 
   private final Supplier<List<HostPort>> coordinator;
   private final HostClock clock;
-  private final RandomGenerator random;
   private volatile CoordinateReply latest = CoordinateReply.getDefaultInstance();
   private volatile Map<Integer, FileSystem> fileSystems = Map.of();
   private volatile HeldJournals journals = HeldJournals.of(CoordinateReply.getDefaultInstance());
@@ -52,12 +49,10 @@ public final class ClusterMap implements PartitionPlacement {
    * Creates an empty map.
    *
    * @param coordinator supplies the coordinator's addresses
-   * @param scheduler its random numbers choose partitions
    */
-  public ClusterMap(Supplier<List<HostPort>> coordinator, Scheduler scheduler) {
+  public ClusterMap(Supplier<List<HostPort>> coordinator, HostClock clock) {
     this.coordinator = coordinator;
-    this.clock = scheduler;
-    this.random = scheduler.random();
+    this.clock = clock;
   }
 
   void update(CoordinateReply reply) {
@@ -253,7 +248,7 @@ public final class ClusterMap implements PartitionPlacement {
   }
 
   @Override
-  public int choosePartition(int fileSystem) throws ErrorCodeException {
+  public int choosePartition(int fileSystem, double draw) throws ErrorCodeException {
     FileSystem found = fileSystem(fileSystem);
     List<Integer> all = found.getPartitionGroupsList();
     List<Integer> groups =
@@ -273,7 +268,7 @@ public final class ClusterMap implements PartitionPlacement {
               / partitions.getOrDefault(group, 1);
       sum += weights[i];
     }
-    double point = random.nextDouble() * sum;
+    double point = draw * sum;
     for (int i = 0; i < weights.length; i++) {
       point -= weights[i];
       if (point < 0) {

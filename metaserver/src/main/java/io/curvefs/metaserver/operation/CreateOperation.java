@@ -15,9 +15,9 @@ import io.curvefs.proto.InsertInode;
 
 /**
  * Creates an inode and its first directory entry: open(2) with O_CREAT, mknod(2), mkdir(2),
- * symlink(2). A file is created in its directory's partition, and a directory in a partition with
- * free capacity. If the parent has the set-group-ID bit, the new inode inherits its group, and a
- * new directory also inherits the bit (inode(7)).
+ * symlink(2). A file is created in its directory's partition, and a directory where {@link
+ * DirectoryPlacement} puts it. If the parent has the set-group-ID bit, the new inode inherits its
+ * group, and a new directory also inherits the bit (inode(7)).
  */
 final class CreateOperation {
   private static final int SET_GROUP_ID = 02000;
@@ -39,7 +39,8 @@ final class CreateOperation {
       throw new ErrorCodeException(ErrorCode.EEXIST);
     }
     boolean directory = create.getType() == FileType.DIRECTORY;
-    int partition = directory ? directoryPartition(create, context) : parentId.partition();
+    int partition =
+        directory ? DirectoryPlacement.partition(create, parent, context) : parentId.partition();
     long id = context.newInode(partition);
     Inode inode = inode(create, parent, id, context);
     return MutationPlan.builder()
@@ -125,12 +126,5 @@ final class CreateOperation {
     if (inode.getType() == FileType.DIRECTORY) {
       inode.getExtrasBuilder().setDefaultAcl(acl.bytes());
     }
-  }
-
-  private static int directoryPartition(Create create, MutationPlanningContext context)
-      throws ErrorCodeException {
-    return create.getNear() == 0
-        ? context.choosePartition()
-        : OperationChecks.id(create.getNear()).partition();
   }
 }

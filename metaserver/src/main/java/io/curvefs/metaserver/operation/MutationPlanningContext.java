@@ -60,6 +60,13 @@ public interface MutationPlanningContext {
    */
   boolean hasEntry(InodeId parent, ByteString name);
 
+  /**
+   * Counts a new subdirectory in the partition of its parent, unless the tree below the parent may
+   * no longer be small.
+   */
+  boolean tryGrowSmallTree(InodeId parent) throws ErrorCodeException;
+
+  /** Chooses a pseudorandom partition for a new directory. */
   int choosePartition() throws ErrorCodeException;
 
   /**

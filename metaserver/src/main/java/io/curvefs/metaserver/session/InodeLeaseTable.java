@@ -31,8 +31,8 @@ import org.jspecify.annotations.Nullable;
  * LeaseRecalls}, {@link LeaseConflictTracker} and {@link EarlierTermLeases}.
  *
  * <p>During the cooldown after a change, every path through a directory may need a lookup at the
- * leader. A directory therefore gets none if a transaction has only added a name to it, nor after
- * another mkdir or symlink, unless the change recalled a lease or came during a cooldown.
+ * leader. A directory therefore gets none after a mkdir or a transaction that has only added a name
+ * to it, nor after a symlink, unless that recalled a lease or came during a cooldown.
  */
 public final class InodeLeaseTable {
   private final LongSupplier nanoTime;

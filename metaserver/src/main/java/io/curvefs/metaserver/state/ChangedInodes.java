@@ -45,11 +45,10 @@ public final class ChangedInodes {
     return changed;
   }
 
-  /** Returns whether the effects are those of a mkdir or a symlink. */
-  public static boolean createDirectoryOrSymlink(List<Effect> effects) {
+  /** Returns whether the effects only create an inode of this type and its name. */
+  public static boolean create(FileType type, List<Effect> effects) {
     for (Effect effect : effects) {
-      FileType type = effect.getInsertInode().getInode().getType();
-      if (type == FileType.DIRECTORY || type == FileType.SYMLINK) {
+      if (effect.getInsertInode().getInode().getType() == type) {
         return onlyInsert(effects);
       }
     }

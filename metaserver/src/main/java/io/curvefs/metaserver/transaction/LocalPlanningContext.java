@@ -33,6 +33,7 @@ import io.curvefs.proto.VolumeStorage;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeSet;
 import java.util.List;
+import java.util.SplittableRandom;
 import org.jspecify.annotations.Nullable;
 
 /** The planner's read view of the local Raft group only. Never blocks. */
@@ -42,6 +43,8 @@ public class LocalPlanningContext implements MutationPlanningContext {
   final PartitionPlacement placement;
   final int fileSystem;
   private final int session;
+  private final int slot;
+  private final long sequence;
   private final Timestamp time;
   private final boolean isSnapshotJob;
   private final @Nullable Deleter deleter;
@@ -57,6 +60,8 @@ public class LocalPlanningContext implements MutationPlanningContext {
     this.placement = placement;
     this.fileSystem = request.getTarget().getFileSystem();
     this.session = request.getTarget().getSession();
+    this.slot = request.getSlot();
+    this.sequence = request.getSequence();
     this.time = request.getTime();
     this.isSnapshotJob = request.getSnapshotJob();
     this.deleter = request.hasDeleter() ? request.getDeleter() : null;
@@ -130,8 +135,18 @@ public class LocalPlanningContext implements MutationPlanningContext {
   }
 
   @Override
+  public boolean tryGrowSmallTree(InodeId parent) throws ErrorCodeException {
+    return isLocal(parent.partition()) && leadership.inodes().tryGrowSmallTree(fileSystem, parent);
+  }
+
+  /**
+   * Depends on the request, because a transaction plans again: a second draw would favor this
+   * group.
+   */
+  @Override
   public int choosePartition() throws ErrorCodeException {
-    return placement.choosePartition(fileSystem);
+    long seed = (((long) session << 32) + slot) * 1_000_003 + sequence * 31 + group.id().value();
+    return placement.choosePartition(fileSystem, new SplittableRandom(seed).nextDouble());
   }
 
   @Override

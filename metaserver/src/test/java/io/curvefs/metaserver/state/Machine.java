@@ -255,6 +255,11 @@ final class Machine {
     }
 
     @Override
+    public boolean tryGrowSmallTree(InodeId parent) {
+      return false; // so that plans span partitions
+    }
+
+    @Override
     public int choosePartition() {
       return nextPartition++ % partitions;
     }

@@ -17,7 +17,7 @@ public record OneGroup(@Nullable VolumeStorage volumes) implements PartitionPlac
   }
 
   @Override
-  public int choosePartition(int fileSystem) {
+  public int choosePartition(int fileSystem, double draw) {
     return 0;
   }
 

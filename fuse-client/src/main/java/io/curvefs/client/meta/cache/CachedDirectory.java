@@ -182,6 +182,23 @@ final class CachedDirectory {
     return put(name, dentry, changed.leasedEntries(id));
   }
 
+  /**
+   * Stores the listing of a directory that this mount has just created. Returns false if it is not
+   * leased, or if any mount, this one included, may have changed it since.
+   */
+  boolean putEmptyListing(MutationSender.MutationResult created) {
+    MetadataReadLeaseTracker.LeaseStamp leased = created.leased(id);
+    if (leased == null || !entries.isEmpty()) {
+      return false;
+    }
+    resetRange();
+    setLease(range, leased);
+    range.version = created.reply().getInode().getVersion();
+    range.exactVersion = range.version;
+    isComplete = true;
+    return true;
+  }
+
   private int put(
       ByteString name, CachedDentry dentry, MetadataReadLeaseTracker.@Nullable LeaseStamp leased) {
     setLease(dentry, leased);

@@ -360,9 +360,12 @@ public final class DirectoryListingCache {
     changes.incrementAndGet(stripe(directory));
   }
 
-  /** Makes the first lookup in a new directory list it instead, which answers all later ones. */
-  public void created(InodeId directory) {
-    withDirectory(directory, known -> known.isNew = true);
+  /**
+   * Caches a new directory as empty. If the response did not lease it, makes the first lookup in it
+   * list it instead, which answers all later ones.
+   */
+  public void created(InodeId directory, MutationResult result) {
+    withDirectory(directory, known -> known.isNew = !known.putEmptyListing(result));
   }
 
   /**

@@ -154,7 +154,7 @@ public final class NamespaceMutator implements BatchNamespace {
     InodeId child = new InodeId(changed.reply().getInode().getId());
     changed(new InodeId(create.getParent()), create.getName(), child, changed);
     if (create.getType() == FileType.DIRECTORY && changed.stamp() != null) {
-      names.created(child);
+      names.created(child, changed);
     }
     return inodeCache.putMutated(changed);
   }
