@@ -21,6 +21,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -76,7 +77,8 @@ public final class MaintenanceScheduler implements AutoCloseable {
 
   private final LongSupplier nanoTime;
   private final SessionReaper sessionReaper;
-  private final ScheduledExecutorService threads;
+  private final Scheduler scheduler;
+  private final List<ScheduledExecutorService> threads = new CopyOnWriteArrayList<>();
 
   /**
    * Creates the scheduler.
@@ -88,8 +90,6 @@ public final class MaintenanceScheduler implements AutoCloseable {
    *     the call
    * @param sessionRecovery whether all replicas understand {@code ExpireSession.keep_until}
    * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
-   * @param threads six threads, so that a hung bucket, coordinator or mount does not delay
-   *     transactions; shut down by {@link #close}
    * @param deletionThreads delete unreferenced objects; the caller shuts them down
    */
   public MaintenanceScheduler(
@@ -110,7 +110,6 @@ public final class MaintenanceScheduler implements AutoCloseable {
       Scheduler scheduler,
       ClockJumpFilter clockBounds,
       LongSupplier nanoTime,
-      ScheduledExecutorService threads,
       Executor deletionThreads) {
     this.groups = groups;
     this.fileSystems = fileSystems;
@@ -134,7 +133,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
     this.nanoTime = nanoTime;
     this.quarantineReleaser = new QuarantineReleaser(nanoTime);
     this.trash = new TrashExpiry(scheduler, others, clockBounds, nanoTime);
-    this.threads = threads;
+    this.scheduler = scheduler;
   }
 
   public void start() {
@@ -145,16 +144,23 @@ public final class MaintenanceScheduler implements AutoCloseable {
     every(ROUND_MILLIS, this::maintainObjects);
     every(ROUND_MILLIS, this::maintainVolumes);
     every(SESSIONS_ROUND_MILLIS, sessionReaper::expire);
-    threads.scheduleWithFixedDelay(
-        () -> deletions.schedule(List.copyOf(groups.get()), fileSystems),
-        ROUND_MILLIS,
-        ROUND_MILLIS,
-        TimeUnit.MILLISECONDS);
+    startThread(ROUND_MILLIS, () -> deletions.schedule(List.copyOf(groups.get()), fileSystems));
+  }
+
+  /**
+   * Gives a round its own thread, so that a hung bucket, coordinator or mount does not delay the
+   * others. In a shared pool, each run would also wake a second thread to watch the queue.
+   */
+  private void startThread(int millis, Runnable round) {
+    ScheduledExecutorService thread = scheduler.newScheduledPool("caretaker", 1);
+    threads.add(thread);
+    thread.scheduleWithFixedDelay(round, millis, millis, TimeUnit.MILLISECONDS);
   }
 
   /** The tasks share one wake-up, which is most of their cost on an idle server. */
   private void every(int millis, GroupTask... tasks) {
-    threads.scheduleWithFixedDelay(
+    startThread(
+        millis,
         () -> {
           for (MetadataRaftGroup group : groups.get()) {
             LeaderState leadership = group.leadership();
@@ -164,10 +170,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
               }
             }
           }
-        },
-        millis,
-        millis,
-        TimeUnit.MILLISECONDS);
+        });
   }
 
   private void maintainNamespace(MetadataRaftGroup group, LeaderState leadership)
@@ -317,6 +320,6 @@ public final class MaintenanceScheduler implements AutoCloseable {
 
   @Override
   public void close() {
-    threads.shutdownNow();
+    threads.forEach(ScheduledExecutorService::shutdownNow);
   }
 }

@@ -2,9 +2,21 @@ package io.curvefs.metaserver.raft;
 
 import com.alipay.remoting.ConnectionEventType;
 import com.alipay.remoting.ExtendedNettyChannelHandler;
+import com.alipay.remoting.ProtocolCode;
+import com.alipay.remoting.ProtocolManager;
+import com.alipay.remoting.RemotingCommand;
+import com.alipay.remoting.RemotingContext;
+import com.alipay.remoting.TimerHolder;
 import com.alipay.remoting.config.BoltClientOption;
 import com.alipay.remoting.config.BoltServerOption;
+import com.alipay.remoting.rpc.RpcRemoting;
+import com.alipay.remoting.rpc.protocol.RpcCommandCode;
+import com.alipay.remoting.rpc.protocol.RpcProtocol;
+import com.alipay.remoting.rpc.protocol.RpcResponseProcessor;
+import com.alipay.sofa.jraft.NodeManager;
 import com.alipay.sofa.jraft.ReplicatorGroup;
+import com.alipay.sofa.jraft.entity.PeerId;
+import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.error.RemotingException;
 import com.alipay.sofa.jraft.option.NodeOptions;
 import com.alipay.sofa.jraft.option.RpcOptions;
@@ -12,17 +24,28 @@ import com.alipay.sofa.jraft.rpc.InvokeCallback;
 import com.alipay.sofa.jraft.rpc.InvokeContext;
 import com.alipay.sofa.jraft.rpc.RaftRpcServerFactory;
 import com.alipay.sofa.jraft.rpc.RpcClient;
+import com.alipay.sofa.jraft.rpc.RpcContext;
+import com.alipay.sofa.jraft.rpc.RpcProcessor;
+import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotRequest;
 import com.alipay.sofa.jraft.rpc.RpcServer;
 import com.alipay.sofa.jraft.rpc.impl.BoltRaftRpcFactory;
 import com.alipay.sofa.jraft.rpc.impl.BoltRpcClient;
 import com.alipay.sofa.jraft.rpc.impl.BoltRpcServer;
+import com.alipay.sofa.jraft.rpc.impl.core.AppendEntriesRequestProcessor;
 import com.alipay.sofa.jraft.util.Endpoint;
+import com.alipay.sofa.jraft.util.RpcFactoryHelper;
 import com.alipay.sofa.jraft.util.SPI;
 import io.curvefs.runtime.rpc.RaftPeerAuthenticator;
 import io.netty.channel.ChannelHandler;
+import io.netty.util.HashedWheelTimer;
+import java.lang.invoke.MethodHandles;
+import java.lang.reflect.Field;
 import java.net.InetSocketAddress;
 import java.util.List;
+import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -34,6 +57,76 @@ import org.jspecify.annotations.Nullable;
  */
 @SPI(priority = 1) // takes precedence over JRaft's own factory
 public final class AddressedRpcFactory extends BoltRaftRpcFactory {
+  /** The precision of RPC timeouts, which are a second or longer by default. */
+  private static final int TIMER_TICK_MILLIS = 100;
+
+  /** Applies to the whole process, and must precede its first Raft request. Repeatable. */
+  private static void reduceBoltWakeUps() {
+    try {
+      lengthenTimerTick();
+      dispatchRepliesOnIoThreads();
+    } catch (ReflectiveOperationException e) {
+      throw new LinkageError("unexpected version of Bolt or Netty", e);
+    }
+  }
+
+  /** Bolt's timer wakes its thread every 10 ms, and has no setting. */
+  private static void lengthenTimerTick() throws ReflectiveOperationException {
+    Field tick = HashedWheelTimer.class.getDeclaredField("tickDuration");
+    tick.setAccessible(true);
+    tick.setLong(TimerHolder.getTimer(), TimeUnit.MILLISECONDS.toNanos(TIMER_TICK_MILLIS));
+  }
+
+  /**
+   * Bolt would pass each reply through its thread pool, only to hand it to the executor that every
+   * callback of JRaft names.
+   */
+  private static void dispatchRepliesOnIoThreads() throws IllegalAccessException {
+    MethodHandles.lookup().ensureInitialized(RpcRemoting.class); // registers the protocol
+    ProtocolManager.getProtocol(ProtocolCode.fromBytes(RpcProtocol.PROTOCOL_CODE))
+        .getCommandHandler()
+        .registerProcessor(
+            RpcCommandCode.RPC_RESPONSE,
+            new RpcResponseProcessor() {
+              @Override
+              public void process(
+                  RemotingContext context, RemotingCommand reply, ExecutorService pool) {
+                doProcess(context, reply);
+              }
+            });
+  }
+
+  /** Lets each group's node choose the thread for an AppendEntries request. */
+  private record AppendEntriesDispatcher(AppendEntriesRequestProcessor processor)
+      implements RpcProcessor<AppendEntriesRequest> {
+    @Override
+    public String interest() {
+      return processor.interest();
+    }
+
+    @Override
+    public Executor executor() {
+      return Runnable::run;
+    }
+
+    @Override
+    public void handleRequest(RpcContext context, AppendEntriesRequest request) {
+      PeerId self = PeerId.parsePeer(request.getPeerId());
+      if (NodeManager.getInstance().get(request.getGroupId(), self) instanceof JRaftNode node) {
+        node.dispatch(request, () -> processor.handleRequest(context, request));
+      } else {
+        context.sendResponse(
+            RpcFactoryHelper.responseFactory()
+                .newResponse(
+                    processor.defaultResp(),
+                    RaftError.ENOENT,
+                    "Peer id not found: %s, group: %s",
+                    request.getPeerId(),
+                    request.getGroupId()));
+      }
+    }
+  }
+
   /** A group's node options, which also pass the address table to its RPC client. */
   static final class AddressedNodeOptions extends NodeOptions {
     private final RaftAddresses addresses;
@@ -65,13 +158,24 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
    * factory ignores the host and binds the wildcard address.
    */
   static RpcServer createServer(InetSocketAddress address, RaftPeerAuthenticator guard) {
+    reduceBoltWakeUps();
     com.alipay.remoting.rpc.RpcServer bolt =
         new com.alipay.remoting.rpc.RpcServer(
             address.getAddress().getHostAddress(), address.getPort(), /* manageConnection= */ true);
     bolt.option(
         BoltServerOption.EXTENDED_NETTY_CHANNEL_HANDLER,
         new FrontChannelHandlers(guard::inboundHandlers));
-    RpcServer server = new BoltRpcServer(bolt);
+    RpcServer server =
+        new BoltRpcServer(bolt) {
+          @Override
+          @SuppressWarnings("rawtypes") // as JRaft declares it
+          public void registerProcessor(RpcProcessor processor) {
+            super.registerProcessor(
+                processor instanceof AppendEntriesRequestProcessor appends
+                    ? new AppendEntriesDispatcher(appends)
+                    : processor);
+          }
+        };
     RaftRpcServerFactory.addRaftRequestProcessors(server);
     return server;
   }

@@ -1,7 +1,8 @@
 package io.curvefs.metaserver.raft;
 
+import com.alipay.remoting.rpc.RpcConfigs;
 import com.alipay.sofa.jraft.Node;
-import com.alipay.sofa.jraft.RaftGroupService;
+import com.alipay.sofa.jraft.NodeManager;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.option.NodeOptions;
@@ -67,6 +68,25 @@ public final class JRaftHost implements RaftHost {
    */
   static final int PIECE_STEP_BYTES = 32 << 10;
 
+  /**
+   * Half of JRaft's default, because heartbeats are most of an idle server's work. The next
+   * heartbeat is sent only after a reply, so more of them would not make up for lost packets.
+   */
+  private static final int HEARTBEATS_PER_ELECTION_TIMEOUT = 5;
+
+  /**
+   * The time without replies after which a leader steps down, in percent of the election timeout.
+   * Reads do not rely on it. Less one heartbeat interval, it is the shortest pause that can cost a
+   * leadership: four fifths of the timeout, as with JRaft's defaults.
+   */
+  private static final int STEP_DOWN_PERCENT = 100;
+
+  /**
+   * A leader that has this much unsent data for a follower pauses for one heartbeat interval. Twice
+   * JRaft's default, like that interval, so that a follower catches up as fast.
+   */
+  private static final int UNSENT_BYTES_MAX = 1 << 20;
+
   private static final int RELEASE_SECONDS = 5;
   private static final long RELEASE_PAUSE_NANOS = 1_000_000;
 
@@ -84,6 +104,10 @@ public final class JRaftHost implements RaftHost {
     System.setProperty("com.google.protobuf.use_unsafe_pre22_gencode", "true");
     // With the default of 1 KiB, a few MiB/s of snapshot transfer saturate a CPU core.
     System.setProperty("jraft.byte_buf.size", Integer.toString(PIECE_STEP_BYTES));
+    // Otherwise Bolt's thread pool would reorder the requests that arrive together.
+    System.setProperty(RpcConfigs.DISPATCH_MSG_LIST_IN_DEFAULT_EXECUTOR, "false");
+    System.setProperty(
+        "bolt.channel_write_buf_high_water_mark", Integer.toString(UNSENT_BYTES_MAX));
   }
 
   private final HostPort name;
@@ -268,6 +292,7 @@ public final class JRaftHost implements RaftHost {
     raft.setEnableLogEntryChecksum(true);
     raft.setMaxByteCountPerRpc(SNAPSHOT_PIECE_BYTES);
     raft.setReadOnlyOptions(ReadOnlyOption.ReadOnlySafe);
+    raft.setElectionHeartbeatFactor(HEARTBEATS_PER_ELECTION_TIMEOUT);
     options.setRaftOptions(raft);
     options.setFsm(machine);
     options.setInitialConf(joining ? new Configuration() : configuration(members));
@@ -299,6 +324,7 @@ public final class JRaftHost implements RaftHost {
     options.setSnapshotUri(directory.resolve(SNAPSHOT).toString());
     options.setSnapshotThrottle(copyRate);
     options.setElectionTimeoutMs(settings.electionMillis());
+    options.setLeaderLeaseTimeRatio(STEP_DOWN_PERCENT);
     options.setSnapshotIntervalSecs(settings.snapshotSeconds());
     options.setRpcInstallSnapshotTimeout(INSTALL_MILLIS_MAX);
     // JRaft connects on demand. Bolt would retry every second, forever, at the old address of a
@@ -310,13 +336,13 @@ public final class JRaftHost implements RaftHost {
     options.setSharedSnapshotTimer(true);
     options.setSharedTimerPool(true);
 
-    RaftGroupService service =
-        new RaftGroupService(cluster + "-" + id, peer(name), options, rpcServer, true);
-    Node node;
+    NodeManager.getInstance().addAddress(peer(name).getEndpoint());
+    Node node = new JRaftNode(cluster + "-" + id, peer(name), log);
     try {
-      node = service.start(false);
+      if (!node.init(options)) {
+        throw new IllegalStateException("JRaft has logged the cause");
+      }
     } catch (IllegalStateException e) {
-      // thrown by JRaft, with no detail beyond the failure to start
       logs.unwatch(watched);
       store.close();
       throw new IOException(
@@ -332,7 +358,6 @@ public final class JRaftHost implements RaftHost {
         machine,
         store,
         log,
-        service,
         node,
         readCallbackExecutor,
         timer,

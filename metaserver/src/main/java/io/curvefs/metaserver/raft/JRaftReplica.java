@@ -1,7 +1,7 @@
 package io.curvefs.metaserver.raft;
 
 import com.alipay.sofa.jraft.Node;
-import com.alipay.sofa.jraft.RaftGroupService;
+import com.alipay.sofa.jraft.NodeManager;
 import com.alipay.sofa.jraft.Status;
 import com.alipay.sofa.jraft.closure.ReadIndexClosure;
 import com.alipay.sofa.jraft.conf.Configuration;
@@ -50,7 +50,6 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
   private final GroupStateMachine<O> machine;
   private final ReplicaRowStore store;
   private final RaftGroupLogStorage entries;
-  private final RaftGroupService service;
   private final Node node;
   private final Executor callbackExecutor;
   private final ScheduledExecutorService timer;
@@ -68,7 +67,6 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
       GroupStateMachine<O> machine,
       ReplicaRowStore store,
       RaftGroupLogStorage entries,
-      RaftGroupService service,
       Node node,
       Executor callbackExecutor,
       ScheduledExecutorService timer,
@@ -78,7 +76,6 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
     this.machine = machine;
     this.store = store;
     this.entries = entries;
-    this.service = service;
     this.node = node;
     this.callbackExecutor = callbackExecutor;
     this.timer = timer;
@@ -308,9 +305,10 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
 
   @Override
   public void close() {
-    service.shutdown();
+    node.shutdown();
+    NodeManager.getInstance().removeAddress(JRaftHost.peer(self).getEndpoint());
     try {
-      service.join();
+      node.join();
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }

@@ -7,6 +7,7 @@ import com.alipay.sofa.jraft.conf.ConfigurationManager;
 import com.alipay.sofa.jraft.core.DefaultJRaftServiceFactory;
 import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
 import com.alipay.sofa.jraft.entity.LogEntry;
+import com.alipay.sofa.jraft.entity.LogId;
 import com.alipay.sofa.jraft.entity.codec.LogEntryCodecFactory;
 import com.alipay.sofa.jraft.entity.codec.v2.LogEntryV2CodecFactory;
 import com.alipay.sofa.jraft.option.LogStorageOptions;
@@ -39,6 +40,12 @@ final class RaftGroupLogStorage implements LogStorage {
 
   /** Index of the last entry, or 0 if the log is empty. */
   private volatile long last;
+
+  /**
+   * The last entry, unless the log was opened or cut since it was written. JRaft reads it for every
+   * heartbeat and before every new entry, on the leader and on the followers.
+   */
+  private volatile @Nullable LogEntry lastWritten;
 
   /** Notified, in log order, of whether each configuration entry has more than one member. */
   @FunctionalInterface
@@ -129,10 +136,20 @@ final class RaftGroupLogStorage implements LogStorage {
     return last;
   }
 
+  /** Returns the ID of the last entry, or null if reading that entry needs the store. */
+  @Nullable LogId lastWritten() {
+    LogEntry cached = lastWritten;
+    return cached == null ? null : cached.getId();
+  }
+
   @Override
   public @Nullable LogEntry getEntry(long index) {
     if (index < first || index > last) {
       return null;
+    }
+    LogEntry cached = lastWritten;
+    if (cached != null && cached.getId().getIndex() == index) {
+      return cached;
     }
     try {
       byte[] content = store.read(number, index);
@@ -175,6 +192,7 @@ final class RaftGroupLogStorage implements LogStorage {
     if (!written) {
       return 0;
     }
+    lastWritten = entries.get(entries.size() - 1);
     last = stored.get(stored.size() - 1).index();
     for (LogEntry entry : entries) {
       if (entry.getType() == EntryType.ENTRY_TYPE_CONFIGURATION) {
@@ -219,6 +237,7 @@ final class RaftGroupLogStorage implements LogStorage {
 
   @Override
   public boolean truncateSuffix(long lastKept) {
+    lastWritten = null;
     if (!tryWrite(() -> store.truncateSuffix(number, lastKept))) {
       return false;
     }
@@ -228,6 +247,7 @@ final class RaftGroupLogStorage implements LogStorage {
 
   @Override
   public boolean reset(long next) {
+    lastWritten = null;
     if (!tryWrite(() -> store.clear(number, next))) {
       return false;
     }

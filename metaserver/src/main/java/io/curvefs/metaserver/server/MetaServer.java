@@ -309,7 +309,6 @@ public final class MetaServer implements AutoCloseable {
                 scheduler,
                 clockBounds,
                 maintenanceClock,
-                scheduler.newScheduledPool("caretaker", 6),
                 resources.add(scheduler.newScheduledPool("deleter", 8))));
 
     DiskReserve reserve =

@@ -99,6 +99,20 @@ class RaftGroupLogStorageTest {
   }
 
   @Test
+  void the_last_entry_is_read_from_memory() throws Exception {
+    RaftGroupLogStorage log;
+    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
+      log = log(store, store.create(new RaftLogHeader(new RaftGroupId(1), 1)));
+      log.appendEntry(LogEntries.data(1, 1, new byte[1]));
+      log.truncateSuffix(0);
+      assertThat(log.lastWritten()).isNull();
+      log.appendEntry(LogEntries.data(1, 2, new byte[1]));
+    }
+
+    assertThat(log.getTerm(1)).isEqualTo(2);
+  }
+
+  @Test
   void a_log_tells_whether_its_group_has_several_members() throws Exception {
     try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
       int number = store.create(new RaftLogHeader(new RaftGroupId(1), 1));

@@ -3,6 +3,8 @@ package io.curvefs.metaserver.raft;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.alipay.sofa.jraft.NodeManager;
+import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.NotLeaderException;
@@ -19,6 +21,8 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -100,6 +104,100 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
             .get(60, TimeUnit.SECONDS);
 
     assertThat(held).isEmpty();
+  }
+
+  /** A follower, and the heartbeat that it handles on the calling thread. */
+  private record IdleFollower(JRaftNode node, AppendEntriesRequest heartbeat) {}
+
+  private IdleFollower idleFollower() throws Exception {
+    start(3);
+    while (true) { // real heartbeats compete for the node's lock, and the leader may change
+      Server leader = leader();
+      Server follower = servers.get((servers.indexOf(leader) + 1) % servers.size());
+      JRaftNode node =
+          (JRaftNode)
+              NodeManager.getInstance().get("test-" + GROUP, JRaftHost.peer(follower.address));
+      AppendEntriesRequest heartbeat =
+          AppendEntriesRequest.newBuilder()
+              .setServerId(JRaftHost.peer(leader.address).toString())
+              .setTerm(leader.term.get())
+              .setPrevLogIndex(node.getLastLogIndex())
+              .buildPartial();
+      if (runsOnCaller(node, heartbeat)) {
+        return new IdleFollower(node, heartbeat);
+      }
+      pause();
+    }
+  }
+
+  private static boolean runsOnCaller(JRaftNode node, AppendEntriesRequest request) {
+    CompletableFuture<Thread> thread = new CompletableFuture<>();
+    node.dispatch(request, () -> thread.complete(Thread.currentThread()));
+    return thread.join() == Thread.currentThread();
+  }
+
+  @Test
+  void an_append_that_may_need_the_disk_leaves_the_io_thread() throws Exception {
+    IdleFollower follower = idleFollower();
+    AppendEntriesRequest heartbeat = follower.heartbeat();
+
+    for (AppendEntriesRequest.Builder request :
+        List.of(
+            heartbeat.toBuilder().setTerm(heartbeat.getTerm() + 100),
+            heartbeat.toBuilder().setServerId("another:1"),
+            heartbeat.toBuilder().setPrevLogIndex(heartbeat.getPrevLogIndex() - 1))) {
+      while (!runsOnCaller(follower.node(), heartbeat)) { // until the queue is empty
+        pause();
+      }
+      assertThat(runsOnCaller(follower.node(), request.buildPartial())).isFalse();
+    }
+  }
+
+  @Test
+  void an_append_does_not_wait_for_the_lock_of_its_group() throws Exception {
+    IdleFollower follower = idleFollower();
+    CompletableFuture<Boolean> ranOnCaller = new CompletableFuture<>();
+    Thread test = Thread.currentThread();
+    Runnable other =
+        () -> ranOnCaller.complete(runsOnCaller(follower.node(), follower.heartbeat()));
+
+    while (!ranOnCaller.isDone()) {
+      follower
+          .node()
+          .dispatch(
+              follower.heartbeat(),
+              () -> {
+                if (Thread.currentThread() == test) { // and therefore holds the lock
+                  CompletableFuture.runAsync(other).join();
+                }
+              });
+      pause();
+    }
+
+    assertThat(ranOnCaller).isCompletedWithValue(false);
+  }
+
+  @Test
+  void an_append_does_not_overtake_a_queued_one() throws Exception {
+    IdleFollower follower = idleFollower();
+    CompletableFuture<Boolean> disk = new CompletableFuture<>();
+    List<String> handled = new CopyOnWriteArrayList<>();
+
+    follower
+        .node()
+        .dispatch(
+            follower.heartbeat().toBuilder().setTerm(-1).buildPartial(),
+            () -> {
+              disk.join();
+              handled.add("first");
+            });
+    follower.node().dispatch(follower.heartbeat(), () -> handled.add("second"));
+    disk.complete(true);
+
+    while (handled.size() < 2) {
+      pause();
+    }
+    assertThat(handled).containsExactly("first", "second");
   }
 
   @Test

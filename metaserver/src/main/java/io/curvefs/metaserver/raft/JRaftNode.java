@@ -1,0 +1,91 @@
+package io.curvefs.metaserver.raft;
+
+import com.alipay.sofa.jraft.core.NodeImpl;
+import com.alipay.sofa.jraft.core.State;
+import com.alipay.sofa.jraft.entity.LogId;
+import com.alipay.sofa.jraft.entity.PeerId;
+import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import com.alipay.sofa.jraft.util.Utils;
+import io.netty.util.concurrent.DefaultThreadFactory;
+import java.util.concurrent.Executor;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/**
+ * A JRaft node that handles heartbeats and new entries on the I/O thread that received them, which
+ * saves up to two wake-ups each. All groups share those threads, so a request that might wait for a
+ * disk or for the node's lock goes to a thread of its own group. Thread-safe.
+ */
+final class JRaftNode extends NodeImpl {
+  private static final int IDLE_THREAD_SECONDS = 60;
+
+  private final RaftGroupLogStorage entries;
+
+  private final Executor appendThread =
+      new ThreadPoolExecutor(
+          0,
+          1,
+          IDLE_THREAD_SECONDS,
+          TimeUnit.SECONDS,
+          new LinkedBlockingQueue<>(Utils.MAX_APPEND_ENTRIES_TASKS_PER_THREAD),
+          new DefaultThreadFactory("raft-append", true));
+
+  /** The requests that {@link #appendThread} has not finished. No later request overtakes them. */
+  private final AtomicInteger queued = new AtomicInteger();
+
+  JRaftNode(String group, PeerId self, RaftGroupLogStorage entries) {
+    super(group, self);
+    this.entries = entries;
+  }
+
+  /**
+   * Runs the handler of a request, in the order of arrival and without blocking the caller.
+   *
+   * @throws RejectedExecutionException if too many requests are queued
+   */
+  void dispatch(AppendEntriesRequest request, Runnable handler) {
+    if (queued.get() == 0 && writeLock.tryLock()) {
+      try {
+        if (needsNoDisk(request)) {
+          handler.run();
+          return;
+        }
+      } finally {
+        writeLock.unlock();
+      }
+    }
+    queued.incrementAndGet();
+    try {
+      appendThread.execute(
+          () -> {
+            try {
+              handler.run();
+            } finally {
+              queued.decrementAndGet();
+            }
+          });
+    } catch (RejectedExecutionException e) {
+      queued.decrementAndGet();
+      throw e;
+    }
+  }
+
+  /**
+   * JRaft writes its vote file when the term or leader changes, and reads the entries that a
+   * request follows or overlaps. Neither happens if the known leader continues the log after an
+   * entry of its own term, because the last entry is in memory.
+   */
+  private boolean needsNoDisk(AppendEntriesRequest request) {
+    LogId written = entries.lastWritten();
+    PeerId leader = getLeaderId();
+    return getNodeState() == State.STATE_FOLLOWER
+        && leader != null
+        && leader.toString().equals(request.getServerId())
+        && written != null
+        && written.getTerm() == request.getTerm()
+        && getLastLogIndex() == request.getPrevLogIndex();
+  }
+}
