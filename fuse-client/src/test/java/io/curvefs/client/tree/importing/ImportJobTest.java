@@ -49,6 +49,7 @@ import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -237,6 +238,20 @@ class ImportJobTest {
                     .mapToObj(i -> "f%05d=%d".formatted(i, size))
                     .toList())
         .toList();
+  }
+
+  @Test
+  @Tag("extended")
+  void the_classes_of_a_dataset_are_spread_over_all_groups() throws IOException {
+    List<String> classes = IntStream.range(100, 160).mapToObj(i -> i + "th").toList();
+    run(classes.stream().map(label -> "train/" + label + "/image").toArray(String[]::new));
+
+    InodeId train = mount.namespace.child(ROOT, name("train"));
+    Set<Integer> groups = new HashSet<>();
+    for (String label : classes) {
+      groups.add(mount.meta.groupOf(mount.namespace.child(train, name(label))).value());
+    }
+    assertThat(groups).hasSize(3);
   }
 
   @Test
