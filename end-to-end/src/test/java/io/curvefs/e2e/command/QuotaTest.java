@@ -159,25 +159,26 @@ class QuotaTest {
 
   @Test
   void what_is_renamed_or_restored_counts_where_it_is_then() {
+    // Numbered directories are placed in random Raft groups.
     run(
         one,
-        "mkdir -p moves/{from/d/e,to}; cd moves/from; truncate -s 1M f d/e/f; truncate -s 5M big");
-    set(one, "/moves/from", "--bytes", "10M");
-    set(one, "/moves/to", "--bytes", "4M");
+        "mkdir -p moves/{from1/d/e,to1}; cd moves/from1; truncate -s 1M f d/e/f; truncate -s 5M big");
+    set(one, "/moves/from1", "--bytes", "10M");
+    set(one, "/moves/to1", "--bytes", "4M");
 
-    assertThat(refused(one, "mv moves/from/big moves/to")).contains(EDQUOT);
-    run(one, "mv moves/from/f moves/to");
-    assertThat(used("/moves/to")).containsExactly(MIB, 1L);
-    run(other, "mv moves/from/d moves/to");
+    assertThat(refused(one, "mv moves/from1/big moves/to1")).contains(EDQUOT);
+    run(one, "mv moves/from1/f moves/to1");
+    assertThat(used("/moves/to1")).containsExactly(MIB, 1L);
+    run(other, "mv moves/from1/d moves/to1");
     quota("check", one, "/moves").ok(); // waits for the count
-    assertThat(used("/moves/to")).containsExactly(2 * MIB, 4L);
-    assertThat(used("/moves/from")).containsExactly(5 * MIB, 1L);
+    assertThat(used("/moves/to1")).containsExactly(2 * MIB, 4L);
+    assertThat(used("/moves/from1")).containsExactly(5 * MIB, 1L);
 
-    run(other, "rm -r moves/to/d");
-    assertThat(used("/moves/to")).containsExactly(MIB, 1L);
-    SharedCluster.get().trash("restore", "quotas", "/moves/to/d", "--to", "/moves/from").ok();
+    run(other, "rm -r moves/to1/d");
+    assertThat(used("/moves/to1")).containsExactly(MIB, 1L);
+    SharedCluster.get().trash("restore", "quotas", "/moves/to1/d", "--to", "/moves/from1").ok();
     quota("check", one, "/moves").ok();
-    assertThat(used("/moves/from")).containsExactly(6 * MIB, 4L);
+    assertThat(used("/moves/from1")).containsExactly(6 * MIB, 4L);
   }
 
   @Test

@@ -43,9 +43,9 @@ class ReplacedPathTest {
           if n: os.unlink('latest')
           put('latest', n); return 'latest'
       def directory(n, name='sub/model'):
-          os.makedirs('tmp/sub'); put('tmp/' + name, n)
+          os.makedirs('tmp0/sub'); put('tmp0/' + name, n)  # numbered, so in any Raft group
           if n: os.rename('latest', 'previous%d' % n)
-          os.rename('tmp', 'latest'); return 'latest/' + name
+          os.rename('tmp0', 'latest'); return 'latest/' + name
       def new_name_in_directory(n): return directory(n, 'model%d' % n)
       def symlink(n):
           os.mkdir('v%d' % n); put('v%d/model' % n, n)
@@ -160,9 +160,10 @@ class ReplacedPathTest {
 
   @Test
   void the_kernel_caches_a_quiet_tree_and_no_call_reaches_it_once_it_is_replaced() {
+    // Numbered directories are placed in random Raft groups.
     Shell.bash(
         writer.root(),
-        "mkdir -p quiet/{work,next}; echo old > quiet/work/shard; echo newer > quiet/next/shard");
+        "mkdir -p quiet/{work1,next1}; echo old > quiet/work1/shard; echo newer > quiet/next1/shard");
     Path quiet = reader.path("quiet");
     String lookups = "curvefs.fuse.operations{operation=LOOKUP}";
     Await.until(
@@ -171,14 +172,14 @@ class ReplacedPathTest {
         () -> {
           double before = reader.counted(lookups);
           Shell.bash(
-              quiet, "sleep 0.5; for i in {1..10}; do for f in work/*; do test -s $f; done; done");
+              quiet, "sleep 0.5; for i in {1..10}; do for f in work1/*; do test -s $f; done; done");
           return reader.counted(lookups) - before < 5;
         });
     String script =
         """
-        test -s work/shard; (cd %s; mv work done; mv next work)
-        stat -c %%s work/shard; chmod 600 work/shard; truncate -s 0 work/shard; rm work/shard; mkdir work/sub
-        ls work; ls done; cat done/shard
+        test -s work1/shard; (cd %s; mv work1 done; mv next1 work1)
+        stat -c %%s work1/shard; chmod 600 work1/shard; truncate -s 0 work1/shard; rm work1/shard; mkdir work1/sub
+        ls work1; ls done; cat done/shard
         """;
     assertThat(Shell.bash(quiet, script.formatted(writer.path("quiet"))))
         .isEqualTo("6\nsub\nshard\nold\n");
