@@ -9,3 +9,7 @@ is_kernel_flag() {
     *) return 1 ;;
   esac
 }
+
+asks_for_access_times() {
+  [[ $1 =~ ^(atime|relatime|strictatime|diratime)$ ]]
+}

@@ -139,13 +139,21 @@ class LifeTest {
       String spec = cluster.addresses() + "," + cluster.addresses() + "/" + fileSystem;
       String options =
           "_netdev,cache_size=0,log_file=" + cluster.directory().resolve("by-mount.log");
-      String more = ",suid,dev,nosymfollow,log_file=" + cluster.directory().resolve("a log");
-      Shell.run("mount", "-t", "curvefs", "-o", options + more, spec, dir).ok();
+      String more =
+          ",suid,dev,strictatime,nosymfollow,log_file=" + cluster.directory().resolve("a log");
+      assertThat(Shell.run("mount", "-t", "curvefs", "-o", options + more, spec, dir).ok().err())
+          .contains("warning: option strictatime has no effect");
       Shell.bash(dir, "echo by mount > by-mount");
       assertThat(cluster.directory().resolve("a log")).isNotEmptyFile();
-      assertThat(flags(dir)).contains("rw", "nosymfollow").doesNotContain("nosuid", "nodev");
-      Shell.run("mount", "-t", "curvefs", "-o", "remount,ro,nodev", spec, dir).ok();
-      assertThat(flags(dir)).contains("ro", "nosymfollow", "nodev").doesNotContain("nosuid");
+      assertThat(flags(dir))
+          .contains("rw", "noatime", "nosymfollow")
+          .doesNotContain("nosuid", "nodev");
+      String changes = "remount,ro,nodev,strictatime";
+      assertThat(Shell.run("mount", "-t", "curvefs", "-o", changes, spec, dir).ok().err())
+          .contains("warning: option strictatime has no effect");
+      assertThat(flags(dir))
+          .contains("ro", "noatime", "nosymfollow", "nodev")
+          .doesNotContain("nosuid");
       unmountBy(dir, "umount", dir);
 
       Path fstab = cluster.directory().resolve("fstab");

@@ -27,6 +27,9 @@ final class GenericMountOptions {
           "symfollow",
           "nosymfollow");
 
+  /** Flags that ask for access times, which no mount keeps. They only cause a warning. */
+  static final List<String> ACCESS_TIMES = List.of("atime", "relatime", "strictatime", "diratime");
+
   /**
    * Options for programs that read fstab, which the mount process ignores, as it does all that
    * begin with "x-".
@@ -54,7 +57,9 @@ final class GenericMountOptions {
               + String.join(", ", PASSED)
               + ", "
               + String.join(", ", HANDLED_BY_MOUNT)
-              + ". The default is nosuid,nodev.",
+              + ". The default is nosuid,nodev. A mount is always noatime, and warns of "
+              + String.join(", ", ACCESS_TIMES)
+              + ".",
           "With remount, mount.curvefs changes these flags and ro on an existing mount;"
               + " 'curvefs upgrade' changes most other options.",
           "Accepted for fstab(5) and systemd.mount(5), with no effect on the mount itself: "

@@ -126,6 +126,9 @@ public record MountOptions(
     for (String option : text.split(",", -1)) {
       int equals = option.indexOf('=');
       String name = equals < 0 ? option : option.substring(0, equals);
+      if (GenericMountOptions.ACCESS_TIMES.contains(option)) {
+        given.put(option, "");
+      }
       if (GenericMountOptions.PASSED.contains(option)) {
         passed.add(option);
       } else if (!option.isEmpty() && !GenericMountOptions.isHandledExternally(name)) {
@@ -178,7 +181,7 @@ public record MountOptions(
                 : null,
             given);
     for (String name : given.keySet()) {
-      if (!MountOptionCatalog.isKnown(name)) {
+      if (!MountOptionCatalog.isKnown(name) && !GenericMountOptions.ACCESS_TIMES.contains(name)) {
         throw new IllegalArgumentException(
             "unknown mount option '" + name + "': see 'mount.curvefs --help'");
       }

@@ -96,6 +96,11 @@ public final class OptionWarnings {
     if (!options.writeback().enabled()) {
       addIneffective(warnings, given, WRITEBACK_ONLY, "without option writeback");
     }
+    for (String flag : GenericMountOptions.ACCESS_TIMES) {
+      if (given.containsKey(flag)) {
+        warnings.add("option " + flag + " has no effect: reads never change access times");
+      }
+    }
     return warnings;
   }
 

@@ -174,13 +174,18 @@ class OptionTextsTest {
                 *) return 1 ;;
               esac
             }
+
+            asks_for_access_times() {
+              [[ $1 =~ ^(%s)$ ]]
+            }
             """
                 .formatted(
                     String.join(
                         " | ",
                         Stream.of(GenericMountOptions.PASSED, GenericMountOptions.HANDLED_BY_MOUNT)
                             .flatMap(List::stream)
-                            .toList())))
+                            .toList()),
+                    String.join("|", GenericMountOptions.ACCESS_TIMES)))
         .toString();
   }
 }
