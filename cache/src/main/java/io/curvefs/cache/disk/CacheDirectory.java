@@ -194,12 +194,7 @@ final class CacheDirectory {
       Integer summary = plain && whole ? ChecksumXattr.readSummary(content, id) : null;
       ByteBuffer tail =
           plain && summary == null ? ChecksumXattr.read(content, namespace, id) : null;
-      boolean direct =
-          whole
-              && readsDirectly
-              && id.length() >= DIRECT_BYTES_MIN
-              && content.isUncached(id.length() - 1)
-              && content.tryBypassPageCache();
+      boolean direct = whole && tryBypassPageCache(content, 0, id);
       return new OpenCacheFile(content, 0, tail, summary, plain, direct);
     } catch (Throwable e) {
       content.close();
@@ -226,6 +221,22 @@ final class CacheDirectory {
       readsDirectly = false;
       return buffered;
     }
+  }
+
+  /** Like {@link #openWhole(SliceBlockId)}, for a block in a whole-file copy. */
+  OpenCacheFile openWhole(SliceBlockId id, WholeFileCopy copy) throws IOException {
+    OpenCacheFile file = copy.open(id);
+    boolean direct = tryBypassPageCache(file.content(), file.offset(), id);
+    return new OpenCacheFile(file.content(), file.offset(), file.tail(), null, false, direct);
+  }
+
+  /** Switches to direct reads if the block at this offset of the file is not in the page cache. */
+  private boolean tryBypassPageCache(ReadOnlyFile file, long offset, SliceBlockId id) {
+    return readsDirectly
+        && offset % CacheFileReader.ALIGNMENT == 0
+        && id.length() >= DIRECT_BYTES_MIN
+        && file.isUncached(offset + id.length() - 1)
+        && file.tryBypassPageCache();
   }
 
   /**

@@ -62,7 +62,7 @@ final class CacheFileReader {
     return buffer.isDirect() && buffer.alignmentOffset(buffer.position(), ALIGNMENT) == 0;
   }
 
-  /** Reads the whole file, and returns what follows the content. */
+  /** Reads the whole block, and returns what follows the content. */
   private static ByteBuffer readDirectly(OpenCacheFile file, SliceBlockId id, List<ByteBuffer> into)
       throws IOException {
     int unaligned = id.length() % ALIGNMENT;
@@ -71,9 +71,10 @@ final class CacheFileReader {
     List<ByteBuffer> buffers = new ArrayList<>(into);
     buffers.set(into.size() - 1, last.slice(last.position(), last.remaining() - unaligned));
     buffers.add(end);
-    long fileBytes = file.plain() ? id.length() : CachedBlockFileFormat.fileBytes(id);
-    for (long read = 0; read < fileBytes; ) {
-      long count = read % ALIGNMENT == 0 ? file.content().read(buffers, read) : 0;
+    boolean tailFollows = file.tail() == null && file.tailChecksum() == null;
+    long bytes = tailFollows ? CachedBlockFileFormat.fileBytes(id) : id.length();
+    for (long read = 0; read < bytes; ) {
+      long count = read % ALIGNMENT == 0 ? file.content().read(buffers, file.offset() + read) : 0;
       requireMore(count);
       read += count;
     }

@@ -213,7 +213,7 @@ final class DiskCacheDirectory implements AutoCloseable {
     WholeFileCopy copy = directory.copies().copyContaining(id);
     if (copy != null) {
       try {
-        return copy.open(id);
+        return whole ? directory.openWhole(id, copy) : copy.open(id);
       } catch (NoSuchFileException e) {
         writer.dropFromIndex(copy); // another process has evicted it
       }

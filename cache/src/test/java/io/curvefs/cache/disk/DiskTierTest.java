@@ -239,7 +239,7 @@ class DiskTierTest extends OneDirectoryFixture {
     return ByteBuffer.allocateDirect(length + 8192).alignedSlice(4096).limit(length);
   }
 
-  private static void dropPages(Path file) throws IOException {
+  static void dropPages(Path file) throws IOException {
     try (FileChannel channel = FileChannel.open(file)) {
       channel.force(true);
     }

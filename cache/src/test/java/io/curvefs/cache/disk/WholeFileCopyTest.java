@@ -2,6 +2,7 @@ package io.curvefs.cache.disk;
 
 import static java.nio.file.StandardOpenOption.WRITE;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assumptions.assumeThat;
 
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
@@ -101,6 +102,36 @@ class WholeFileCopyTest {
     for (SliceBlockId id : blocks(file)) {
       assertThat(fixture.reads(tier, id)).as("%s", id).isTrue();
     }
+  }
+
+  @Test
+  @Tag("extended")
+  void whole_blocks_of_a_copy_are_read_and_verified_without_filling_the_page_cache()
+      throws Exception {
+    assumeThat(Files.getFileStore(parent).type()).isIn("ext4", "xfs");
+    DiskTier tier = open("cache");
+    SliceBlockId last = new SliceBlockId(10, 2, 1_234_567);
+    List<SliceBlockId> blocks = List.of(AFTER.get(0), AFTER.get(1), last);
+    FileContentVersionId file = new FileContentVersionId(1, 3, (8 << 20) + last.length());
+    tier.cacheWholeFile(file, 0, blocks, true);
+    for (SliceBlockId id : blocks) {
+      fixture.warm(tier, id, JOB);
+    }
+    Path plain = tier.plainFile(file);
+    DiskTierTest.dropPages(plain);
+
+    for (SliceBlockId id : blocks) {
+      assertThat(fixture.reads(tier, id)).as("%s", id).isTrue();
+    }
+    try (ReadOnlyFile content = ReadOnlyFile.open(plain)) {
+      assertThat(List.of(0L, 4L << 20, 8L << 20)).allMatch(content::isUncached);
+    }
+    try (RandomAccessFile damaged = new RandomAccessFile(plain.toFile(), "rw")) {
+      damaged.seek(file.length() - 1);
+      damaged.write(~TestBlocks.bytesOf(last)[last.length() - 1]);
+    }
+    DiskTierTest.dropPages(plain);
+    assertThat(tier.read(last)).isNull();
   }
 
   @Test

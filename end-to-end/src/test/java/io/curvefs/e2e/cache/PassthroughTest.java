@@ -60,6 +60,12 @@ class PassthroughTest {
     Path live = Files.write(writable.path("live/shard"), SHARD);
     InProcessCommand.curvefs("snapshot", "create", writable.path("live"), "v1").ok();
     Path frozen = writable.path("live.snapshots/v1/shard");
+    String copies = "find cache-* -path '*/files/*' -size " + SHARD.length + "c | wc -l";
+    int before = Integer.parseInt(Shell.bash(SharedCluster.get().directory(), copies).strip());
+    InProcessCommand.curvefs("warmup", "add", live).ok();
+    assertThat(Shell.bash(SharedCluster.get().directory(), copies).strip())
+        .as("whole-file copies, which only slow down a file that the kernel cannot read itself")
+        .isEqualTo(Integer.toString(before));
     InProcessCommand.curvefs("warmup", "add", live, frozen).ok();
     double opens = writable.counted(LOCAL_OPENS);
 

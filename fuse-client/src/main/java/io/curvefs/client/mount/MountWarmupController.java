@@ -64,6 +64,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   private final MountControlAuthorizer authorizer;
   private final CallerMounts mounts;
   private final boolean acls;
+  private final boolean readOnly;
   private final long transferBytes;
   private final JobBudget budget;
   private final MeterRegistry registry;
@@ -108,6 +109,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
     this.authorizer = authorizer;
     this.mounts = mounts;
     this.acls = options.acls();
+    this.readOnly = options.readOnly();
     this.transferBytes = transferBytes;
     this.budget = budget;
     this.registry = registry;
@@ -185,7 +187,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   private ActiveWarmup openNow(WarmupCacheAccess filled) throws IOException {
     WarmupJobScheduler jobs =
         new WarmupJobScheduler(
-            new MountWarmupNamespace(namespace, filter, root),
+            new MountWarmupNamespace(namespace, filter, root, readOnly),
             ByteString.copyFromUtf8(mountPoint.toString()),
             filled,
             directory,

@@ -20,9 +20,10 @@ public final class MountWarmupNamespace implements WarmupNamespace {
   private final ListingFilter filter;
   private final InodeId root;
 
-  public MountWarmupNamespace(NamespaceClient namespace, ListingFilter filter, InodeId root) {
+  public MountWarmupNamespace(
+      NamespaceClient namespace, ListingFilter filter, InodeId root, boolean readOnly) {
     this.namespace = namespace;
-    this.blocks = new FileBlockLister(namespace);
+    this.blocks = new FileBlockLister(namespace, readOnly);
     this.filter = filter;
     this.root = root;
   }

@@ -161,7 +161,9 @@ class ImportedReadTest extends OnLocalMount {
     assertThat(bytes(vfs, file, 0, 6 * MIB)).isEqualTo(expected);
 
     List<SliceBlockId> forWarmup =
-        new FileBlockLister(mount.namespace).partFrom(file, 0, (inode, chunk) -> true).blocks();
+        new FileBlockLister(mount.namespace, false)
+            .partFrom(file, 0, (inode, chunk) -> true)
+            .blocks();
     assertThat(forWarmup).doesNotHaveDuplicates();
     assertThat(forWarmup).filteredOn(block -> block.imported() != null).hasSize(2);
   }

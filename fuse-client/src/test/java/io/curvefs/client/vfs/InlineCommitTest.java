@@ -368,7 +368,7 @@ class InlineCommitTest {
   private static void assertLoads(
       LocalMount reader, ObjectStore store, InodeId file, long ageSeconds) throws IOException {
     SliceBlockId id =
-        new FileBlockLister(reader.namespace)
+        new FileBlockLister(reader.namespace, false)
             .firstParts(List.of(file), (inode, chunk) -> true)
             .get(0)
             .blocks()

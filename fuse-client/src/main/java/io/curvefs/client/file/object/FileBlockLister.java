@@ -29,9 +29,16 @@ public final class FileBlockLister {
   private static final int CHUNKS_PER_REQUEST = 64;
 
   private final NamespaceClient namespace;
+  private final boolean readOnly;
 
-  public FileBlockLister(NamespaceClient namespace) {
+  /**
+   * Creates a lister.
+   *
+   * @param readOnly whether the mount is read-only
+   */
+  public FileBlockLister(NamespaceClient namespace, boolean readOnly) {
     this.namespace = namespace;
+    this.readOnly = readOnly;
   }
 
   /** Selects the chunks to list. */
@@ -47,7 +54,8 @@ public final class FileBlockLister {
    * @param dataVersion the file's data version; parts of different versions must not be combined
    * @param offset the file offset where this part starts
    * @param blocks the distinct blocks needed to read these chunks
-   * @param plain whether the concatenated blocks are exactly the content of the part
+   * @param plain whether passthrough can serve the part: the concatenated blocks are exactly its
+   *     content, and this mount cannot write to the file
    * @param nextChunk the first chunk after this part
    */
   public record FilePart(
@@ -99,7 +107,7 @@ public final class FileBlockLister {
     return part(reply.getInodes(0), reply.getChunksList(), chunk, endChunk, filter);
   }
 
-  private static FilePart part(
+  private FilePart part(
       Inode inode, List<IndexedChunk> chunks, int first, int endChunk, ChunkFilter filter) {
     InodeId id = new InodeId(inode.getId());
     long offset = (long) first * ChunkLayout.CHUNK_BYTES;
@@ -125,7 +133,9 @@ public final class FileBlockLister {
       }
     }
     boolean plain =
-        at > offset && at == Math.min(inode.getLength(), (long) endChunk * ChunkLayout.CHUNK_BYTES);
+        (readOnly || inode.getExtras().hasSnapshot())
+            && at > offset
+            && at == Math.min(inode.getLength(), (long) endChunk * ChunkLayout.CHUNK_BYTES);
     return new FilePart(
         id, inode.getLength(), inode.getDataVersion(), offset, blocks, plain, endChunk);
   }
