@@ -3,7 +3,6 @@ package io.curvefs.client.mount;
 import com.kenai.jffi.PageManager;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.SlabSource;
-import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.nio.ByteBuffer;
 
@@ -13,10 +12,6 @@ import java.nio.ByteBuffer;
  * unmapped, because a thread blocked on a hung disk may still use its pages. Thread-safe.
  */
 final class MmapPageMemory implements SlabSource {
-  private static final long HUGE_PAGE_BYTES = 2L << 20;
-
-  private static final int MADV_HUGEPAGE = 14;
-
   /** Slabs are carved from regions of this size, which keeps the number of mappings small. */
   private static final long REGION_BYTES = 256L << 20;
 
@@ -36,14 +31,13 @@ final class MmapPageMemory implements SlabSource {
   public synchronized ByteBuffer allocate(int bytes) {
     if (next + bytes > regionEnd) {
       PageManager pages = PageManager.getInstance();
-      int count = Math.toIntExact((REGION_BYTES + HUGE_PAGE_BYTES) / pages.pageSize());
+      int count = Math.toIntExact((REGION_BYTES + NativeMemory.HUGE_PAGE_BYTES) / pages.pageSize());
       long region = pages.allocatePages(count, PageManager.PROT_READ | PageManager.PROT_WRITE);
       if (region == -1 || region == 0) {
         throw new OutOfMemoryError("mmap failed");
       }
-      next = (region + HUGE_PAGE_BYTES - 1) & -HUGE_PAGE_BYTES;
+      next = NativeMemory.useHugePages(region, REGION_BYTES);
       regionEnd = next + REGION_BYTES;
-      LibC.INSTANCE.madvise(next, REGION_BYTES, MADV_HUGEPAGE);
     }
     ByteBuffer slab = NativeMemory.buffer(next, bytes);
     next += bytes;

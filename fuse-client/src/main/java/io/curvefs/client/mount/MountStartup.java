@@ -385,6 +385,7 @@ public final class MountStartup {
             options.acls(),
             options.idmap(),
             options.threads(),
+            options.priorityBoost(),
             options.passed()),
         WallClock.SYSTEM,
         registry,

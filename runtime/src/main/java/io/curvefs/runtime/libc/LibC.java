@@ -122,6 +122,14 @@ public interface LibC {
 
   int prctl(int option, long argument);
 
+  int getpriority(int which, int who);
+
+  int setpriority(int which, int who, int nice);
+
+  int sched_getscheduler(int thread);
+
+  int sched_setscheduler(int thread, int policy, @In int[] priority);
+
   int unshare(int flags);
 
   long signal(int signal, long handler);

@@ -7,8 +7,11 @@ import java.util.Arrays;
 
 /** Accesses native memory by address, for the arguments and results of native functions. */
 public final class NativeMemory {
+  public static final long HUGE_PAGE_BYTES = 2L << 20;
+
   private static final MemoryIO IO = MemoryIO.getInstance();
   private static final int MADV_DONTNEED = 4;
+  private static final int MADV_HUGEPAGE = 14;
 
   private NativeMemory() {}
 
@@ -20,6 +23,17 @@ public final class NativeMemory {
   /** Allocates without zeroing, so the kernel provides each page on its first write. */
   public static long allocateUninitialized(long bytes) {
     return IO.allocateMemory(bytes, false);
+  }
+
+  /**
+   * Asks for huge pages in a range of untouched memory, and returns the range's aligned start.
+   *
+   * @param address memory that is {@link #HUGE_PAGE_BYTES} longer than the range
+   */
+  public static long useHugePages(long address, long bytes) {
+    long start = (address + HUGE_PAGE_BYTES - 1) & -HUGE_PAGE_BYTES;
+    LibC.INSTANCE.madvise(start, bytes, MADV_HUGEPAGE);
+    return start;
   }
 
   /** Returns the pages within allocated memory to the system. Its content is then undefined. */

@@ -52,6 +52,7 @@ final class FuseOperations {
 
   private final Vfs vfs;
   private final FuseReplies replies;
+  private final ReadBufferPool readBuffers;
   private final FuseMetrics metrics;
   private final FuseRequestRunner requests;
   private final WallClock clock;
@@ -76,6 +77,7 @@ final class FuseOperations {
   FuseOperations(
       Vfs vfs,
       FuseReplies replies,
+      ReadBufferPool readBuffers,
       FuseMetrics metrics,
       FuseRequestRunner requests,
       WallClock clock,
@@ -88,6 +90,7 @@ final class FuseOperations {
       MappedPageSync pageSync) {
     this.vfs = vfs;
     this.replies = replies;
+    this.readBuffers = readBuffers;
     this.metrics = metrics;
     this.requests = requests;
     this.clock = clock;
@@ -328,8 +331,7 @@ final class FuseOperations {
 
   private void read(long request, long inode, long size, long offset, long fileInfo)
       throws IOException {
-    boolean fillsPages = usesPageCache(fileInfo);
-    if (fillsPages && !noOpen) {
+    if (usesPageCache(fileInfo) && !noOpen) {
       vfs.reads().races(FuseReplies.handle(fileInfo)).add(opcodeShim.uniqueId(), offset, size);
     }
     try (PagedBytesRange cached =
@@ -340,8 +342,21 @@ final class FuseOperations {
         return;
       }
     }
-    ByteBuffer data = replies.dataBuffer();
-    data.limit((int) Math.min(size, data.capacity()));
+    int pooled = readBuffers.acquire(size);
+    try {
+      ByteBuffer data =
+          pooled == ReadBufferPool.NONE ? replies.dataBuffer() : readBuffers.buffer(pooled);
+      readInto(data.limit((int) Math.min(size, data.capacity())), inode, offset, fileInfo);
+      metrics.read(data.position());
+      replies.data(request, data.flip());
+    } finally {
+      readBuffers.release(pooled);
+    }
+  }
+
+  private void readInto(ByteBuffer data, long inode, long offset, long fileInfo)
+      throws IOException {
+    boolean fillsPages = usesPageCache(fileInfo);
     if (noOpen) {
       vfs.reads().readUnopened(requests.inode(inode), offset, data);
     } else if (!fillsPages) {
@@ -349,13 +364,11 @@ final class FuseOperations {
     } else {
       vfs.reads().readPages(FuseReplies.handle(fileInfo), offset, data);
     }
-    if (fillsPages && size > PAGE_BYTES && data.remaining() >= PAGE_BYTES) {
+    if (fillsPages && data.limit() > PAGE_BYTES && data.remaining() >= PAGE_BYTES) {
       // Read-ahead in a file that has shrunk. Of several short replies, the kernel takes the length
       // from the first and pads the others with zeros. After an error it reads one page at a time.
       throw new ErrorCodeException(ErrorCode.ESTALE);
     }
-    metrics.read(data.position());
-    replies.data(request);
   }
 
   private void write(long request, long inode, long buffer, long size, long offset, long fileInfo)

@@ -19,6 +19,7 @@ import java.util.List;
  * @param acls the kernel enforces ACLs
  * @param idmap the kernel allows id-mapped mounts; see {@link IdmapCaller}
  * @param threads the number of threads that serve requests, 1 to 256
+ * @param priorityBoost see {@link RequestThreadPriority#raise}
  * @param more further libfuse or kernel options, passed unchanged
  */
 public record FuseOptions(
@@ -33,6 +34,7 @@ public record FuseOptions(
     boolean acls,
     boolean idmap,
     int threads,
+    int priorityBoost,
     List<String> more) {
   private static final int THREADS_MAX = 256;
 

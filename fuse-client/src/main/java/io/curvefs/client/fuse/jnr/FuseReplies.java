@@ -315,6 +315,11 @@ final class FuseReplies {
     completeRequest().fuse_reply_buf(request, own.data, own.dataBuffer.position());
   }
 
+  /** Replies with the remaining content of a direct buffer. */
+  void data(long request, ByteBuffer buffer) {
+    completeRequest().fuse_reply_buf(request, NativeMemory.address(buffer), buffer.remaining());
+  }
+
   /** Replies with the content of direct buffers, without an intermediate copy. */
   void data(long request, List<ByteBuffer> buffers) {
     long vector = scratch.get().data; // struct iovec: base, length

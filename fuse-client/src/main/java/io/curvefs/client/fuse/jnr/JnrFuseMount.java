@@ -66,6 +66,7 @@ public final class JnrFuseMount {
   private final long mountPointAddress;
 
   private final FuseReplies replies;
+  private final ReadBufferPool readBuffers = new ReadBufferPool();
   private final FuseCallbackTable callbacks;
   private final long channel;
   private final long session;
@@ -154,7 +155,11 @@ public final class JnrFuseMount {
         new InFlightFuseRequests(
             FatalSignalDetector::isKilled, kernel::interrupt, System::nanoTime, state);
     this.threads =
-        new FuseRequestThreadPool(options.threads(), this::serve, inFlight::check, DRAIN_TIMEOUT);
+        new FuseRequestThreadPool(
+            options.threads(),
+            () -> serve(options.priorityBoost()),
+            inFlight::check,
+            DRAIN_TIMEOUT);
     vfs.pending().setRequests(mountPoint.toString(), new IdleRequests(inFlight, gate, threads));
     FuseRequestRunner requests = new FuseRequestRunner(vfs, replies, metrics);
     this.callbacks = new FuseCallbackTable(requests, trace);
@@ -167,6 +172,7 @@ public final class JnrFuseMount {
     new FuseOperations(
             vfs,
             replies,
+            readBuffers,
             metrics,
             requests,
             clock,
@@ -395,9 +401,11 @@ public final class JnrFuseMount {
   /** Makes the idle request threads release their buffers, and the surplus ones exit. */
   public void releaseBuffers() {
     gate.wakeReaders();
+    readBuffers.trim();
   }
 
-  private FuseRequestThreadPool.ExitReason serve() {
+  private FuseRequestThreadPool.ExitReason serve(int priorityBoost) {
+    RequestThreadPriority.raise(priorityBoost);
     try {
       return loop.run(threads, replies::discardScratch);
     } finally {

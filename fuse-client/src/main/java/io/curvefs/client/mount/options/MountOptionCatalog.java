@@ -308,6 +308,13 @@ final class MountOptionCatalog {
           "number of FUSE request threads, at most 256; more start when all are busy, up to"
               + " 2048",
           "1");
+  static final MountOptionDefinition<Integer> PRIORITY_BOOST =
+      RUNNING.add(
+          "priority_boost",
+          OptionSyntax.COUNT,
+          "19",
+          "levels, 0 to 20, by which root's mount lowers the nice value of its request threads;"
+              + " a mount that is started with another nice value or scheduling policy keeps that");
 
   static final MountOptionDefinition<Boolean> NO_RESTART =
       RUNNING.toggle(

@@ -68,6 +68,8 @@ public record MountOptions(
   /** A size that is derived from the host's memory, see {@link MemoryBudget}. */
   static final long AUTO = -1;
 
+  private static final int PRIORITY_BOOST_MAX = 20;
+
   public MountOptions {
     passed = List.copyOf(passed);
     given = Map.copyOf(given);
@@ -83,6 +85,11 @@ public record MountOptions(
       throw new IllegalArgumentException(
           "options write_buffer and memory_cache must be at least %s each"
               .formatted(MountOptionCatalog.MEMORY_CACHE.minimumText()));
+    }
+    int boost = MountOptionCatalog.PRIORITY_BOOST.valueIn(given);
+    if (boost < 0 || boost > PRIORITY_BOOST_MAX) {
+      throw new IllegalArgumentException(
+          "option priority_boost must be 0 to " + PRIORITY_BOOST_MAX + ", not " + boost);
     }
     if (objectStoreMax.isZero()) {
       throw new IllegalArgumentException("option s3_timeout must be more than 0 seconds");
@@ -232,6 +239,11 @@ public record MountOptions(
   /** Whether the kernel is to allow id-mapped mounts. */
   public boolean idmap() {
     return isOn(MountOptionCatalog.IDMAP, given);
+  }
+
+  /** Returns by how much the request threads lower their nice value. */
+  public int priorityBoost() {
+    return MountOptionCatalog.PRIORITY_BOOST.valueIn(given);
   }
 
   /** Whether listings include snapshot directories. */

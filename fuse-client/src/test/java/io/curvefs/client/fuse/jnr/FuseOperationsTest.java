@@ -93,6 +93,7 @@ class FuseOperationsTest {
     new FuseOperations(
             mount.vfs,
             replies,
+            new ReadBufferPool(),
             metrics,
             requests,
             WallClock.SYSTEM,

@@ -110,6 +110,7 @@ class OptionTextsTest {
         true,
         false,
         options.threads(),
+        options.priorityBoost(),
         List.of());
   }
 
