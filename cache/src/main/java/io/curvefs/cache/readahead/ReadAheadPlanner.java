@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.function.BiPredicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Detects the access pattern of a file and decides what to read ahead.
@@ -12,7 +13,8 @@ import java.util.function.BiPredicate;
  * This handles many concurrent streams, out-of-order requests and backward copies from a memory
  * mapping. Runs that meet are merged. A sequential run is prefetched by a window that grows
  * whenever a reader has to wait for data. When long runs jump back and forth, as when the tensors
- * of a checkpoint are loaded by name, the rest of the file is fetched if it fits in memory.
+ * of a checkpoint are loaded by name, the rest of the file is fetched if it fits in memory. In a
+ * columnar file, {@link ColumnRunLimit} limits both.
  *
  * <p>Not thread-safe: the owner of the open file must synchronize access.
  *
@@ -69,6 +71,7 @@ public final class ReadAheadPlanner {
   private long longRunBytes;
   private boolean hasJumpedBack;
   private boolean fetchesWholeFile;
+  private @Nullable ColumnRunLimit columns;
 
   /**
    * The read-ahead decision for one read.
@@ -89,6 +92,22 @@ public final class ReadAheadPlanner {
    */
   public record ReadAheadLimits(
       long windowBytes, long memoryBytes, long streamBytes, long wholeFileBytes) {}
+
+  /**
+   * Declares the file columnar. Later calls have no effect.
+   *
+   * @param previousRunBytes the {@link #columnRunBytes} of a similar file, or 0
+   */
+  public void expectColumns(long previousRunBytes) {
+    if (columns == null) {
+      columns = new ColumnRunLimit(previousRunBytes);
+    }
+  }
+
+  /** Returns the run length to expect in the next columnar file, or 0 if this one does not tell. */
+  public long columnRunBytes() {
+    return columns == null ? 0 : columns.runBytes();
+  }
 
   /**
    * Records a read.
@@ -115,11 +134,17 @@ public final class ReadAheadPlanner {
     }
     run.lastRead = reads;
     run.lastNanos = nanos;
+    if (columns != null) {
+      columns.onRead(run, readBytes, fileLength);
+    }
     if (!run.isSequential()) {
       track(candidates, run, CANDIDATES_MAX);
       return ReadAheadAdvice.NONE;
     }
     track(streams, run, STREAMS_MAX);
+    if (columns != null && columns.isTooShortToStream(run)) {
+      return ReadAheadAdvice.NONE;
+    }
     List<FileRange> ahead =
         isShuffledScan(run, readBytes, fileLength, limits)
             ? unread(fileLength)
@@ -220,6 +245,9 @@ public final class ReadAheadPlanner {
             Math.min(window, limits.windowBytes),
             Math.min(
                 share, run.covered * (run.isLong() ? LENGTHS_AHEAD_MAX : SHORT_LENGTHS_AHEAD_MAX)));
+    if (columns != null) {
+      bytes = Math.min(bytes, columns.aheadBytesMax(run, streams, this::isActive, fileLength));
+    }
     if (bytes <= 0 || run.covered <= SequentialReadRun.FROM_START_BYTES) {
       return List.of();
     }
@@ -257,6 +285,7 @@ public final class ReadAheadPlanner {
     }
     fetchesWholeFile =
         hasJumpedBack
+            && (columns == null || columns.isScan())
             && longRuns >= SHUFFLED_RUNS
             && longRunBytes >= fileLength / SHUFFLED_PART
             && fileLength <= Math.min(limits.memoryBytes, limits.wholeFileBytes);

@@ -28,6 +28,16 @@ public final class ReadPatternTracker {
     return readAheadBytesMax;
   }
 
+  /** See {@link ReadAheadPlanner#expectColumns}. */
+  public synchronized void expectColumns(long previousRunBytes) {
+    streams.expectColumns(previousRunBytes);
+  }
+
+  /** See {@link ReadAheadPlanner#columnRunBytes}. */
+  public synchronized long columnRunBytes() {
+    return streams.columnRunBytes();
+  }
+
   /** See {@link ReadAheadPlanner#onRead}. */
   public synchronized ReadAheadPlanner.ReadAheadAdvice onRead(
       long offset, int length, long fileLength, ReadAheadLimits limits) {

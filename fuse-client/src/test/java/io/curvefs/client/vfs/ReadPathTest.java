@@ -312,6 +312,50 @@ class ReadPathTest {
     }
   }
 
+  private static long received(LocalMount mount) {
+    return mount.objects.metrics().snapshot().bytesReceived();
+  }
+
+  /** Reads a range in an open of its own, and returns the handle. */
+  private static long openAndRead(Vfs vfs, InodeId file, int from, int to) throws IOException {
+    long handle = vfs.handles().open(file, OpenMode.READ).handle();
+    for (int at = from; at < to; at += 128 << 10) {
+      vfs.reads().read(handle, at, ByteBuffer.allocate(128 << 10));
+    }
+    return handle;
+  }
+
+  @Test
+  void only_parquet_files_are_prefetched_no_further_than_the_column_of_the_previous_one()
+      throws Exception {
+    int length = 16 * MIB;
+    List<InodeId> files = new ArrayList<>();
+    try (LocalMount writer = new LocalMount(cluster, fileSystem)) {
+      for (String magic : List.of("PAR1", "PAR1", "PARE", "PAR1", "ckpt")) {
+        ByteBuffer data = content(0, length).put(length - 4, name(magic).toByteArray());
+        files.add(write(writer.vfs, InodeId.ROOT, "f" + files.size(), data));
+      }
+    }
+    try (LocalMount mount = new LocalMount(cluster, fileSystem)) {
+      for (InodeId file : files) {
+        mount.vfs.handles().release(openAndRead(mount.vfs, file, length - 4096, length));
+      }
+      for (InodeId file : files.subList(0, 4)) {
+        mount.vfs.handles().release(openAndRead(mount.vfs, file, 4 * MIB, 8 * MIB));
+      }
+      long before = received(mount);
+      assertThat(before)
+          .as("for each column 2 MiB in ranges and its block, and once the next block")
+          .isLessThanOrEqualTo((4 * (2 + 4) + 4) * MIB);
+
+      long checkpoint = openAndRead(mount.vfs, files.get(4), 4 * MIB, 8 * MIB);
+      while (received(mount) - before < 8 * MIB) {
+        Thread.sleep(1); // until the block after the run has arrived
+      }
+      mount.vfs.handles().release(checkpoint);
+    }
+  }
+
   @Test
   void many_readers_and_writers_share_the_smallest_budget_without_failing() throws Exception {
     List<InodeId> files = smallFiles(4, 24 * MIB);

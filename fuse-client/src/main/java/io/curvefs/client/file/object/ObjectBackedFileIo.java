@@ -45,6 +45,7 @@ public final class ObjectBackedFileIo implements FileIo {
   private final ObjectIoContext store;
 
   private final FileReadAhead readAhead;
+  private final ParquetFiles parquet;
 
   /**
    * Shared by all handles, because the kernel's page cache spreads one stream's requests over them.
@@ -56,10 +57,12 @@ public final class ObjectBackedFileIo implements FileIo {
       InodeId inode,
       FileDataListener listener,
       BlockSinkProvider sinks,
-      FileReadAhead readAhead) {
+      FileReadAhead readAhead,
+      ParquetFiles parquet) {
     this.inode = inode;
     this.store = store;
     this.readAhead = readAhead;
+    this.parquet = parquet;
     this.chunks =
         new FileExtentCache(
             store.namespace(), store.namespace().meta().scheduler(), inode, listener);
@@ -97,16 +100,23 @@ public final class ObjectBackedFileIo implements FileIo {
 
   @Override
   public ReadPatternTracker stream(long readAheadBytesMax) {
-    return Objects.requireNonNull(
-        stream.updateAndGet(
-            known -> known != null ? known : new ReadPatternTracker(readAheadBytesMax)));
+    ReadPatternTracker shared =
+        Objects.requireNonNull(
+            stream.updateAndGet(
+                known -> known != null ? known : new ReadPatternTracker(readAheadBytesMax)));
+    parquet.onOpen(inode, shared);
+    return shared;
   }
 
   @Override
   public int read(ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
       throws IOException {
     chunks.requireVersion(attributes.dataVersion());
-    return reader.read(stream, offset, dst, attributes.length());
+    int length = reader.read(stream, offset, dst, attributes.length());
+    if (offset + length == attributes.length()) {
+      parquet.onEndRead(inode, stream, dst, length, attributes.length());
+    }
+    return length;
   }
 
   @Override
@@ -308,7 +318,10 @@ public final class ObjectBackedFileIo implements FileIo {
   void abandon() {
     writer.abandon();
     readAhead.releaseAll();
-    stream.set(null);
+    ReadPatternTracker ended = stream.getAndSet(null);
+    if (ended != null) {
+      parquet.onClose(ended);
+    }
   }
 
   /** See {@link FileReadAhead#renew}. */

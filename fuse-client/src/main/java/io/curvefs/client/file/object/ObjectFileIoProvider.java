@@ -45,6 +45,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
   private final FileIoRegistry<ObjectBackedFileIo> files;
   private final BlockSinkProvider sinks;
   private final AtomicInteger streamedFiles = new AtomicInteger();
+  private final ParquetFiles parquet = new ParquetFiles();
 
   /**
    * @param bucket like {@code cache}, remains owned by the caller
@@ -100,7 +101,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
 
   private ObjectBackedFileIo file(InodeId inode) {
     return new ObjectBackedFileIo(
-        store, inode, listener, sinks, new FileReadAhead(store.cache(), streamedFiles));
+        store, inode, listener, sinks, new FileReadAhead(store.cache(), streamedFiles), parquet);
   }
 
   @Override
