@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -22,6 +23,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterAll;
@@ -226,6 +228,20 @@ class PinnedNamesTest {
     writer.vfs.entries().rename(run, name("next"), run, name("data"));
 
     assertThat(pins(reader, dataset)).isTrue();
+  }
+
+  @Test
+  void a_mounts_own_transactions_do_not_pause_its_pinning() throws Exception {
+    KernelNameTracker tracker = Objects.requireNonNull(reader.meta.kernelNames());
+    String removed = directoryInAnotherGroup();
+    String moved = directoryInAnotherGroup();
+    InodeId target = reader.namespace.child(ROOT, name(directoryInAnotherGroup()));
+    pin(removed, moved);
+
+    reader.vfs.entries().removeDirectory(ROOT, name(removed));
+    assertThat(tracker.add(target)).as("after rmdir").isTrue();
+    reader.vfs.entries().rename(ROOT, name(moved), target, name(moved));
+    assertThat(tracker.add(target)).as("after rename").isTrue();
   }
 
   @Test

@@ -205,7 +205,12 @@ public final class MetadataRaftGroup {
       long lease,
       Deadline deadline) {
     InodeChange change =
-        beginTransactionPart(leader, mutation.getFileSystem(), mutation.getEffectsList(), session);
+        beginTransactionPart(
+            leader,
+            mutation.getFileSystem(),
+            mutation.getEffectsList(),
+            session,
+            senderOf(mutation));
     if (session == null
         && mutation.hasRequest()
         && ChangedInodes.moveName(mutation.getEffectsList())) {
@@ -257,11 +262,12 @@ public final class MetadataRaftGroup {
    * is usually at once. After a wait, the inodes stay unleased for the transaction's next attempt.
    */
   public CompletableFuture<?> awaitStalledRecalls(
-      LeaderState leader, int fileSystem, List<Effect> effects) {
+      LeaderState leader, int fileSystem, List<Effect> effects, @Nullable SessionId changer) {
     if (!isStalled(leader, fileSystem, effects)) {
       return CompletableFuture.completedFuture(null);
     }
-    InodeChange change = begin(leader, fileSystem, ChangedInodes.of(effects), effects, null);
+    InodeChange change =
+        begin(leader, fileSystem, ChangedInodes.of(effects), effects, null, changer);
     return change.recalled().thenRun(change::end);
   }
 
@@ -289,7 +295,13 @@ public final class MetadataRaftGroup {
       Deadline deadline) {
     List<Effect> effects = mutation.getEffectsList();
     InodeChange change =
-        begin(leader, mutation.getFileSystem(), ChangedInodes.withNew(effects), effects, session);
+        begin(
+            leader,
+            mutation.getFileSystem(),
+            ChangedInodes.withNew(effects),
+            effects,
+            session,
+            senderOf(mutation));
     if (ChangedInodes.create(FileType.DIRECTORY, effects)) {
       change.skipCooldown(
           ChangedInodes.withNew(effects)); // paths through both are about to be used
@@ -358,9 +370,12 @@ public final class MetadataRaftGroup {
 
   private CompletableFuture<Long> nameDelay(
       LeaderState leader, InodeChange change, MutationOrBuilder mutation) {
-    SessionId changer =
-        mutation.hasRequest() ? new SessionId(mutation.getRequest().getSession()) : null;
-    return nameDelay(leader, change, mutation.getFileSystem(), mutation.getEffectsList(), changer);
+    return nameDelay(
+        leader, change, mutation.getFileSystem(), mutation.getEffectsList(), senderOf(mutation));
+  }
+
+  private static @Nullable SessionId senderOf(MutationOrBuilder mutation) {
+    return mutation.hasRequest() ? new SessionId(mutation.getRequest().getSession()) : null;
   }
 
   /**
@@ -396,27 +411,38 @@ public final class MetadataRaftGroup {
   }
 
   private InodeChange beginTransactionPart(
-      LeaderState leader, int fileSystem, List<Effect> effects, @Nullable SessionId session) {
+      LeaderState leader,
+      int fileSystem,
+      List<Effect> effects,
+      @Nullable SessionId session,
+      @Nullable SessionId changer) {
     Collection<InodeId> inodes = ChangedInodes.of(effects);
-    InodeChange change = begin(leader, fileSystem, inodes, effects, session);
+    InodeChange change = begin(leader, fileSystem, inodes, effects, session, changer);
     if (ChangedInodes.onlyInsert(effects)) {
       change.skipCooldown(inodes); // after a mkdir, paths through the parent are about to be used
     }
     return change;
   }
 
+  /**
+   * Begins a change and recalls the leases on its inodes.
+   *
+   * @param session the changer if it needs no recall, or else null
+   * @param changer the requesting session, or null if unknown
+   */
   private InodeChange begin(
       LeaderState leader,
       int fileSystem,
       Collection<InodeId> inodes,
       List<Effect> effects,
-      @Nullable SessionId session) {
+      @Nullable SessionId session,
+      @Nullable SessionId changer) {
     // A file that is replaced periodically must not keep the mounts that poll it from pinning.
     List<InodeId> losingName =
         effects.stream().anyMatch(Effect::hasReplaceDentry)
             ? List.of()
             : ChangedInodes.losingName(effects);
-    leader.kernelNames().beginRemoval(fileSystem, losingName);
+    leader.kernelNames().beginRemoval(fileSystem, losingName, changer);
     InodeChange change = leader.leases().begin(fileSystem, inodes, session);
     if (!losingName.isEmpty()) {
       change
@@ -439,7 +465,8 @@ public final class MetadataRaftGroup {
       PrepareTransaction.Builder prepare,
       @Nullable SessionId changer) {
     InodeChange change =
-        beginTransactionPart(leader, prepare.getFileSystem(), prepare.getEffectsList(), null);
+        beginTransactionPart(
+            leader, prepare.getFileSystem(), prepare.getEffectsList(), null, changer);
     // register before waiting: the transaction may end meanwhile
     leader.prepared(prepare.getId(), change);
     return proposeWithRecallTimeout(
@@ -496,7 +523,13 @@ public final class MetadataRaftGroup {
       return proposeAfterRecall(
               leader,
               entry.getMutation(),
-              begin(leader, fileSystem, changed, entry.getMutation().getEffectsList(), null),
+              begin(
+                  leader,
+                  fileSystem,
+                  changed,
+                  entry.getMutation().getEffectsList(),
+                  null,
+                  senderOf(entry.getMutation())),
               0,
               () -> put(leader, entry))
           .thenApply(ChangeResult::outcome);

@@ -125,7 +125,9 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
               int fileSystem = request.getTarget().getFileSystem();
               for (InodeId inode : forget.inodes()) {
                 reply.addForget(inode.value());
-                if (leadership.kernelNames().isLosingName(new FileKey(fileSystem, inode))) {
+                if (leadership
+                    .kernelNames()
+                    .isLosingName(new FileKey(fileSystem, inode), session)) {
                   reply.addLosingName(inode.value());
                 }
               }

@@ -9,7 +9,6 @@ import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
@@ -35,8 +34,11 @@ public final class KernelNameDeadlines {
   @GuardedBy("this")
   private final Deadlines anyInode;
 
-  /** The inodes whose leases are being recalled because they are about to lose a name. */
-  private final Set<FileKey> losingName = ConcurrentHashMap.newKeySet();
+  /**
+   * The inodes whose leases are being recalled because they are about to lose a name, each with the
+   * session that removes it, or 0 if there are several or it is unknown.
+   */
+  private final Map<FileKey, Integer> losingName = new ConcurrentHashMap<>();
 
   /** The latest deadline, and the latest one of all sessions but the one that reported it. */
   private static final class Deadlines {
@@ -69,9 +71,17 @@ public final class KernelNameDeadlines {
     this.anyInode = new Deadlines(nanoTime.getAsLong());
   }
 
-  /** Call it before the leases of inodes are recalled for a change that removes their names. */
-  public void beginRemoval(int fileSystem, Collection<InodeId> inodes) {
-    inodes.forEach(inode -> losingName.add(new FileKey(fileSystem, inode)));
+  /**
+   * Call it before the leases of inodes are recalled for a change that removes their names.
+   *
+   * @param changer the requesting session, or null if unknown
+   */
+  public void beginRemoval(
+      int fileSystem, Collection<InodeId> inodes, @Nullable SessionId changer) {
+    int session = changer == null ? 0 : changer.value();
+    for (InodeId inode : inodes) {
+      losingName.merge(new FileKey(fileSystem, inode), session, (a, b) -> a.equals(b) ? a : 0);
+    }
   }
 
   /** Call it when that recall has ended. */
@@ -79,9 +89,12 @@ public final class KernelNameDeadlines {
     inodes.forEach(inode -> losingName.remove(new FileKey(fileSystem, inode)));
   }
 
-  /** A hint that lets mounts stop pinning names. Consistency does not depend on it. */
-  public boolean isLosingName(FileKey inode) {
-    return losingName.contains(inode);
+  /**
+   * Whether another session than the holder is removing a name of the inode. This hint lets the
+   * holder stop pinning names. Consistency does not depend on it.
+   */
+  public boolean isLosingName(FileKey inode, SessionId holder) {
+    return losingName.getOrDefault(inode, holder.value()) != holder.value();
   }
 
   /** Records a session's report. Call it before the recall counts as acknowledged. */

@@ -173,7 +173,11 @@ public record TransactionDriver(
         Map<RaftGroupId, List<Effect>> byGroup = byGroup(plan);
         List<Effect> ours = byGroup.remove(home.id());
         stalledRecalls =
-            home.awaitStalledRecalls(leadership, fileSystem, ours == null ? List.of() : ours);
+            home.awaitStalledRecalls(
+                leadership,
+                fileSystem,
+                ours == null ? List.of() : ours,
+                new SessionId(requestId.getSession()));
         if (!stalledRecalls.isDone()) {
           return Optional.empty();
         }

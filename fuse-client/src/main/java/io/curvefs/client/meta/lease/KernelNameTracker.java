@@ -1,5 +1,6 @@
 package io.curvefs.client.meta.lease;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
 import java.time.Duration;
 import java.util.Map;
@@ -16,8 +17,9 @@ import java.util.function.LongSupplier;
  * the lease before it reads the deadline. The leader therefore learns of every name that the kernel
  * gets. Thread-safe.
  *
- * <p>A pause in pinning covers the whole mount. A rename that replaces a name, as the writer of a
- * status file does repeatedly, therefore starts none.
+ * <p>A pause in pinning covers the whole mount, because the first removal does not show how large a
+ * tree is being removed. The pause is therefore short unless more removals follow. A rename that
+ * replaces a name, as the writer of a status file does repeatedly, starts none.
  */
 public final class KernelNameTracker {
   /** The longest timeout of a tracked name. Another host's rename may have to wait for it. */
@@ -26,7 +28,10 @@ public final class KernelNameTracker {
   /** Includes a margin, because Linux starts a timeout only when the caller runs again. */
   public static final long LIFETIME_NANOS = TIMEOUT_MAX.plusSeconds(1).toNanos();
 
-  /** See {@link #pause}. */
+  /** Outlasts the wait of the removal that caused it, so that the next one finds no pin. */
+  private static final long FIRST_PAUSE_NANOS = 2 * LIFETIME_NANOS;
+
+  /** The length of a pause that begins within this time after the previous one began. */
   private static final long PAUSE_NANOS = 10 * LIFETIME_NANOS;
 
   private static final int CANDIDATES = 1 << 15;
@@ -46,6 +51,9 @@ public final class KernelNameTracker {
   private volatile Generation generation;
   private volatile long pausedUntil;
 
+  @GuardedBy("this")
+  private long pausedAt;
+
   /**
    * The deadlines that were added within one lifetime after {@code start}, and those of the
    * generation before. Older ones have passed.
@@ -62,6 +70,7 @@ public final class KernelNameTracker {
     long now = nanoTime.getAsLong();
     this.nanoTime = nanoTime;
     this.pausedUntil = now;
+    this.pausedAt = now - PAUSE_NANOS;
     this.generationSizeMax = sizeMax / 2;
     this.inherited = hasPredecessor ? now + LIFETIME_NANOS : now;
     this.generation = new Generation(now - 2 * LIFETIME_NANOS, Map.of(), Map.of());
@@ -86,17 +95,6 @@ public final class KernelNameTracker {
   }
 
   /**
-   * Pauses pinning if a removal or rename by this mount took so long that it may have waited for
-   * another kernel. Hosts that delete one tree together would otherwise wait for each other's
-   * listing in every directory.
-   */
-  public void onRemoval(long durationNanos) {
-    if (durationNanos > TIMEOUT_MAX.toNanos()) {
-      pause();
-    }
-  }
-
-  /**
    * Pauses pinning if another host is removing or renaming a name that this mount has pinned or
    * tried to pin. All mounts that scan a tree thus pause at its first removal, whether or not they
    * delay that one, and each further removal extends the pause.
@@ -116,8 +114,10 @@ public final class KernelNameTracker {
   }
 
   /** Pins no names for a while, so that the removals which follow need not wait. */
-  public void pause() {
-    pausedUntil = nanoTime.getAsLong() + PAUSE_NANOS;
+  public synchronized void pause() {
+    long now = nanoTime.getAsLong();
+    pausedUntil = now + (now - pausedAt < PAUSE_NANOS ? PAUSE_NANOS : FIRST_PAUSE_NANOS);
+    pausedAt = now;
   }
 
   private synchronized Generation rotate(long now) {

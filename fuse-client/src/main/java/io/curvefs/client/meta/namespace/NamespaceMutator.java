@@ -9,7 +9,6 @@ import io.curvefs.client.meta.cache.DirectoryListingCache;
 import io.curvefs.client.meta.cache.InodeCache;
 import io.curvefs.client.meta.cache.LookupResult;
 import io.curvefs.client.meta.cache.MetadataCache;
-import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.MutationChannel;
 import io.curvefs.client.meta.session.MutationScopes;
@@ -135,7 +134,7 @@ public final class NamespaceMutator implements BatchNamespace {
             // Only a lease makes the leader ask about the cached opens outside the scope.
             opensNeedLease ? MutationScopes.of(request) : null,
             () -> {
-              MutationResult changed = removeName(parent, request);
+              MutationResult changed = changes.changeOnce(parent, request);
               if (previous != null && previous.child() != null) {
                 inodeCache.invalidateChunks(previous.child());
               }
@@ -195,19 +194,6 @@ public final class NamespaceMutator implements BatchNamespace {
     }
   }
 
-  private MutationResult removeName(InodeId parent, MutateRequest.Builder request)
-      throws ErrorCodeException {
-    long start = meta.scheduler().nanoTime();
-    try {
-      return changes.changeOnce(parent, request);
-    } finally {
-      KernelNameTracker kernelNames = meta.kernelNames();
-      if (kernelNames != null) {
-        kernelNames.onRemoval(meta.scheduler().nanoTime() - start);
-      }
-    }
-  }
-
   @Override
   public void unlink(InodeId parent, ByteString name) throws ErrorCodeException {
     LookupResult known = names.find(parent, name);
@@ -229,7 +215,7 @@ public final class NamespaceMutator implements BatchNamespace {
     RemoveDir.Builder remove = RemoveDir.newBuilder().setParent(parent.value()).setName(name);
     MutateRequest.Builder request = mutation().setRemoveDir(remove);
     declareScope(request, parent, name);
-    MutationResult changed = mutateEntry(parent, name, () -> removeName(parent, request));
+    MutationResult changed = mutateEntry(parent, name, () -> changes.changeOnce(parent, request));
     changed(parent, name, null, changed);
     expireRemoved(known);
     inodeCache.putMutatedParent(changed);

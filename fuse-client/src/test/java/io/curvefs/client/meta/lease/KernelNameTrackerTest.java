@@ -30,22 +30,11 @@ class KernelNameTrackerTest {
   }
 
   @Test
-  void a_removal_that_has_waited_pauses_pinning() {
-    KernelNameTracker tracker = new KernelNameTracker(now::get, 10, false);
-    tracker.onRemoval(1_000_000);
-    assertThat(tracker.add(new InodeId(1))).isTrue();
-    tracker.onRemoval(KernelNameTracker.LIFETIME_NANOS);
-    assertThat(tracker.add(new InodeId(2))).isFalse();
-    assertThat(tracker.millisLeft(new InodeId(1))).isPositive();
-    now.addAndGet(10 * KernelNameTracker.LIFETIME_NANOS);
-    assertThat(tracker.add(new InodeId(2))).isTrue();
-  }
-
-  @Test
   void another_hosts_removals_pause_pinning_for_as_long_as_they_hit_scanned_names() {
     KernelNameTracker tracker = new KernelNameTracker(now::get, 10, false);
     tracker.onRemoteRemoval(new InodeId(100));
     assertThat(tracker.add(new InodeId(1))).isTrue();
+    tracker.onRemoteRemoval(new InodeId(1));
     for (int inode = 1; inode < 10; inode++) {
       now.addAndGet(4 * KernelNameTracker.LIFETIME_NANOS);
       tracker.onRemoteRemoval(new InodeId(inode));
@@ -54,6 +43,17 @@ class KernelNameTrackerTest {
     }
     now.addAndGet(6 * KernelNameTracker.LIFETIME_NANOS);
     assertThat(tracker.add(new InodeId(1))).isTrue();
+  }
+
+  @Test
+  void a_single_removal_by_another_host_pauses_pinning_only_briefly() {
+    KernelNameTracker tracker = new KernelNameTracker(now::get, 10, false);
+    assertThat(tracker.add(new InodeId(1))).isTrue();
+    tracker.onRemoteRemoval(new InodeId(1));
+    now.addAndGet(KernelNameTracker.LIFETIME_NANOS);
+    assertThat(tracker.add(new InodeId(2))).as("when the removal returns").isFalse();
+    now.addAndGet(KernelNameTracker.LIFETIME_NANOS);
+    assertThat(tracker.add(new InodeId(2))).isTrue();
   }
 
   @Test
