@@ -94,14 +94,20 @@ final class Kernel {
     } catch (ErrorCodeException e) {
       return child; // the name was valid, even if the inode has been removed since
     }
-    // A mount pins only names in quiet directories, but consistency must not depend on that.
-    if (process.simulation().chance(0.8)
-        && namespace.pinName(entry.parent(), entry.bytes(), child, () -> {})) {
+    pinAtRandom(entry, child, 0.8);
+    return child;
+  }
+
+  /** A mount pins only in quiet or private directories, but consistency must not depend on that. */
+  private void pinAtRandom(Entry entry, InodeId child, double chance) {
+    if (process.simulation().chance(chance)
+        && (process.simulation().chance(0.5)
+            ? namespace.pinName(entry.parent(), entry.bytes(), child, () -> {})
+            : namespace.pinPrivateName(entry.parent(), entry.bytes(), child, () -> {}))) {
       long timeout = KernelNameTracker.TIMEOUT_MAX.toNanos();
       long startDelay = process.random().nextLong(timeout / 2);
       names.put(entry, new CachedName(child, process.nanoTime() + startDelay + timeout));
     }
-    return child;
   }
 
   SortedMap<String, Dentry> list(InodeId directory) throws ErrorCodeException {
@@ -112,6 +118,9 @@ final class Kernel {
       page.entries().forEach(each -> entries.put(each.getName().toStringUtf8(), each.getDentry()));
       after = page.resumeAfter();
     }
+    entries.forEach(
+        (name, dentry) ->
+            pinAtRandom(new Entry(directory, name), new InodeId(dentry.getChild()), 0.2));
     return entries;
   }
 
@@ -119,9 +128,12 @@ final class Kernel {
   InodeId create(Entry entry, FileType type) throws ErrorCodeException {
     Create.Builder create = request(entry, type);
     if (type != FileType.REGULAR) {
-      return change(List.of(entry), () -> namespace.mutator().create(create)).id();
+      InodeId made = change(List.of(entry), () -> namespace.mutator().create(create)).id();
+      pinAtRandom(entry, made, 0.2);
+      return made;
     }
     InodeId file = change(List.of(entry), () -> namespace.mutator().createOpen(create)).id();
+    pinAtRandom(entry, file, 0.2);
     namespace.close(file);
     return file;
   }

@@ -22,7 +22,7 @@ public final class EntryOperations {
   private static final int SYMLINK_MODE = 0777;
 
   private final NamespaceClient namespace;
-  private final NameResolver paths;
+  private final PrivateDirectories privateDirectories;
   private final OpenFiles files;
   private final QuotaEnforcer quotas;
   private final HiddenEntryRemover hidden;
@@ -31,14 +31,14 @@ public final class EntryOperations {
 
   EntryOperations(
       NamespaceClient namespace,
-      NameResolver paths,
+      PrivateDirectories privateDirectories,
       OpenFiles files,
       QuotaEnforcer quotas,
       ListingFilter filter,
       WritebackSelector writeback,
       VfsOptions options) {
     this.namespace = namespace;
-    this.paths = paths;
+    this.privateDirectories = privateDirectories;
     this.files = files;
     this.quotas = quotas;
     this.hidden = new HiddenEntryRemover(namespace, filter);
@@ -53,7 +53,7 @@ public final class EntryOperations {
     Attributes made =
         namespace.mutator().create(prepareCreate(caller, parent, name, type, mode).setRdev(rdev));
     if (made.isDirectory()) {
-      paths.onDirectoryCreated(made.id());
+      privateDirectories.onDirectoryCreated(parent, made.id());
     }
     return made;
   }
@@ -77,6 +77,7 @@ public final class EntryOperations {
     if (!namespace.isAlreadyApplied()) {
       quotas.chargeCreate(parent, 0, 1);
     }
+    privateDirectories.onAdding(parent);
     return Create.newBuilder()
         .setParent(parent.value())
         .setName(name)
@@ -90,11 +91,13 @@ public final class EntryOperations {
   public void unlink(InodeId parent, ByteString name) throws ErrorCodeException {
     options.requireWritable();
     namespace.mutator().unlink(parent, name);
+    privateDirectories.onRemoved();
   }
 
   public void removeDirectory(InodeId parent, ByteString name) throws ErrorCodeException {
     options.requireWritable();
     namespace.mutator().removeDirectory(parent, name);
+    privateDirectories.onRemoved();
   }
 
   /** rmdir(2), which also removes empty hidden directories; see {@link HiddenEntryRemover}. */
@@ -140,6 +143,7 @@ public final class EntryOperations {
     if (!namespace.isAlreadyApplied()) {
       files.publish(inode);
     }
+    privateDirectories.onAdding(parent);
     return namespace.mutator().link(inode, parent, name);
   }
 
@@ -149,6 +153,7 @@ public final class EntryOperations {
     if (namespace.isAlreadyApplied()) {
       return;
     }
+    privateDirectories.onRenaming(parent, newParent);
     if (files.mayHaveUncommitted()) {
       files.publish(namespace.child(parent, name));
     }

@@ -1,7 +1,5 @@
 package io.curvefs.client.vfs;
 
-import com.github.benmanes.caffeine.cache.Cache;
-import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.prefetch.DirectoryPrefetcher;
 import io.curvefs.client.meta.Attributes;
@@ -19,7 +17,6 @@ import io.curvefs.proto.Timestamp;
 import java.io.InterruptedIOException;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * Resolves names for the kernel, and decides how long it may cache them.
@@ -46,21 +43,13 @@ public final class NameResolver {
 
   /**
    * Names are pinned in a directory that has been unchanged for this long, so that changes in an
-   * active directory do not wait. Consistency depends neither on this period nor on the wall clock.
+   * active directory do not wait, or sooner in {@link PrivateDirectories}. Consistency depends
+   * neither on this period nor on the wall clock.
    */
   private static final long QUIET_SECONDS = 10;
 
   /** A subdirectory of this age is pinned in any directory, because it may lead to a dataset. */
   private static final long QUIET_SUBDIRECTORY_SECONDS = 60;
-
-  /**
-   * A directory that this mount has created is pinned after this many lookups. An installer walks
-   * through its new directories dozens of times for each file, whereas a directory that serves as a
-   * lock or holds a few files stays unpinned, and another host can rename it without waiting.
-   */
-  static final int NEW_DIRECTORY_LOOKUPS = 128;
-
-  private static final int NEW_DIRECTORIES_MAX = 4096;
 
   /** NAME_MAX of Linux. */
   private static final int NAME_BYTES_MAX = 255;
@@ -77,10 +66,7 @@ public final class NameResolver {
   private final WritebackSelector writeback;
   private final OpenRetryInodeHolds lookedUp;
   private final RetryingThreads retrying;
-
-  /** The number of lookups of each directory that this mount has created. */
-  private final Cache<InodeId, AtomicLong> newDirectories =
-      Caffeine.newBuilder().maximumSize(NEW_DIRECTORIES_MAX).executor(Runnable::run).build();
+  private final PrivateDirectories privateDirectories;
 
   private volatile long retryPeriodEnd = System.nanoTime();
 
@@ -104,7 +90,9 @@ public final class NameResolver {
       KernelNodes nodes,
       SnapshotCachePolicy snapshots,
       PendingDataLog pendingLog,
-      WritebackSelector writeback) {
+      WritebackSelector writeback,
+      PrivateDirectories privateDirectories) {
+    this.privateDirectories = privateDirectories;
     this.namespace = namespace;
     this.source = source;
     this.code = code;
@@ -135,6 +123,9 @@ public final class NameResolver {
    */
   public Attributes lookup(InodeId parent, ByteString name) throws ErrorCodeException {
     Attributes found = resolve(parent, name);
+    if (!found.isDirectory()) {
+      privateDirectories.onFileLookup(parent, found.id());
+    }
     if (found.isRegular()) {
       code.onName(parent, name, found.id());
       pendingLog.onName(parent, name, found);
@@ -246,12 +237,17 @@ public final class NameResolver {
           isQuiet
               || (child.isDirectory()
                   && (age(child, now) > QUIET_SUBDIRECTORY_SECONDS
-                      || countLookup(child.id()) > NEW_DIRECTORY_LOOKUPS));
-      return mayPin
-              && !pinned.isZero()
-              && namespace.pinName(parent, name, child.id(), () -> nodes.onPin(parentNode))
-          ? pinned
-          : Duration.ZERO;
+                      || privateDirectories.countLookup(child.id())));
+      if (pinned.isZero()
+          || !(mayPin || (leased != null && privateDirectories.shouldPin(leased, child)))) {
+        return Duration.ZERO;
+      }
+      Runnable onPin = () -> nodes.onPin(parentNode);
+      boolean isPinned =
+          mayPin
+              ? namespace.pinName(parent, name, child.id(), onPin)
+              : namespace.pinPrivateName(parent, name, child.id(), onPin);
+      return isPinned ? pinned : Duration.ZERO;
     };
   }
 
@@ -270,16 +266,6 @@ public final class NameResolver {
         throw new InterruptedIOException("interrupted while cached names were expiring");
       }
     }
-  }
-
-  void onDirectoryCreated(InodeId directory) {
-    newDirectories.put(directory, new AtomicLong());
-  }
-
-  /** Returns the lookups of a directory including this one, or 0 unless this mount created it. */
-  private long countLookup(InodeId directory) {
-    AtomicLong lookups = newDirectories.getIfPresent(directory);
-    return lookups == null ? 0 : lookups.incrementAndGet();
   }
 
   /** A change time far in the future comes from a host with a wrong clock. */

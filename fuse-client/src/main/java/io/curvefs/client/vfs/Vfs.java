@@ -65,6 +65,9 @@ public final class Vfs {
     this.nodes = new KernelNodes(state(), options.root(), KernelNodes.NODES_MAX);
     this.snapshots = new SnapshotCachePolicy(namespace, options.root());
     WritebackSelector writeback = new WritebackSelector(namespace, options.writeback());
+    PrivateDirectories privateDirectories =
+        new PrivateDirectories(namespace::lastCached, namespace::leasedAttributes);
+    namespace.addChangeListener(privateDirectories::onRecall);
     this.paths =
         new NameResolver(
             namespace,
@@ -73,10 +76,12 @@ public final class Vfs {
             nodes,
             snapshots,
             pending.log(),
-            writeback);
+            writeback,
+            privateDirectories);
     this.listingFilter = new ListingFilter(namespace, options.listsSnapshots());
     this.entries =
-        new EntryOperations(namespace, paths, files, quotas, listingFilter, writeback, options);
+        new EntryOperations(
+            namespace, privateDirectories, files, quotas, listingFilter, writeback, options);
     this.locks = new FileLocks(namespace, files, kernelCache, options.strictLocks());
     this.handles =
         new HandleOperations(

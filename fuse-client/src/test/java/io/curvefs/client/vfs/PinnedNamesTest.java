@@ -5,9 +5,11 @@ import static io.curvefs.client.vfs.OnLocalMount.name;
 import static io.curvefs.client.vfs.OnLocalMount.refusal;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.lease.KernelNameTracker;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -344,7 +346,7 @@ class PinnedNamesTest {
   void a_new_directory_is_pinned_only_by_its_creator_and_after_many_lookups() throws Exception {
     make(ROOT, "own", FileType.DIRECTORY);
     writer.vfs.entries().make(CALLER, ROOT, name("foreign"), FileType.DIRECTORY, 0755, 0);
-    for (int i = 0; i < NameResolver.NEW_DIRECTORY_LOOKUPS; i++) {
+    for (int i = 0; i < PrivateDirectories.NEW_DIRECTORY_LOOKUPS; i++) {
       assertThat(timeout(reader, "own", 0)).isZero();
       assertThat(timeout(reader, "foreign", 0)).isZero();
     }
@@ -359,6 +361,142 @@ class PinnedNamesTest {
 
     writer.vfs.entries().rename(ROOT, name("own"), ROOT, name("moved"));
     assertThat(System.nanoTime()).isGreaterThan(start.get() + SECOND.toNanos());
+  }
+
+  /** Looks a name up just after its directory has changed, and returns whether it is pinned. */
+  private boolean looksUp(InodeId directory, String entry) throws IOException {
+    return isGranted(directory, entry, reader.vfs.paths().lookup(directory, name(entry)));
+  }
+
+  private boolean isGranted(InodeId directory, String entry, Attributes child) throws IOException {
+    long changed = reader.vfs.attributes().get(directory).ctimeSeconds();
+    Timestamp now = Timestamp.newBuilder().setSeconds(changed).build();
+    NameResolver.EntryTimeouts timeouts =
+        reader.vfs.paths().entryTimeouts(directory.value(), now, false);
+    return !timeouts.grant(name(entry), child).isZero();
+  }
+
+  /** Lists a directory as the kernel does, and returns the number of pinned names. */
+  private int pinnedByListing(InodeId directory) throws IOException {
+    int pinned = 0;
+    for (NamespaceClient.EntryWithAttributes entry :
+        reader.namespace.listWithAttributes(directory, ByteString.EMPTY).entries()) {
+      Attributes child = Objects.requireNonNull(entry.attributes());
+      pinned += isGranted(directory, entry.name().toStringUtf8(), child) ? 1 : 0;
+    }
+    return pinned;
+  }
+
+  /** Creates f0, f1 and so on, and waits until the reader has them under leases. */
+  private void makeFiles(InodeId directory, int count) throws Exception {
+    List<InodeId> inodes = new ArrayList<>(List.of(directory));
+    for (int i = 0; i < count; i++) {
+      inodes.add(make(directory, "f" + i, FileType.REGULAR).id());
+    }
+    for (InodeId inode : inodes) {
+      awaitLease(inode);
+    }
+  }
+
+  private void awaitLease(InodeId inode) throws Exception {
+    WritebackFixture.awaitThat(
+        "a lease",
+        () ->
+            reader.namespace.leasedAttributes(reader.namespace.freshAttributes(inode).id())
+                != null);
+  }
+
+  /** Looks up the files of {@link #makeFiles}, and returns the number of pinned names. */
+  private int pinnedByScan(InodeId directory, int count) throws IOException {
+    int pinned = 0;
+    for (int i = 0; i < count; i++) {
+      pinned += looksUp(directory, "f" + i) ? 1 : 0;
+    }
+    return pinned;
+  }
+
+  @Test
+  void a_scan_pins_the_names_of_a_private_directory_and_delays_another_host_once()
+      throws Exception {
+    InodeId first = make(ROOT, "first", FileType.DIRECTORY).id();
+    InodeId second = make(ROOT, "second", FileType.DIRECTORY).id();
+    makeFiles(first, 6);
+    makeFiles(second, 6);
+    assertThat(pinnedByListing(first)).isZero();
+    AtomicLong start = new AtomicLong();
+    WritebackFixture.awaitThat(
+        "pinned names",
+        () -> {
+          start.set(System.nanoTime());
+          return pinnedByScan(second, 6) == 6
+              && pinnedByScan(first, 6) == 6
+              && pinnedByListing(first) == 6;
+        });
+    double before = cluster.nameWaits();
+
+    writer.vfs.entries().unlink(first, name("f5"));
+
+    assertThat(System.nanoTime()).isGreaterThan(start.get() + SECOND.toNanos());
+    assertThat(refusal(() -> looksUp(first, "f5"))).isEqualTo(ErrorCode.ENOENT);
+    for (int left = 5; left > 0; left--) {
+      pinnedByScan(second, left);
+      writer.vfs.entries().unlink(second, name("f" + (left - 1)));
+    }
+    assertThat(cluster.nameWaits() - before).isLessThanOrEqualTo(1);
+  }
+
+  @Test
+  void the_consumer_of_a_work_queue_never_waits_for_its_producer() throws Exception {
+    InodeId staging = make(ROOT, "staging", FileType.DIRECTORY).id();
+    InodeId queue = make(ROOT, "queue", FileType.DIRECTORY).id();
+    InodeId claimed = make(ROOT, "claimed", FileType.DIRECTORY).id();
+    double before = cluster.nameWaits();
+    for (int round = 0; round < 2; round++) {
+      makeFiles(staging, 6);
+      for (int i = 0; i < 6; i++) {
+        assertThat(looksUp(staging, "f" + i)).isFalse();
+        reader.vfs.entries().rename(staging, name("f" + i), queue, name("f" + i));
+      }
+      awaitLease(queue);
+      assertThat(pinnedByListing(queue) + pinnedByScan(queue, 6)).isZero();
+      for (int i = 0; i < 6; i++) {
+        writer.vfs.entries().rename(queue, name("f" + i), claimed, name("f" + i));
+        writer.vfs.entries().unlink(claimed, name("f" + i));
+      }
+    }
+    InodeId direct = make(ROOT, "direct", FileType.DIRECTORY).id();
+    for (int round = 0; round < 3; round++) {
+      makeFiles(direct, 6);
+      assertThat(pinnedByListing(direct)).isZero();
+      if (round > 0) {
+        assertThat(pinnedByScan(direct, 6)).as("after the consumer has shown itself").isZero();
+      }
+      for (int i = 0; i < 6; i++) {
+        writer.vfs.entries().unlink(direct, name("f" + i));
+      }
+    }
+    assertThat(cluster.nameWaits()).isEqualTo(before);
+  }
+
+  @Test
+  void a_checkpoint_that_several_hosts_write_is_renamed_and_removed_without_waiting()
+      throws Exception {
+    InodeId run = make(ROOT, "run", FileType.DIRECTORY).id();
+    InodeId step = make(run, "step.tmp", FileType.DIRECTORY).id();
+    makeFiles(step, 6);
+    writer.vfs.entries().make(CALLER, step, name("f6"), FileType.REGULAR, 0644, 0);
+    awaitLease(step);
+    double before = cluster.nameWaits();
+
+    assertThat(looksUp(run, "step.tmp")).isFalse();
+    assertThat(pinnedByScan(step, 7)).isZero();
+    writer.vfs.entries().rename(run, name("step.tmp"), run, name("step"));
+    for (int i = 0; i < 7; i++) {
+      writer.vfs.entries().unlink(step, name("f" + i));
+    }
+    writer.vfs.entries().removeDirectory(run, name("step"));
+
+    assertThat(cluster.nameWaits()).isEqualTo(before);
   }
 
   @Test

@@ -34,6 +34,9 @@ public final class KernelNameTracker {
   /** The length of a pause that begins within this time after the previous one began. */
   private static final long PAUSE_NANOS = 10 * LIFETIME_NANOS;
 
+  /** See {@link #addPrivate}. */
+  private static final long PRIVATE_PAUSE_NANOS = TimeUnit.MINUTES.toNanos(10);
+
   private static final int CANDIDATES = 1 << 15;
 
   private final LongSupplier nanoTime;
@@ -50,6 +53,7 @@ public final class KernelNameTracker {
 
   private volatile Generation generation;
   private volatile long pausedUntil;
+  private volatile long privatePausedUntil;
 
   @GuardedBy("this")
   private long pausedAt;
@@ -70,6 +74,7 @@ public final class KernelNameTracker {
     long now = nanoTime.getAsLong();
     this.nanoTime = nanoTime;
     this.pausedUntil = now;
+    this.privatePausedUntil = now;
     this.pausedAt = now - PAUSE_NANOS;
     this.generationSizeMax = sizeMax / 2;
     this.inherited = hasPredecessor ? now + LIFETIME_NANOS : now;
@@ -85,7 +90,21 @@ public final class KernelNameTracker {
     if (!isCandidate(inode)) {
       candidates.set(slotOf(inode), inode.value());
     }
+    return addDeadline(inode, nanoTime.getAsLong());
+  }
+
+  /**
+   * Like {@link #add}, for a name in an active directory that no other host seems to use. Once this
+   * mount has delayed another host's removal, it pins no such names for a long time, because each
+   * job of a work queue may be a new directory. After the pin has expired, the removal of the name,
+   * as of the previous checkpoint, pauses nothing.
+   */
+  public boolean addPrivate(InodeId inode) {
     long now = nanoTime.getAsLong();
+    return privatePausedUntil - now <= 0 && addDeadline(inode, now);
+  }
+
+  private boolean addDeadline(InodeId inode, long now) {
     Generation latest = now - generation.start < LIFETIME_NANOS ? generation : rotate(now);
     if (pausedUntil - now > 0 || latest.current.size() >= generationSizeMax) {
       return false;
@@ -100,7 +119,11 @@ public final class KernelNameTracker {
    * delay that one, and each further removal extends the pause.
    */
   public void onRemoteRemoval(InodeId inode) {
-    if (isCandidate(inode) || millisLeft(inode) > 0) {
+    boolean isDelayed = millisLeft(inode) > 0;
+    if (isDelayed) {
+      privatePausedUntil = nanoTime.getAsLong() + PRIVATE_PAUSE_NANOS;
+    }
+    if (isDelayed || isCandidate(inode)) {
       pause();
     }
   }

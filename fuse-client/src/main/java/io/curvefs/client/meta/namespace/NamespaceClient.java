@@ -207,9 +207,20 @@ public final class NamespaceClient implements FileAttributeCache {
    */
   public boolean pinName(InodeId parent, ByteString name, InodeId child, Runnable beforeCheck) {
     KernelNameTracker tracker = meta.kernelNames();
-    if (tracker == null || !tracker.add(child)) {
-      return false;
-    }
+    return tracker != null && tracker.add(child) && staysLeased(parent, name, child, beforeCheck);
+  }
+
+  /** Like {@link #pinName}; see {@link KernelNameTracker#addPrivate}. */
+  public boolean pinPrivateName(
+      InodeId parent, ByteString name, InodeId child, Runnable beforeCheck) {
+    KernelNameTracker tracker = meta.kernelNames();
+    return tracker != null
+        && tracker.addPrivate(child)
+        && staysLeased(parent, name, child, beforeCheck);
+  }
+
+  private boolean staysLeased(
+      InodeId parent, ByteString name, InodeId child, Runnable beforeCheck) {
     beforeCheck.run();
     return cache.staysLeased(parent, name, child, KernelNameTracker.LIFETIME_NANOS);
   }

@@ -3,6 +3,7 @@ package io.curvefs.client.meta.lease;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
+import java.time.Duration;
 import java.util.Random;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
@@ -54,6 +55,23 @@ class KernelNameTrackerTest {
     assertThat(tracker.add(new InodeId(2))).as("when the removal returns").isFalse();
     now.addAndGet(KernelNameTracker.LIFETIME_NANOS);
     assertThat(tracker.add(new InodeId(2))).isTrue();
+  }
+
+  @Test
+  void the_removal_of_a_private_name_pauses_pinning_only_if_it_has_to_wait() {
+    KernelNameTracker tracker = new KernelNameTracker(now::get, 10, false);
+    assertThat(tracker.addPrivate(new InodeId(1))).isTrue();
+    assertThat(tracker.millisLeft(new InodeId(1))).isPositive();
+    now.addAndGet(KernelNameTracker.LIFETIME_NANOS);
+    tracker.onRemoteRemoval(new InodeId(1));
+    assertThat(tracker.addPrivate(new InodeId(2))).isTrue();
+
+    tracker.onRemoteRemoval(new InodeId(2));
+    now.addAndGet(Duration.ofMinutes(9).toNanos());
+    assertThat(tracker.add(new InodeId(3))).isTrue();
+    assertThat(tracker.addPrivate(new InodeId(4))).isFalse();
+    now.addAndGet(Duration.ofMinutes(1).toNanos());
+    assertThat(tracker.addPrivate(new InodeId(4))).isTrue();
   }
 
   @Test
