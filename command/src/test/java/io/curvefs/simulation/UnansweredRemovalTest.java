@@ -52,7 +52,7 @@ class UnansweredRemovalTest {
           test.create(ROOT, "recent", FileType.REGULAR); // so that the directory is not leased
           test.await(test.start(host, () -> remover.child(ROOT, NAME)));
           test.await(test.start(host, () -> remover.child(ROOT, name("kept"))));
-          assertThat(remover.pinName(ROOT, NAME, old, () -> {})).isTrue();
+          assertThat(remover.isLeased(ROOT, NAME)).isTrue(); // a pin would delay the reuse
 
           test.cluster
               .servers()

@@ -15,6 +15,7 @@ import io.curvefs.proto.Dentry;
 import io.curvefs.proto.FileType;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.simulation.SimulatedMount;
+import java.time.Duration;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
@@ -29,6 +30,8 @@ import org.jspecify.annotations.Nullable;
  * and serializes the changes to each directory.
  */
 final class Kernel {
+  private static final Duration WAKE_UP_DELAY_MAX = Duration.ofMillis(300);
+
   private final SimulatedProcess process;
   private final NamespaceClient namespace;
   private final Map<Entry, CachedName> names = new HashMap<>();
@@ -203,7 +206,11 @@ final class Kernel {
             .toList();
     locks.forEach(Semaphore::acquireUninterruptibly);
     try {
-      return change.run();
+      T result = change.run();
+      if (process.simulation().chance(0.3)) { // the cached names stay until the caller runs again
+        process.pause(process.simulation().between(Duration.ofMillis(1), WAKE_UP_DELAY_MAX));
+      }
+      return result;
     } finally {
       entries.forEach(names::remove);
       locks.forEach(Semaphore::release);

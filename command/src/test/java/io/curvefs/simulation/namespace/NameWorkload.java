@@ -50,6 +50,10 @@ public final class NameWorkload extends NamespaceWorkload {
       read(kernel);
       return;
     }
+    if (simulation.chance(0.25)) {
+      removeWhileReused(kernel);
+      return;
+    }
     Name name = pick(names);
     if (simulation.chance(0.7)) { // so that the name is cached and pinned when it changes
       lookUpEverywhere(name);
@@ -62,6 +66,34 @@ public final class NameWorkload extends NamespaceWorkload {
       default -> publish(kernel, name);
     }
     lookUpEverywhere(name); // at once, because a stale cache shows only briefly
+  }
+
+  /**
+   * Removes a name that only this host has pinned, so that the removal waits for nobody. Another
+   * host reuses the name, perhaps before the removal has returned.
+   */
+  private void removeWhileReused(Kernel kernel) {
+    Entry entry = newEntry(pick(directories));
+    Name name = new Name(entry, pick(names).type, new Register("name " + entry));
+    create(kernel, name);
+    lookup(kernel, name);
+    Kernel other = pick(kernels());
+    start(other, () -> reuse(other, name));
+    if (simulation.chance(0.5)) {
+      remove(kernel, name);
+    } else {
+      publish(kernel, name);
+    }
+  }
+
+  private void reuse(Kernel kernel, Name name) {
+    kernel.process().pause(simulation.between(Duration.ofMillis(1), Duration.ofMillis(50)));
+    if (simulation.chance(0.5)) {
+      create(kernel, name);
+    } else {
+      publish(kernel, name);
+    }
+    lookUpEverywhere(name);
   }
 
   private void lookUpEverywhere(Name name) {

@@ -9,6 +9,7 @@ import io.curvefs.metaserver.session.KernelNameDeadlines;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.session.RecallCounters;
 import io.curvefs.metaserver.session.RecentRefusals;
+import io.curvefs.metaserver.session.RemovedNameDeadlines;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.state.ChangedInodes;
@@ -61,6 +62,7 @@ public final class LeaderState {
   private final UploadWaiters uploadWaiters = new UploadWaiters();
   private final InodeVersionReader versions;
   private final KernelNameDeadlines kernelNames;
+  private final RemovedNameDeadlines removedNames;
 
   /** Inode changes of prepared transactions. */
   private final Map<TransactionId, List<InodeChange>> prepared = new ConcurrentHashMap<>();
@@ -105,6 +107,7 @@ public final class LeaderState {
     this.term = term;
     this.clock = scheduler;
     this.kernelNames = new KernelNameDeadlines(scheduler::nanoTime);
+    this.removedNames = new RemovedNameDeadlines(scheduler::nanoTime);
     this.discards = new BlockDiscardDispatcher(scheduler::nanoTime);
     this.inodes = new InodeAllocator(rows, hasEarlierHistory, scheduler);
     this.locks =
@@ -208,6 +211,10 @@ public final class LeaderState {
 
   public KernelNameDeadlines kernelNames() {
     return kernelNames;
+  }
+
+  public RemovedNameDeadlines removedNames() {
+    return removedNames;
   }
 
   /** Removes the leases and open files of an ended session. */

@@ -346,11 +346,18 @@ public final class MetadataRaftGroup {
       long lease,
       Supplier<CompletableFuture<Outcome>> propose) {
     return endAfter(
-        nameDelay(leader, change, mutation)
-            .thenCompose(this::elapse)
-            .thenCompose(free -> propose.get()),
-        change,
-        lease);
+        awaitNames(leader, change, mutation).thenCompose(free -> propose.get()), change, lease);
+  }
+
+  /** Checks again after a wait, during which another session may have removed the same name. */
+  private CompletableFuture<Long> awaitNames(
+      LeaderState leader, InodeChange change, MutationOrBuilder mutation) {
+    return nameDelay(leader, change, mutation)
+        .thenCompose(
+            nanos ->
+                nanos == 0
+                    ? CompletableFuture.completedFuture(nanos)
+                    : elapse(nanos).thenCompose(passed -> awaitNames(leader, change, mutation)));
   }
 
   private static CompletableFuture<ChangeResult> endAfter(
@@ -380,7 +387,7 @@ public final class MetadataRaftGroup {
 
   /**
    * Completes when the leases on a change's inodes are recalled, with the nanoseconds for which a
-   * kernel other than the changer's may still cache a name that the change removes.
+   * kernel other than the changer's may still cache a name that the change removes or reuses.
    */
   private CompletableFuture<Long> nameDelay(
       LeaderState leader,
@@ -397,6 +404,8 @@ public final class MetadataRaftGroup {
                   losingName.isEmpty()
                       ? 0
                       : leader.kernelNames().nanosLeft(fileSystem, losingName, changer);
+              nanos =
+                  Math.max(nanos, leader.removedNames().nanosLeft(fileSystem, effects, changer));
               if (nanos > 0) {
                 kernelNameWaits.increment();
               }
@@ -405,9 +414,7 @@ public final class MetadataRaftGroup {
   }
 
   private CompletableFuture<Long> elapse(long nanos) {
-    return nanos == 0
-        ? CompletableFuture.completedFuture(nanos)
-        : scheduler.completeOnTimeout(new CompletableFuture<>(), nanos, Duration.ofNanos(nanos));
+    return scheduler.completeOnTimeout(new CompletableFuture<>(), nanos, Duration.ofNanos(nanos));
   }
 
   private InodeChange beginTransactionPart(

@@ -186,6 +186,9 @@ record MutationService(
       } catch (CannotPlanYetException e) {
         return retryLater();
       }
+      leadership
+          .removedNames()
+          .add(session, fileSystem, effects(plan), request.getRemovedNamesMillis());
       SessionOpenInodeTracker.FileKey created = openBeforeOthersSeeIt(leadership, plan);
       return group
           .propose(

@@ -70,6 +70,9 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
 
   private static void recordKernelNames(
       LeaderState leadership, SessionId session, KeepOpenRequest request) {
+    if (request.getWhole() && !leadership.leases().isSettled()) {
+      leadership.removedNames().addForAllNames(session, request.getRemovedNamesMillis());
+    }
     int millis = request.getKernelNamesMillis();
     if (millis == 0) {
       return;

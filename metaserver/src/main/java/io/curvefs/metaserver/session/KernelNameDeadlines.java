@@ -41,7 +41,7 @@ public final class KernelNameDeadlines {
   private final Map<FileKey, Integer> losingName = new ConcurrentHashMap<>();
 
   /** The latest deadline, and the latest one of all sessions but the one that reported it. */
-  private static final class Deadlines {
+  static final class Deadlines {
     long latest;
     int latestSession;
     long ofOthers;
@@ -114,7 +114,7 @@ public final class KernelNameDeadlines {
     anyInode.add(session.value(), nanoTime.getAsLong() + nanos(millis));
   }
 
-  private static long nanos(int millis) {
+  static long nanos(int millis) {
     return TimeUnit.MILLISECONDS.toNanos(Math.min(millis, MILLIS_MAX));
   }
 

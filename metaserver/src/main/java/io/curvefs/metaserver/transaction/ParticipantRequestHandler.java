@@ -25,6 +25,7 @@ import io.curvefs.proto.Mutation;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
@@ -51,13 +52,20 @@ public final class ParticipantRequestHandler {
     }
     LogEntry.Builder entry = LogEntry.newBuilder().setTime(request.getTime());
     return switch (request.getKindCase()) {
-      case PREPARE ->
-          toReply(
-              group.propose(
-                  leadership,
-                  request.getTime(),
-                  request.getPrepare().toBuilder(),
-                  request.getSession() == 0 ? null : new SessionId(request.getSession())));
+      case PREPARE -> {
+        PrepareTransaction prepare = request.getPrepare();
+        SessionId changer = request.getSession() == 0 ? null : new SessionId(request.getSession());
+        if (changer != null) {
+          leadership
+              .removedNames()
+              .add(
+                  changer,
+                  prepare.getFileSystem(),
+                  prepare.getEffectsList(),
+                  request.getRemovedNamesMillis());
+        }
+        yield toReply(group.propose(leadership, request.getTime(), prepare.toBuilder(), changer));
+      }
       case FINISH -> propose(group, leadership, entry.setFinish(request.getFinish()));
       case CREATE_PARTITION ->
           propose(group, leadership, entry.setCreatePartition(request.getCreatePartition()));

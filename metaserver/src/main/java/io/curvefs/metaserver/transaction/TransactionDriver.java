@@ -250,6 +250,7 @@ public record TransactionDriver(
           ParticipateRequest.newBuilder()
               .setTime(request.getTime())
               .setSession(requestId.getSession())
+              .setRemovedNamesMillis(request.getRemovedNamesMillis())
               .setPrepare(prepare)
               .build();
       return GroupResponseWaiter.awaitRemote(
@@ -274,7 +275,9 @@ public record TransactionDriver(
         prepared.forEach(group -> decision.addParticipants(group.value()));
         mutation.setDecision(decision);
       }
-      SessionId sender = updatesOwnCache(ours) ? new SessionId(requestId.getSession()) : null;
+      SessionId session = new SessionId(requestId.getSession());
+      leadership.removedNames().add(session, fileSystem, ours, request.getRemovedNamesMillis());
+      SessionId sender = updatesOwnCache(ours) ? session : null;
       return home.decide(
           leadership, request.getTime(), mutation, sender, request.getLease(), deadline);
     }

@@ -132,7 +132,7 @@ final class MetricHelpTexts {
       curvefs.group.inodes Inodes in the group; 0 unless this server leads it.
       curvefs.group.bytes Bytes of the files in the group; 0 unless this server leads it.
       curvefs.group.open.files Files that some mount holds open; 0 unless this server leads.
-      curvefs.group.name.waits Attempts to rename or remove a name that another kernel cached.
+      curvefs.group.name.waits Attempts to rename, remove or reuse a name that another kernel cached.
       curvefs.group.recalls Recalls of metadata leases, counted once for each holder.
       curvefs.group.recall.waits Changes that waited for a lease recall.
       curvefs.group.recall.wait.seconds Total time that changes waited for lease recalls.

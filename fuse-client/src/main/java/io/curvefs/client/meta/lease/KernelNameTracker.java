@@ -4,8 +4,10 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.InodeId;
 import java.time.Duration;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicLongArray;
 import java.util.function.LongSupplier;
 
@@ -15,7 +17,8 @@ import java.util.function.LongSupplier;
  *
  * <p>Invariant: a name is {@linkplain #add added} before its lease is checked, and a recall ends
  * the lease before it reads the deadline. The leader therefore learns of every name that the kernel
- * gets. Thread-safe.
+ * gets. Likewise, this mount's own removal stops a name from being pinned before it {@linkplain
+ * #beginRemoval reads the deadline} for its request. Thread-safe.
  *
  * <p>A pause in pinning covers the whole mount, because the first removal does not show how large a
  * tree is being removed. The pause is therefore short unless more removals follow. A rename that
@@ -51,6 +54,9 @@ public final class KernelNameTracker {
    */
   private final AtomicLongArray candidates = new AtomicLongArray(CANDIDATES);
 
+  /** The latest deadline of the names that this mount has begun to remove. */
+  private final AtomicLong removedUntil;
+
   private volatile Generation generation;
   private volatile long pausedUntil;
   private volatile long privatePausedUntil;
@@ -60,9 +66,14 @@ public final class KernelNameTracker {
 
   /**
    * The deadlines that were added within one lifetime after {@code start}, and those of the
-   * generation before. Older ones have passed.
+   * generation before. Older ones have passed. The names are keyed by {@link #hashOf}.
    */
-  private record Generation(long start, Map<InodeId, Long> current, Map<InodeId, Long> previous) {}
+  private record Generation(
+      long start,
+      Map<InodeId, Long> current,
+      Map<InodeId, Long> previous,
+      Map<Long, Long> currentNames,
+      Map<Long, Long> previousNames) {}
 
   /**
    * Creates an empty tracker.
@@ -78,7 +89,9 @@ public final class KernelNameTracker {
     this.pausedAt = now - PAUSE_NANOS;
     this.generationSizeMax = sizeMax / 2;
     this.inherited = hasPredecessor ? now + LIFETIME_NANOS : now;
-    this.generation = new Generation(now - 2 * LIFETIME_NANOS, Map.of(), Map.of());
+    this.removedUntil = new AtomicLong(inherited);
+    this.generation =
+        new Generation(now - 2 * LIFETIME_NANOS, Map.of(), Map.of(), Map.of(), Map.of());
   }
 
   /**
@@ -105,12 +118,64 @@ public final class KernelNameTracker {
   }
 
   private boolean addDeadline(InodeId inode, long now) {
-    Generation latest = now - generation.start < LIFETIME_NANOS ? generation : rotate(now);
+    Generation latest = generationAt(now);
     if (pausedUntil - now > 0 || latest.current.size() >= generationSizeMax) {
       return false;
     }
     latest.current.merge(inode, now + LIFETIME_NANOS, Math::max);
     return true;
+  }
+
+  /**
+   * Records the name of an added inode, in case this mount goes on to remove it.
+   *
+   * @return false if the tracker is full
+   */
+  public boolean addName(EntryName name) {
+    long now = nanoTime.getAsLong();
+    Map<Long, Long> names = generationAt(now).currentNames;
+    if (names.size() >= generationSizeMax) {
+      return false;
+    }
+    names.merge(hashOf(name), now + LIFETIME_NANOS, Math::max);
+    return true;
+  }
+
+  /**
+   * Returns for how many milliseconds the kernel may still resolve the names that one mutation of
+   * this mount removes or replaces. Each of them gets that deadline, because a rename moves a
+   * timeout to another name.
+   */
+  public int beginRemoval(Set<EntryName> names) {
+    Generation latest = generationAt(nanoTime.getAsLong());
+    long deadline = inherited;
+    for (EntryName name : names) {
+      Long hash = hashOf(name);
+      deadline = Math.max(deadline, latest.currentNames.getOrDefault(hash, inherited));
+      deadline = Math.max(deadline, latest.previousNames.getOrDefault(hash, inherited));
+    }
+    int millis = millisUntil(deadline);
+    if (millis > 0) {
+      removedUntil.accumulateAndGet(deadline, Math::max);
+      for (EntryName name : names) {
+        latest.currentNames.merge(hashOf(name), deadline, Math::max);
+      }
+    }
+    return millis;
+  }
+
+  /** Returns how long the kernel may still resolve any name passed to {@link #beginRemoval}. */
+  public int millisLeftOfRemoved() {
+    return millisUntil(removedUntil.get());
+  }
+
+  /** A collision at worst makes another host wait needlessly. */
+  private static long hashOf(EntryName name) {
+    return name.parent().value() * 0x9E37_79B9_7F4A_7C15L + name.name().hashCode();
+  }
+
+  private Generation generationAt(long now) {
+    return now - generation.start < LIFETIME_NANOS ? generation : rotate(now);
   }
 
   /**
@@ -145,7 +210,13 @@ public final class KernelNameTracker {
 
   private synchronized Generation rotate(long now) {
     if (now - generation.start >= LIFETIME_NANOS) {
-      generation = new Generation(now, new ConcurrentHashMap<>(), generation.current);
+      generation =
+          new Generation(
+              now,
+              new ConcurrentHashMap<>(),
+              generation.current,
+              new ConcurrentHashMap<>(),
+              generation.currentNames);
     }
     return generation;
   }

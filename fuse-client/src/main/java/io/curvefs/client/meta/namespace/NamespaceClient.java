@@ -14,6 +14,7 @@ import io.curvefs.client.meta.cache.DirectoryListingCache;
 import io.curvefs.client.meta.cache.InodeCache;
 import io.curvefs.client.meta.cache.ListingState;
 import io.curvefs.client.meta.cache.MetadataCache;
+import io.curvefs.client.meta.lease.EntryName;
 import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.locks.FileAttributeCache;
 import io.curvefs.client.meta.locks.LockClient;
@@ -207,7 +208,9 @@ public final class NamespaceClient implements FileAttributeCache {
    */
   public boolean pinName(InodeId parent, ByteString name, InodeId child, Runnable beforeCheck) {
     KernelNameTracker tracker = meta.kernelNames();
-    return tracker != null && tracker.add(child) && staysLeased(parent, name, child, beforeCheck);
+    return tracker != null
+        && tracker.add(child)
+        && staysLeased(tracker, parent, name, child, beforeCheck);
   }
 
   /** Like {@link #pinName}; see {@link KernelNameTracker#addPrivate}. */
@@ -216,11 +219,18 @@ public final class NamespaceClient implements FileAttributeCache {
     KernelNameTracker tracker = meta.kernelNames();
     return tracker != null
         && tracker.addPrivate(child)
-        && staysLeased(parent, name, child, beforeCheck);
+        && staysLeased(tracker, parent, name, child, beforeCheck);
   }
 
   private boolean staysLeased(
-      InodeId parent, ByteString name, InodeId child, Runnable beforeCheck) {
+      KernelNameTracker tracker,
+      InodeId parent,
+      ByteString name,
+      InodeId child,
+      Runnable beforeCheck) {
+    if (!tracker.addName(new EntryName(parent, name))) {
+      return false;
+    }
     beforeCheck.run();
     return cache.staysLeased(parent, name, child, KernelNameTracker.LIFETIME_NANOS);
   }

@@ -146,6 +146,7 @@ public final class MetaClient implements AutoCloseable {
             requests,
             sessions,
             leases,
+            kernelNames,
             this::use,
             operationTimeout,
             state,

@@ -1,6 +1,8 @@
 package io.curvefs.client.meta.session;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.meta.lease.EntryName;
+import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.StateRecord;
@@ -48,6 +50,7 @@ public final class MutationSender {
   private final MetaRequestMetrics requests;
   private final SessionKeeper sessions;
   private final MetadataReadLeaseTracker leases;
+  private final KernelNameTracker kernelNames;
   private final Consumer<RaftGroupId> admission;
   private final Scheduler scheduler;
   private final Duration operationTimeout;
@@ -69,6 +72,7 @@ public final class MutationSender {
       MetaRequestMetrics requests,
       SessionKeeper sessions,
       MetadataReadLeaseTracker leases,
+      KernelNameTracker kernelNames,
       Consumer<RaftGroupId> admission,
       Duration operationTimeout,
       MountState state,
@@ -82,6 +86,7 @@ public final class MutationSender {
     this.requests = requests;
     this.sessions = sessions;
     this.leases = leases;
+    this.kernelNames = kernelNames;
     this.admission = admission;
     this.scheduler = leaders.scheduler();
     this.operationTimeout = operationTimeout;
@@ -476,9 +481,12 @@ public final class MutationSender {
     if (supportsScopes()) {
       MutationScopes.declareIfEmpty(request);
     }
+    Set<EntryName> removed = MutationScopes.removedNames(request);
     MetadataReadLeaseTracker.PendingMutation change =
-        leases.beginMutation(
-            group, MutationScopes.of(request), MutationScopes.removedNames(request));
+        leases.beginMutation(group, MutationScopes.of(request), removed);
+    if (!removed.isEmpty()) { // only now that these names cannot be pinned again
+      request.setRemovedNamesMillis(kernelNames.beginRemoval(removed));
+    }
     request.setLease(change.lease());
     BlockReservationRetryQueue.SlottedRequest slotted =
         new BlockReservationRetryQueue.SlottedRequest(group, session, slot, request.build());

@@ -180,7 +180,8 @@ final class OpenFileReporter {
             group,
             fullReport(session, group)
                 .setLeaseTermMin(term)
-                .setKernelNamesMillis(kernelNames.millisLeft()),
+                .setKernelNamesMillis(kernelNames.millisLeft())
+                .setRemovedNamesMillis(kernelNames.millisLeftOfRemoved()),
             deadline)
         .whenComplete(
             (reply, failure) -> {

@@ -2,9 +2,11 @@ package io.curvefs.client.meta.lease;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 import java.time.Duration;
 import java.util.Random;
+import java.util.Set;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 
@@ -72,6 +74,32 @@ class KernelNameTrackerTest {
     assertThat(tracker.addPrivate(new InodeId(4))).isFalse();
     now.addAndGet(Duration.ofMinutes(1).toNanos());
     assertThat(tracker.addPrivate(new InodeId(4))).isTrue();
+  }
+
+  @Test
+  void a_removal_reports_the_deadline_of_its_own_names() {
+    KernelNameTracker tracker = new KernelNameTracker(now::get, 10, false);
+    assertThat(tracker.addName(entry("pinned"))).isTrue();
+    assertThat(tracker.beginRemoval(Set.of(entry("other")))).isZero();
+    assertThat(tracker.millisLeftOfRemoved()).isZero();
+    now.addAndGet(500_000_000);
+    assertThat(tracker.beginRemoval(Set.of(entry("pinned"), entry("moved")))).isEqualTo(1500);
+    now.addAndGet(500_000_000);
+    assertThat(tracker.beginRemoval(Set.of(entry("moved")))).isEqualTo(1000);
+    assertThat(tracker.millisLeftOfRemoved()).isEqualTo(1000);
+    now.addAndGet(1_000_000_000);
+    assertThat(tracker.beginRemoval(Set.of(entry("moved")))).isZero();
+  }
+
+  @Test
+  void a_new_worker_assumes_that_every_name_is_pinned_and_being_removed() {
+    KernelNameTracker tracker = new KernelNameTracker(now::get, 10, true);
+    assertThat(tracker.millisLeftOfRemoved()).isEqualTo(2000);
+    assertThat(tracker.beginRemoval(Set.of(entry("any")))).isEqualTo(2000);
+  }
+
+  private static EntryName entry(String name) {
+    return new EntryName(InodeId.ROOT, ByteString.copyFromUtf8(name));
   }
 
   @Test
