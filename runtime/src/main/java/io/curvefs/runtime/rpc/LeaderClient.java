@@ -161,15 +161,15 @@ public final class LeaderClient {
       if (result.isDone()) {
         return;
       }
-      List<HostPort> known = members.apply(group);
       HostPort leader = leaders.get(group);
-      if (leader == null && known.isEmpty()) {
+      List<HostPort> known = leader == null ? members.apply(group) : List.of(leader);
+      if (known.isEmpty()) {
         retryAfterBackoff(
             new ErrorCodeException(
                 ErrorCode.UNREACHABLE, "no server of group " + group + " is known"));
         return;
       }
-      HostPort target = leader != null ? leader : nextMember(known);
+      HostPort target = nextMember(known);
       send(target)
           .whenComplete(
               (reply, failure) -> {

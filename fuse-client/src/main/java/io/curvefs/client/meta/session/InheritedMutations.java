@@ -164,8 +164,9 @@ final class InheritedMutations {
 
   /** Whether an earlier worker has applied a mutation for the current FUSE request. */
   boolean isApplied() {
-    return state.currentRequest().inherited(RecordKind.MUTATION).stream()
-        .anyMatch(replies::containsKey);
+    return !replies.isEmpty()
+        && state.currentRequest().inherited(RecordKind.MUTATION).stream()
+            .anyMatch(replies::containsKey);
   }
 
   /**

@@ -9,10 +9,10 @@ import io.curvefs.proto.MutateRequestOrBuilder;
 import io.curvefs.proto.MutationScope;
 import io.curvefs.proto.Rename;
 import java.util.EnumSet;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -94,13 +94,12 @@ public final class MutationScopes {
   }
 
   private static Set<EntryName> bothNames(List<Rename> renames) {
-    return renames.stream()
-        .flatMap(
-            each ->
-                Stream.of(
-                    entry(each.getParent(), each.getName()),
-                    entry(each.getNewParent(), each.getNewName())))
-        .collect(Collectors.toSet());
+    Set<EntryName> names = new HashSet<>();
+    for (Rename each : renames) {
+      names.add(entry(each.getParent(), each.getName()));
+      names.add(entry(each.getNewParent(), each.getNewName()));
+    }
+    return names;
   }
 
   private static EntryName entry(long parent, ByteString name) {
