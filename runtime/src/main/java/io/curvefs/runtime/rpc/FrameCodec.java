@@ -36,6 +36,7 @@ final class FrameCodec extends ChannelDuplexHandler {
   }
 
   static void installOnServer(Channel channel, MethodAuthorizer authorizer) {
+    channel.pipeline().addLast(new FlushConsolidationHandler(FLUSHES_CONSOLIDATED, true));
     install(channel, new FrameCodec(authorizer, id -> true));
   }
 
@@ -43,7 +44,6 @@ final class FrameCodec extends ChannelDuplexHandler {
     channel.config().setOption(ChannelOption.TCP_NODELAY, true);
     channel
         .pipeline()
-        .addLast(new FlushConsolidationHandler(FLUSHES_CONSOLIDATED, true))
         .addLast(new LengthFieldBasedFrameDecoder(RpcFrame.BYTES_MAX, 0, 4, 0, 4))
         .addLast(codec);
   }
@@ -62,6 +62,9 @@ final class FrameCodec extends ChannelDuplexHandler {
 
   @Override
   public void write(ChannelHandlerContext context, Object message, ChannelPromise promise) {
-    context.write(((RpcFrame) message).encode(context.alloc()), promise);
+    // a ClientChannel writes frames that it has already encoded
+    context.write(
+        message instanceof RpcFrame frame ? frame.encode(context.alloc()::ioBuffer) : message,
+        promise);
   }
 }

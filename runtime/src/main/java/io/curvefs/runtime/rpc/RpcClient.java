@@ -3,9 +3,9 @@ package io.curvefs.runtime.rpc;
 import com.google.protobuf.MessageLite;
 import io.curvefs.runtime.time.Scheduler;
 import io.netty.bootstrap.Bootstrap;
+import io.netty.channel.ChannelFactory;
 import io.netty.channel.ChannelOption;
 import io.netty.channel.nio.NioEventLoopGroup;
-import io.netty.channel.socket.nio.NioSocketChannel;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
@@ -49,7 +49,7 @@ public final class RpcClient implements RpcTransport {
     bootstrap =
         new Bootstrap()
             .group(threads)
-            .channel(NioSocketChannel.class)
+            .channelFactory((ChannelFactory<ClientChannel>) ClientChannel::new)
             .option(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_MILLIS_MAX);
   }
 

@@ -15,7 +15,6 @@ import io.netty.channel.ChannelFuture;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInitializer;
 import io.netty.channel.SimpleChannelInboundHandler;
-import io.netty.handler.ssl.SslHandler;
 import io.netty.util.concurrent.Future;
 import java.io.IOException;
 import java.net.InetSocketAddress;
@@ -56,7 +55,7 @@ final class RpcConnection {
 
   /** The pending or established connection. If null or failed, the next call reconnects. */
   @GuardedBy("this")
-  private @Nullable CompletableFuture<Channel> connecting;
+  private @Nullable CompletableFuture<ClientChannel> connecting;
 
   /** The server's last working address. The name is resolved again when connecting to it fails. */
   private volatile @Nullable InetSocketAddress lastAddress;
@@ -97,7 +96,7 @@ final class RpcConnection {
             method,
             (int) Math.min(millis, Integer.MAX_VALUE),
             request);
-    CompletableFuture<Channel> connected = channel();
+    CompletableFuture<ClientChannel> connected = channel();
     // ensures that a request reported as not sent is never sent
     AtomicBoolean decided = new AtomicBoolean();
     if (!connected.isDone()) {
@@ -130,7 +129,7 @@ final class RpcConnection {
     bootstrap.config().group().schedule(task, millis, TimeUnit.MILLISECONDS);
   }
 
-  private synchronized CompletableFuture<Channel> channel() {
+  private synchronized CompletableFuture<ClientChannel> channel() {
     if (closed) {
       throw new IllegalStateException("closed");
     }
@@ -145,20 +144,20 @@ final class RpcConnection {
   /**
    * Whether the channel can carry new requests. TLS or a different token may have become necessary.
    */
-  private boolean isUsable(Channel channel) {
+  private boolean isUsable(ClientChannel channel) {
     ReplyHandler replies = channel.pipeline().get(ReplyHandler.class);
     return channel.isActive()
         && replies != null
         && !replies.isAuthRejected
         && !replies.hasReplacedKey()
-        && (!credentials.isBoundToCluster() || channel.pipeline().get(SslHandler.class) != null);
+        && (!credentials.isBoundToCluster() || channel.isEncrypted());
   }
 
   /**
    * Resolves names and loads tokens on a separate thread. Both can be slow, and callers must keep
    * processing responses from other servers.
    */
-  private CompletableFuture<Channel> connect() {
+  private CompletableFuture<ClientChannel> connect() {
     InetSocketAddress before = lastAddress;
     if (before != null && credentials.isLoaded()) {
       return connect(before);
@@ -180,7 +179,7 @@ final class RpcConnection {
             });
   }
 
-  private CompletableFuture<Channel> connect(InetSocketAddress target) {
+  private CompletableFuture<ClientChannel> connect(InetSocketAddress target) {
     if (target.isUnresolved()) {
       return CompletableFuture.failedFuture(new UnknownHostException("unknown host"));
     }
@@ -191,16 +190,16 @@ final class RpcConnection {
     };
   }
 
-  private CompletableFuture<Channel> open(InetSocketAddress target) {
-    CompletableFuture<Channel> connected = new CompletableFuture<>();
+  private CompletableFuture<ClientChannel> open(InetSocketAddress target) {
+    CompletableFuture<ClientChannel> connected = new CompletableFuture<>();
     ChannelFuture channel =
         bootstrap
             .clone()
             .handler(
-                new ChannelInitializer<Channel>() {
+                new ChannelInitializer<ClientChannel>() {
                   @Override
-                  protected void initChannel(Channel channel) {
-                    ReplyHandler replies = new ReplyHandler();
+                  protected void initChannel(ClientChannel channel) {
+                    ReplyHandler replies = new ReplyHandler(channel);
                     FrameCodec.installOnClient(channel, replies.waiting::containsKey);
                     channel.pipeline().addLast(replies);
                   }
@@ -210,7 +209,7 @@ final class RpcConnection {
         done -> {
           lastAddress = done.isSuccess() ? target : null;
           if (done.isSuccess()) {
-            connected.complete(channel.channel());
+            connected.complete((ClientChannel) channel.channel());
           } else {
             connected.completeExceptionally(done.cause());
           }
@@ -219,7 +218,8 @@ final class RpcConnection {
   }
 
   /** Probes the server in plaintext, and reconnects with TLS if it requires authentication. */
-  private CompletableFuture<Channel> probePlaintext(Channel channel, InetSocketAddress target) {
+  private CompletableFuture<ClientChannel> probePlaintext(
+      ClientChannel channel, InetSocketAddress target) {
     return sendSetupRequest(channel, RpcMethod.HELLO, HelloRequest.getDefaultInstance())
         .thenApply(hello -> channel)
         .exceptionallyCompose(
@@ -232,23 +232,13 @@ final class RpcConnection {
   }
 
   /** Authenticates the server through TLS, then presents the tokens for its cluster. */
-  private CompletableFuture<Channel> authenticate(Channel channel) {
+  private CompletableFuture<ClientChannel> authenticate(ClientChannel channel) {
     isAtFirstHandshake = !hasTriedTls;
     hasTriedTls = true;
-    SslHandler tls =
-        OptionalTlsHandler.handler(ClientTlsHolder.ONE.client(credentials.wantedKeys()));
-    CompletableFuture<SSLEngine> handshake = new CompletableFuture<>();
-    channel.pipeline().addFirst(tls);
-    tls.handshakeFuture()
-        .addListener(
-            done -> {
-              if (done.isSuccess()) {
-                handshake.complete(tls.engine());
-              } else {
-                handshake.completeExceptionally(credentials.handshakeFailedError(address));
-              }
-            });
-    return handshake
+    return channel
+        .startTls(ClientTlsHolder.ONE.client(credentials.wantedKeys()))
+        .exceptionallyCompose(
+            failure -> CompletableFuture.failedFuture(credentials.handshakeFailedError(address)))
         .thenCompose(engine -> presentTokens(channel, engine))
         .whenComplete((entered, failure) -> isAtFirstHandshake = false)
         .exceptionallyCompose(
@@ -263,7 +253,8 @@ final class RpcConnection {
             });
   }
 
-  private CompletableFuture<Channel> presentTokens(Channel channel, SSLEngine handshake) {
+  private CompletableFuture<ClientChannel> presentTokens(
+      ClientChannel channel, SSLEngine handshake) {
     try {
       ByteString cluster = TlsContext.peer(handshake);
       EnterRequest authRequest = credentials.authRequestFor(address, cluster);
@@ -289,7 +280,7 @@ final class RpcConnection {
    * Reports a timeout during connection setup as UNREACHABLE, because the caller's request was not
    * sent.
    */
-  private CompletableFuture<Channel> setupFailed(Throwable failure) {
+  private CompletableFuture<ClientChannel> setupFailed(Throwable failure) {
     return CompletableFuture.failedFuture(
         RpcErrors.hasCode(failure, ErrorCode.TIMED_OUT)
             ? unreachable(RpcErrors.unwrap(failure))
@@ -297,7 +288,7 @@ final class RpcConnection {
   }
 
   private CompletableFuture<MessageLite> sendSetupRequest(
-      Channel channel, RpcMethod method, MessageLite request) {
+      ClientChannel channel, RpcMethod method, MessageLite request) {
     CompletableFuture<MessageLite> reply = new CompletableFuture<>();
     int millis = (int) OptionalTlsHandler.HANDSHAKE_TIMEOUT.toMillis();
     send(
@@ -314,7 +305,7 @@ final class RpcConnection {
   }
 
   private void send(
-      Channel channel,
+      ClientChannel channel,
       RpcFrame frame,
       CompletableFuture<MessageLite> reply,
       boolean isSetupComplete) {
@@ -324,21 +315,17 @@ final class RpcConnection {
       return;
     }
     replies.isSetupComplete = isSetupComplete;
-    replies.waiting.put(frame.id(), reply);
+    long deadline =
+        System.nanoTime()
+            + TimeUnit.MILLISECONDS.toNanos((long) frame.timeoutMillis() + REPLY_GRACE_MILLIS);
+    replies.waiting.put(frame.id(), new PendingCall(reply, deadline));
     try {
-      Future<?> timeout =
-          channel
-              .eventLoop()
-              .schedule(
-                  () -> replies.timeOut(frame.id()),
-                  (long) frame.timeoutMillis() + REPLY_GRACE_MILLIS,
-                  TimeUnit.MILLISECONDS);
-      reply.whenComplete((message, failure) -> timeout.cancel(false));
+      replies.checkTimeoutsBy(deadline);
+      channel.send(frame);
     } catch (RejectedExecutionException e) {
       replies.failAll(); // the client was closed
       return;
     }
-    channel.writeAndFlush(frame);
     if (!channel.isActive()) {
       replies.failAll(); // the connection broke before the reply was registered
     }
@@ -358,11 +345,20 @@ final class RpcConnection {
     }
   }
 
+  private record PendingCall(CompletableFuture<MessageLite> reply, long deadlineNanos) {}
+
   /** Tracks the in-flight requests of one connection and completes them with their replies. */
   private final class ReplyHandler extends SimpleChannelInboundHandler<RpcFrame> {
-    final ConcurrentHashMap<Long, CompletableFuture<MessageLite>> waiting =
-        new ConcurrentHashMap<>();
+    final ConcurrentHashMap<Long, PendingCall> waiting = new ConcurrentHashMap<>();
+    private final ClientChannel channel;
     private @Nullable Future<?> sweep;
+
+    /** One timer for all requests, due no later than the first deadline. Replies leave it armed. */
+    @GuardedBy("this")
+    private @Nullable Future<?> timer;
+
+    @GuardedBy("this")
+    private long timerDueNanos;
 
     /** Whether connection setup is complete, so that the requests come from callers. */
     volatile boolean isSetupComplete;
@@ -378,6 +374,10 @@ final class RpcConnection {
 
     /** The fingerprint of the server's key; null unless this connection has authenticated. */
     volatile @Nullable ByteString serverKey;
+
+    ReplyHandler(ClientChannel channel) {
+      this.channel = channel;
+    }
 
     boolean hasReplacedKey() {
       ByteString key = serverKey;
@@ -402,14 +402,14 @@ final class RpcConnection {
 
     @Override
     protected void channelRead0(ChannelHandlerContext context, RpcFrame frame) {
-      CompletableFuture<MessageLite> pending = waiting.remove(frame.id());
+      PendingCall pending = waiting.remove(frame.id());
       if (pending == null) {
         return; // the request has already timed out
       }
       if (frame.body() instanceof RefusalMessage refusal) {
-        pending.completeExceptionally(RpcErrors.wrap(toException(context, refusal)));
+        pending.reply.completeExceptionally(RpcErrors.wrap(toException(refusal)));
       } else {
-        pending.complete(frame.body());
+        pending.reply.complete(frame.body());
       }
     }
 
@@ -417,12 +417,12 @@ final class RpcConnection {
      * Converts an error reply. After an authentication failure, the next call reconnects with
      * reloaded tokens.
      */
-    private Exception toException(ChannelHandlerContext context, RefusalMessage message) {
+    private Exception toException(RefusalMessage message) {
       Exception refusal = RpcErrors.toException(message);
       if (!isSetupComplete || !RpcErrors.isAuthFailure(refusal)) {
         return refusal;
       }
-      boolean isPlain = context.pipeline().get(SslHandler.class) == null;
+      boolean isPlain = !channel.isEncrypted();
       boolean hasTokens = credentials.hasTokens();
       credentials.invalidateTokens();
       isAuthRejected = true;
@@ -448,15 +448,38 @@ final class RpcConnection {
       context.close();
     }
 
-    void timeOut(long id) {
-      isSuspect |= waiting.containsKey(id);
-      fail(id, "request to " + address + " timed out");
+    synchronized void checkTimeoutsBy(long deadlineNanos) {
+      if (timer != null) {
+        if (timerDueNanos - deadlineNanos <= 0) {
+          return;
+        }
+        timer.cancel(false);
+      }
+      long nanos = deadlineNanos - System.nanoTime();
+      timer = channel.eventLoop().schedule(this::failExpired, nanos, TimeUnit.NANOSECONDS);
+      timerDueNanos = deadlineNanos;
+    }
+
+    private void failExpired() {
+      synchronized (this) {
+        timer = null;
+      }
+      long now = System.nanoTime();
+      waiting.forEach(
+          (id, call) -> {
+            if (call.deadlineNanos - now > 0) {
+              checkTimeoutsBy(call.deadlineNanos);
+            } else {
+              isSuspect = true;
+              fail(id, "request to " + address + " timed out");
+            }
+          });
     }
 
     private void closeIfDead(ChannelHandlerContext context) {
       suspectSweeps += isSuspect ? 1 : 0;
       boolean silent = suspectSweeps >= SWEEPS_PER_IDLE_TIMEOUT;
-      if (silent || (isSetupComplete && waiting.isEmpty() && !isUsable(context.channel()))) {
+      if (silent || (isSetupComplete && waiting.isEmpty() && !isUsable(channel))) {
         context.close();
       }
     }
@@ -472,9 +495,9 @@ final class RpcConnection {
     }
 
     private void fail(Long id, String why) {
-      CompletableFuture<MessageLite> pending = waiting.remove(id);
+      PendingCall pending = waiting.remove(id);
       if (pending != null) {
-        pending.completeExceptionally(new ErrorCodeException(ErrorCode.TIMED_OUT, why));
+        pending.reply.completeExceptionally(new ErrorCodeException(ErrorCode.TIMED_OUT, why));
       }
     }
   }

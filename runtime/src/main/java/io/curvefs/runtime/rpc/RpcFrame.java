@@ -8,9 +8,9 @@ import com.google.protobuf.Parser;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.RefusalMessage;
 import io.netty.buffer.ByteBuf;
-import io.netty.buffer.ByteBufAllocator;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.util.function.IntFunction;
 
 /**
  * One message on the wire: {@code length u32 | id u64 | kind u8 | method u8 | timeout millis u32 |
@@ -46,9 +46,10 @@ record RpcFrame(long id, Kind kind, RpcMethod method, int timeoutMillis, Message
 
   private static final int HEADER_BYTES = 8 + 1 + 1 + 4;
 
-  ByteBuf encode(ByteBufAllocator allocator) {
+  /** Encodes the frame into a buffer that the allocator returns for its size. */
+  ByteBuf encode(IntFunction<ByteBuf> allocator) {
     int bodyBytes = body.getSerializedSize();
-    ByteBuf out = allocator.ioBuffer(4 + HEADER_BYTES + bodyBytes);
+    ByteBuf out = allocator.apply(4 + HEADER_BYTES + bodyBytes).clear();
     out.writeInt(HEADER_BYTES + bodyBytes);
     out.writeLong(id);
     out.writeByte(kind.number);

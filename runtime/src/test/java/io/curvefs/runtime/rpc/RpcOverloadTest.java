@@ -271,7 +271,7 @@ class RpcOverloadTest {
   }
 
   private static byte[] encode(RpcFrame frame) {
-    ByteBuf encoded = frame.encode(ByteBufAllocator.DEFAULT);
+    ByteBuf encoded = frame.encode(ByteBufAllocator.DEFAULT::ioBuffer);
     try {
       return ByteBufUtil.getBytes(encoded);
     } finally {

@@ -206,6 +206,20 @@ class RpcTest {
   }
 
   @Test
+  void requests_on_one_connection_time_out_at_their_own_deadlines() {
+    handler.set(answering(HelloReply.getDefaultInstance()));
+    hello(LONG).join();
+    handler.set((method, request, deadline) -> new CompletableFuture<>());
+    CompletableFuture<HelloReply> patient = hello(LONG);
+    CompletableFuture<HelloReply> second = hello(Duration.ofMillis(100));
+    CompletableFuture<HelloReply> first = hello(Duration.ofMillis(1));
+
+    assertThatThrownBy(first::join).hasMessageContaining("timed out");
+    assertThatThrownBy(second::join).hasMessageContaining("timed out");
+    assertThat(patient).isNotDone();
+  }
+
+  @Test
   void nobody_listening_is_told_at_once() throws IOException {
     address = new HostPort("127.0.0.1", FreePorts.one());
 
