@@ -14,8 +14,13 @@ import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.MethodOrderer;
@@ -35,6 +40,25 @@ import org.junit.jupiter.params.provider.ValueSource;
 class CostTest {
   /** What the kernel has been told it knows for longer than any machine takes for a test. */
   private static final String[] LONG_TIMEOUTS = {"attr_timeout=3600", "entry_timeout=3600"};
+
+  /** The most requests of each type for each step on a tree. */
+  private static final String TREE_LIMITS =
+      """
+      unpack kernel.LOOKUP=240 kernel.SETATTR=204 kernel.GETXATTR=140 kernel.GETATTR=32
+      unpack kernel.CREATE=64 kernel.WRITE=64 kernel.FLUSH=64 kernel.RELEASE=64
+      unpack rpc.CREATE=68 rpc.COMMIT=64 rpc.SET_ATTRIBUTES=12 entries=148
+      read kernel.LOOKUP=88 kernel.OPEN=64 kernel.READ=64 kernel.RELEASE=72 kernel.READDIR=12 entries=0
+      list kernel.LOOKUP=12 kernel.READDIR=12 entries=0
+      remove kernel.LOOKUP=32 kernel.UNLINK=64 kernel.GETATTR=16 kernel.READDIR=16
+      remove kernel.OPENDIR=12 kernel.RELEASEDIR=12 rpc.UNLINK=64 entries=72
+      """;
+
+  /** The limit of all other types: two for each directory. */
+  private static final int TREE_LIMIT_OF_OTHERS = 8;
+
+  private static final Pattern OPERATION =
+      Pattern.compile(
+          "curvefs\\.(?:fuse\\.operations|meta\\.requests)\\{operation=(?!.*FORGET)(\\w+)}");
 
   /**
    * Not shared: Raft entries are counted by server. Tests that count them run first, before there
@@ -136,6 +160,99 @@ class CostTest {
         .isBetween(5.0, 8.0);
     assertThat(python(other, connect + "print(len(db.execute('select * from t').fetchall()))"))
         .isEqualTo(commits - 1 + "\n");
+  }
+
+  /**
+   * Counts the work on a tree of 4 directories and 64 files, with the default options and just
+   * after changes elsewhere. Load can only add requests, because timeouts expire, so the lowest
+   * count of several attempts has to be within each limit.
+   */
+  @OnBuckets("on volumes blocks are reserved too")
+  @Test
+  @Order(3)
+  void a_tree_is_unpacked_read_listed_and_removed_with_few_requests_after_unrelated_changes()
+      throws IOException {
+    Path local = Files.createDirectory(cluster.directory().resolve("tree-to-pack"));
+    Shell.bash(
+        local,
+        """
+        mkdir -p tree/{src,lib,doc} && for f in tree/{.,src,lib,doc}/{1..16}; do echo text > $f; done
+        tar cf archive --sort=name tree
+        """);
+    Map<String, String> steps = new LinkedHashMap<>();
+    steps.put("unpack", "tar xf " + local.resolve("archive"));
+    steps.put("read", "grep -r text tree");
+    steps.put("list", "find tree -size +1M");
+    steps.put("remove", "rm -r tree");
+    Map<String, Integer> limits = new TreeMap<>();
+    for (String line : TREE_LIMITS.split("\n", -1)) {
+      String[] words = line.split("[ =]+", -1);
+      for (int i = 1; i + 1 < words.length; i += 2) {
+        limits.put(words[0] + " " + words[i], Integer.valueOf(words[i + 1]));
+      }
+    }
+    Map<String, Integer> lowest = new TreeMap<>();
+    Map<String, Integer> excess = new TreeMap<>();
+    Mount usual = cluster.mount(mount.fileSystem());
+    try {
+      for (int attempt = 0; attempt < 8 && (attempt == 0 || !excess.isEmpty()); attempt++) {
+        Path directory = Files.createDirectory(usual.path(attempt + "-attempt"));
+        makeUnrelatedChanges(usual);
+        for (Map.Entry<String, String> step : steps.entrySet()) {
+          Map<String, Integer> before = requestsByType(usual);
+          Shell.bash(directory, step.getValue());
+          requestsByType(usual)
+              .forEach(
+                  (type, count) ->
+                      lowest.merge(
+                          step.getKey() + " " + type,
+                          count - before.getOrDefault(type, 0),
+                          Math::min));
+        }
+        excess.clear();
+        excess.putAll(lowest);
+        excess
+            .entrySet()
+            .removeIf(
+                count ->
+                    count.getValue() <= limits.getOrDefault(count.getKey(), TREE_LIMIT_OF_OTHERS));
+      }
+    } finally {
+      usual.unmount();
+    }
+    assertThat(excess).as("counts above the limits of%n%s", TREE_LIMITS).isEmpty();
+    assertThat(lowest)
+        .containsEntry("unpack kernel.CREATE", 64)
+        .containsEntry("remove rpc.UNLINK", 64);
+  }
+
+  /** Both mounts remove directories that they have used heavily, some of them in other groups. */
+  private static void makeUnrelatedChanges(Mount usual) {
+    String script =
+        """
+        mkdir unrelated{1..6}
+        for i in {1..150}; do for d in unrelated{1..6}; do test -e $d; done; done
+        rmdir unrelated{1..6}
+        """;
+    Shell.bash(usual.root(), script.replace("unrelated", "own"));
+    Shell.bash(mount.root(), "mkdir foreign; touch foreign/f; rm -r foreign");
+  }
+
+  /** Returns the mount's kernel requests and RPCs so far, and the cluster's Raft entries. */
+  private static Map<String, Integer> requestsByType(Mount on) {
+    Map<String, Integer> counts = new TreeMap<>();
+    counts.put("entries", (int) ServerCounters.raftEntries(cluster));
+    on.statistics()
+        .forEach(
+            (name, count) -> {
+              Matcher type = OPERATION.matcher(name);
+              if (type.matches() && (Mount.METADATA.test(name) || name.contains(".fuse."))) {
+                counts.put(
+                    (Mount.METADATA.test(name) ? "rpc." : "kernel.") + type.group(1),
+                    count.intValue());
+              }
+            });
+    return counts;
   }
 
   private static String python(Mount on, String program) {
