@@ -38,6 +38,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** No change to a name returns while the kernel of another mount may cache that name. */
 @Timeout(120)
@@ -443,6 +444,33 @@ class PinnedNamesTest {
       writer.vfs.entries().unlink(second, name("f" + (left - 1)));
     }
     assertThat(cluster.nameWaits() - before).isLessThanOrEqualTo(1);
+  }
+
+  /** Each job may have a new private directory, so each would wait otherwise. */
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void delaying_the_replacement_or_reuse_of_a_name_pauses_private_pins(boolean isReuse)
+      throws Exception {
+    KernelNameTracker tracker = Objects.requireNonNull(reader.meta.kernelNames());
+    InodeId job = make(ROOT, "job", FileType.DIRECTORY).id();
+    double before = cluster.nameWaits();
+    // Repeated, because a starved writer can come after the pin has expired.
+    WritebackFixture.awaitThat(
+        "a delayed change",
+        () -> {
+          String entry = "status" + ++number;
+          make(ROOT, entry, FileType.REGULAR);
+          make(ROOT, entry + ".new", FileType.REGULAR);
+          pin(entry);
+          if (isReuse) {
+            reader.vfs.entries().unlink(ROOT, name(entry));
+          }
+          writer.vfs.entries().rename(ROOT, name(entry + ".new"), ROOT, name(entry));
+          return cluster.nameWaits() > before;
+        });
+
+    WritebackFixture.awaitThat("a pause of private pins", () -> !tracker.addPrivate(job));
+    assertThat(tracker.add(job)).as("pins in quiet directories").isTrue();
   }
 
   @Test

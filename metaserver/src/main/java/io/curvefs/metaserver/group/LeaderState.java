@@ -64,6 +64,9 @@ public final class LeaderState {
   private final KernelNameDeadlines kernelNames;
   private final RemovedNameDeadlines removedNames;
 
+  /** The sessions that have not been told yet that their pins have delayed a change. */
+  private final Set<SessionId> delayingSessions = ConcurrentHashMap.newKeySet();
+
   /** Inode changes of prepared transactions. */
   private final Map<TransactionId, List<InodeChange>> prepared = new ConcurrentHashMap<>();
 
@@ -106,8 +109,8 @@ public final class LeaderState {
     sentRefusals.retainSessions(session -> ReplyCache.isAdmitted(rows, session));
     this.term = term;
     this.clock = scheduler;
-    this.kernelNames = new KernelNameDeadlines(scheduler::nanoTime);
-    this.removedNames = new RemovedNameDeadlines(scheduler::nanoTime);
+    this.kernelNames = new KernelNameDeadlines(scheduler::nanoTime, delayingSessions::add);
+    this.removedNames = new RemovedNameDeadlines(scheduler::nanoTime, delayingSessions::add);
     this.discards = new BlockDiscardDispatcher(scheduler::nanoTime);
     this.inodes = new InodeAllocator(rows, hasEarlierHistory, scheduler);
     this.locks =
@@ -217,6 +220,11 @@ public final class LeaderState {
     return removedNames;
   }
 
+  /** Returns whether a session's pins have delayed another session since the last call. */
+  public boolean takeHasDelayed(SessionId session) {
+    return delayingSessions.remove(session);
+  }
+
   /** Removes the leases and open files of an ended session. */
   public void removeSession(SessionId session) {
     // must come first: it may mark the session's open files as uncertain
@@ -226,6 +234,7 @@ public final class LeaderState {
     sentRefusals.removeSession(session);
     locks.removeSession(session);
     mappedFiles.removeSession(session);
+    delayingSessions.remove(session);
   }
 
   /**

@@ -135,6 +135,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
                 }
               }
               reply.setForgetHasChange(forget.hasChange());
+              reply.setHasDelayed(leadership.takeHasDelayed(session));
               return CompletableFuture.completedFuture(
                   reply.setForgetNumber(forget.number()).build());
             });

@@ -11,6 +11,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -25,6 +26,7 @@ public final class KernelNameDeadlines {
   private static final int MILLIS_MAX = 3000;
 
   private final LongSupplier nanoTime;
+  private final Consumer<SessionId> onDelay;
 
   /** In the order of their last report, so that each is dropped soon after it has passed. */
   @GuardedBy("this")
@@ -66,7 +68,11 @@ public final class KernelNameDeadlines {
     }
   }
 
-  public KernelNameDeadlines(LongSupplier nanoTime) {
+  /**
+   * @param onDelay told of a session for whose pin a change must wait; must not block
+   */
+  public KernelNameDeadlines(LongSupplier nanoTime, Consumer<SessionId> onDelay) {
+    this.onDelay = onDelay;
     this.nanoTime = nanoTime;
     this.anyInode = new Deadlines(nanoTime.getAsLong());
   }
@@ -132,6 +138,9 @@ public final class KernelNameDeadlines {
       Deadlines deadlines = byInode.get(new FileKey(fileSystem, inode));
       if (deadlines != null) {
         left = Math.max(left, deadlines.except(session) - now);
+        if (deadlines.latestSession != session && deadlines.latest - now > 0) {
+          onDelay.accept(new SessionId(deadlines.latestSession));
+        }
       }
     }
     return left;

@@ -16,6 +16,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -35,6 +36,7 @@ public final class RemovedNameDeadlines {
   private static final long NO_CHILD = 0;
 
   private final LongSupplier nanoTime;
+  private final Consumer<SessionId> onDelay;
 
   /** Each session's last removal of a name. The names are in the order of their last removal. */
   @GuardedBy("this")
@@ -51,7 +53,11 @@ public final class RemovedNameDeadlines {
   /** A name that an effect changes, and the child that it has before that change. */
   private record NameChange(Name name, long child) {}
 
-  public RemovedNameDeadlines(LongSupplier nanoTime) {
+  /**
+   * @param onDelay told of a session for whose pin a change must wait; must not block
+   */
+  public RemovedNameDeadlines(LongSupplier nanoTime, Consumer<SessionId> onDelay) {
+    this.onDelay = onDelay;
     this.nanoTime = nanoTime;
     this.anyName = new Deadlines(nanoTime.getAsLong());
   }
@@ -116,7 +122,10 @@ public final class RemovedNameDeadlines {
     for (NameChange change : changesOf(fileSystem, effects)) {
       left = Math.max(left, ofAnyName);
       for (Removal removal : byName.getOrDefault(change.name, List.of())) {
-        if (removal.session != session && removal.child != change.child) {
+        if (removal.session != session
+            && removal.child != change.child
+            && removal.deadline - now > 0) {
+          onDelay.accept(new SessionId(removal.session));
           left = Math.max(left, removal.deadline - now);
         }
       }

@@ -21,7 +21,7 @@ class RemovedNameDeadlinesTest {
   private static final SessionId SECOND = new SessionId(2);
 
   private final AtomicLong now = new AtomicLong();
-  private final RemovedNameDeadlines deadlines = new RemovedNameDeadlines(now::get);
+  private final RemovedNameDeadlines deadlines = new RemovedNameDeadlines(now::get, session -> {});
 
   @Test
   void competing_removals_do_not_wait_for_each_other() {

@@ -22,7 +22,8 @@ import java.util.function.LongSupplier;
  *
  * <p>A pause in pinning covers the whole mount, because the first removal does not show how large a
  * tree is being removed. The pause is therefore short unless more removals follow. A rename that
- * replaces a name, as the writer of a status file does repeatedly, starts none.
+ * replaces a name, as the writer of a status file does repeatedly, pauses only {@linkplain
+ * #addPrivate private} pins.
  */
 public final class KernelNameTracker {
   /** The longest timeout of a tracked name. Another host's rename may have to wait for it. */
@@ -108,7 +109,7 @@ public final class KernelNameTracker {
 
   /**
    * Like {@link #add}, for a name in an active directory that no other host seems to use. Once this
-   * mount has delayed another host's removal, it pins no such names for a long time, because each
+   * mount has delayed another host's change, it pins no such names for a long time, because each
    * job of a work queue may be a new directory. After the pin has expired, the removal of the name,
    * as of the previous checkpoint, pauses nothing.
    */
@@ -186,11 +187,16 @@ public final class KernelNameTracker {
   public void onRemoteRemoval(InodeId inode) {
     boolean isDelayed = millisLeft(inode) > 0;
     if (isDelayed) {
-      privatePausedUntil = nanoTime.getAsLong() + PRIVATE_PAUSE_NANOS;
+      pausePrivate();
     }
     if (isDelayed || isCandidate(inode)) {
       pause();
     }
+  }
+
+  /** To be called when a pin has delayed another host; see {@link #addPrivate}. */
+  public void pausePrivate() {
+    privatePausedUntil = nanoTime.getAsLong() + PRIVATE_PAUSE_NANOS;
   }
 
   private boolean isCandidate(InodeId inode) {

@@ -262,9 +262,12 @@ final class OpenFileReporter {
     return request;
   }
 
-  /** Tells the tracker of pinned names which of a response's recalls are for removals. */
+  /** Tells the tracker of pinned names what a response says about other hosts' changes. */
   void onRecall(KeepOpenReply recall) {
     recall.getLosingNameList().forEach(inode -> kernelNames.onRemoteRemoval(new InodeId(inode)));
+    if (recall.getHasDelayed()) {
+      kernelNames.pausePrivate();
+    }
   }
 
   /** Returns an empty report request. */
