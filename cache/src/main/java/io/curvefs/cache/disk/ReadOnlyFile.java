@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.LinuxAbi;
 import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.runtime.libc.SystemCall;
 import java.io.Closeable;
@@ -24,12 +25,6 @@ import java.util.function.LongSupplier;
  */
 final class ReadOnlyFile implements Closeable {
   private static final LibC LIBC = LibC.INSTANCE;
-  private static final boolean ARM = System.getProperty("os.arch", "").equals("aarch64");
-  private static final int O_NOFOLLOW = ARM ? 0x8000 : 0x20000;
-  private static final int O_DIRECT = ARM ? 0x10000 : 0x4000;
-
-  /** The number of cachestat(2), since Linux 6.5, on all architectures. */
-  private static final int CACHESTAT = 451;
 
   /** Holds struct cachestat_range and then struct cachestat, or the byte of a probing read. */
   private static final ThreadLocal<ByteBuffer> PROBE =
@@ -42,7 +37,8 @@ final class ReadOnlyFile implements Closeable {
   private ReadOnlyFile(Path path, int flags) throws IOException {
     this.path = path;
     byte[] name = cString(path);
-    this.descriptor = (int) call(() -> LIBC.open(name, flags | O_NOFOLLOW | LibC.O_CLOEXEC, 0));
+    this.descriptor =
+        (int) call(() -> LIBC.open(name, flags | LinuxAbi.O_NOFOLLOW | LibC.O_CLOEXEC, 0));
   }
 
   /** Opens the file, or throws {@link NoSuchFileException}. */
@@ -52,7 +48,7 @@ final class ReadOnlyFile implements Closeable {
 
   /** Like {@link #open}, for aligned reads that bypass the page cache. */
   static ReadOnlyFile openDirect(Path path) throws IOException {
-    return new ReadOnlyFile(path, O_DIRECT);
+    return new ReadOnlyFile(path, LinuxAbi.O_DIRECT);
   }
 
   /** Returns the bytes of an absolute path and a NUL. */
@@ -77,7 +73,7 @@ final class ReadOnlyFile implements Closeable {
     ByteBuffer probe = PROBE.get().putLong(0, offset).putLong(Long.BYTES, 1);
     long range = NativeMemory.address(probe);
     int result = 2 * Long.BYTES;
-    return SystemCall.invoke(CACHESTAT, descriptor, range, range + result, 0, 0) == 0
+    return SystemCall.invoke(LinuxAbi.SYS_CACHESTAT, descriptor, range, range + result, 0, 0) == 0
         ? probe.getLong(result) == 0
         : wouldBlock(offset);
   }
@@ -91,7 +87,7 @@ final class ReadOnlyFile implements Closeable {
 
   /** Makes further reads like those after {@link #openDirect}, if the file system allows it. */
   boolean tryBypassPageCache() {
-    return LIBC.fcntl(descriptor, LibC.F_SETFL, O_DIRECT) == 0;
+    return LIBC.fcntl(descriptor, LibC.F_SETFL, LinuxAbi.O_DIRECT) == 0;
   }
 
   /** Reads into direct buffers and advances them; returns the byte count, 0 at the file's end. */

@@ -5,6 +5,7 @@ import io.curvefs.client.mount.ImportedDataXattrs;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.LinuxAbi;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.FileAlreadyExistsException;
@@ -21,11 +22,8 @@ import java.util.List;
  * not followed. Thread-safe.
  */
 final class CloneSyscalls {
-  private static final int O_NOFOLLOW =
-      System.getProperty("os.arch", "").equals("aarch64") ? 0x8000 : 0x20000;
-
   /** Includes O_NONBLOCK and O_CLOEXEC, because a FIFO may have replaced the file. */
-  private static final int READ = O_NOFOLLOW | 0x80800;
+  private static final int READ = LinuxAbi.O_NOFOLLOW | 0x80800;
 
   /** O_WRONLY, O_CREAT, O_EXCL and O_CLOEXEC. */
   private static final int CREATE = 0x800c1;

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.LinuxAbi;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -22,10 +23,6 @@ record ControlChannel(Path path, IntFunction<IOException> failure) {
 
   /** O_PATH and O_CLOEXEC. */
   private static final int PATH_ONLY_FLAGS = 0x280000;
-
-  /** O_NOFOLLOW. */
-  private static final int NO_FOLLOW_FLAG =
-      System.getProperty("os.arch").equals("aarch64") ? 0100000 : 0400000;
 
   private static final LibC LIBC = LibC.INSTANCE;
 
@@ -47,7 +44,7 @@ record ControlChannel(Path path, IntFunction<IOException> failure) {
 
   /** Refers to a final symbolic link itself. */
   Descriptor openWithoutFollowing() throws IOException {
-    return open(PATH_ONLY_FLAGS | NO_FOLLOW_FLAG);
+    return open(PATH_ONLY_FLAGS | LinuxAbi.O_NOFOLLOW);
   }
 
   private Descriptor open(int flags) throws IOException {

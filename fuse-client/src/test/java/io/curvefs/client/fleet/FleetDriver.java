@@ -13,6 +13,7 @@ import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.proto.FileLock;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Session;
+import io.curvefs.runtime.libc.LinuxAbi;
 import io.curvefs.runtime.libc.SystemCall;
 import io.curvefs.runtime.metrics.MeterValues;
 import io.curvefs.runtime.rpc.Network;
@@ -124,8 +125,7 @@ public final class FleetDriver {
    * wakeup walks a long chain. Older ones reject the call.
    */
   private static void enlargeFutexHash() {
-    long prctl = System.getProperty("os.arch").equals("aarch64") ? 167 : 157;
-    SystemCall.invoke(prctl, PR_FUTEX_HASH, PR_FUTEX_HASH_SET_SLOTS, 1 << 15, 0, 0);
+    SystemCall.invoke(LinuxAbi.SYS_PRCTL, PR_FUTEX_HASH, PR_FUTEX_HASH_SET_SLOTS, 1 << 15, 0, 0);
   }
 
   private void run(String step, Scanner arguments) throws IOException {

@@ -7,6 +7,9 @@ import java.util.Arrays;
 
 /** Accesses native memory by address, for the arguments and results of native functions. */
 public final class NativeMemory {
+  /** The kernel's page size: 4 KiB on amd64, and 4, 16 or 64 KiB on arm64. */
+  public static final int PAGE_BYTES = (int) PageManager.getInstance().pageSize();
+
   public static final long HUGE_PAGE_BYTES = 2L << 20;
 
   private static final MemoryIO IO = MemoryIO.getInstance();
@@ -38,9 +41,8 @@ public final class NativeMemory {
 
   /** Returns the pages within allocated memory to the system. Its content is then undefined. */
   public static void discard(long address, long bytes) {
-    long pageBytes = PageManager.getInstance().pageSize();
-    long start = (address + pageBytes - 1) & -pageBytes;
-    long end = (address + bytes) & -pageBytes;
+    long start = (address + PAGE_BYTES - 1) & -PAGE_BYTES;
+    long end = (address + bytes) & -PAGE_BYTES;
     if (start < end) {
       LibC.INSTANCE.madvise(start, end - start, MADV_DONTNEED);
     }

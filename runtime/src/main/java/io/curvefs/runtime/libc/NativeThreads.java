@@ -7,10 +7,6 @@ import java.nio.file.Path;
 
 /** Operations on the kernel's threads that Java does not offer. */
 public final class NativeThreads {
-  private static final boolean IS_ARM = System.getProperty("os.arch").equals("aarch64");
-  private static final long GETTID = IS_ARM ? 178 : 186;
-  private static final long TKILL = IS_ARM ? 130 : 200;
-  private static final long CLOSE_RANGE = 436;
   private static final long CLOSE_RANGE_UNSHARE = 2;
   private static final long LAST_DESCRIPTOR = 0xffff_ffffL;
   private static final int CLONE_FILES = 0x400;
@@ -33,7 +29,7 @@ public final class NativeThreads {
 
   /** Returns the kernel's id of the calling thread. */
   public static long currentId() {
-    return SystemCall.invoke(GETTID, 0, 0, 0, 0, 0);
+    return SystemCall.invoke(LinuxAbi.SYS_GETTID, 0, 0, 0, 0, 0);
   }
 
   /**
@@ -41,7 +37,7 @@ public final class NativeThreads {
    * effect if the thread has not yet entered the call.
    */
   public static void interruptSystemCall(long thread) {
-    SystemCall.invoke(TKILL, thread, WAKE_SIGNAL, 0, 0, 0);
+    SystemCall.invoke(LinuxAbi.SYS_TKILL, thread, WAKE_SIGNAL, 0, 0, 0);
   }
 
   /**
@@ -55,7 +51,8 @@ public final class NativeThreads {
   public static boolean keepOnlyDescriptor(int kept) {
     LibC.INSTANCE.close(-1); // loads the classes behind the call
     long end = kept;
-    if (SystemCall.invoke(CLOSE_RANGE, kept + 1L, LAST_DESCRIPTOR, CLOSE_RANGE_UNSHARE, 0, 0)
+    if (SystemCall.invoke(
+            LinuxAbi.SYS_CLOSE_RANGE, kept + 1L, LAST_DESCRIPTOR, CLOSE_RANGE_UNSHARE, 0, 0)
         != 0) {
       end = 2 * descriptorTableSize(); // before Linux 5.9; the table may be growing
       if (end == 0 || LibC.INSTANCE.unshare(CLONE_FILES) != 0) {

@@ -1,7 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.protobuf.ByteString;
-import com.kenai.jffi.PageManager;
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
@@ -16,6 +15,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.runtime.libc.LinuxAbi;
 import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
@@ -38,14 +38,8 @@ final class FuseOperations {
   private static final int WRITE_ONLY = 1;
   private static final int READ_WRITE = 2;
 
-  private static final long PAGE_BYTES = PageManager.getInstance().pageSize();
-
   /** O_APPEND. */
   private static final int APPEND = 02000;
-
-  /** O_DIRECT. */
-  private static final int DIRECT =
-      System.getProperty("os.arch").equals("aarch64") ? 0200000 : 040000;
 
   /** A bucket has no limit on files, but df needs a total. */
   private static final long TOTAL_FILES = 1L << 40;
@@ -364,7 +358,9 @@ final class FuseOperations {
     } else {
       vfs.reads().readPages(FuseReplies.handle(fileInfo), offset, data);
     }
-    if (fillsPages && data.limit() > PAGE_BYTES && data.remaining() >= PAGE_BYTES) {
+    if (fillsPages
+        && data.limit() > NativeMemory.PAGE_BYTES
+        && data.remaining() >= NativeMemory.PAGE_BYTES) {
       // Read-ahead in a file that has shrunk. Of several short replies, the kernel takes the length
       // from the first and pads the others with zeros. After an error it reads one page at a time.
       throw new ErrorCodeException(ErrorCode.ESTALE);
@@ -381,7 +377,7 @@ final class FuseOperations {
     }
     int written = (int) size;
     if (FuseReplies.isMmapWriteback(fileInfo)) {
-      vfs.writes().writePages(handle, offset, data, size <= PAGE_BYTES);
+      vfs.writes().writePages(handle, offset, data, size <= NativeMemory.PAGE_BYTES);
     } else {
       // The parts of a direct write arrive in any order, so they must keep the offsets that the
       // kernel assigned.
@@ -421,7 +417,7 @@ final class FuseOperations {
   }
 
   private static boolean isDirect(long fileInfo) {
-    return (FuseReplies.flags(fileInfo) & DIRECT) != 0;
+    return (FuseReplies.flags(fileInfo) & LinuxAbi.O_DIRECT) != 0;
   }
 
   private void flush(long request, long inode, long fileInfo) throws IOException {

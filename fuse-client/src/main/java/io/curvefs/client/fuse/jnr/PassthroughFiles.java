@@ -7,6 +7,7 @@ import io.curvefs.client.state.StateRecord;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.LinuxAbi;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -31,11 +32,7 @@ import org.slf4j.LoggerFactory;
 final class PassthroughFiles {
   private static final Logger log = LoggerFactory.getLogger(PassthroughFiles.class);
 
-  /**
-   * O_RDWR, O_CLOEXEC and O_TMPFILE. O_TMPFILE includes O_DIRECTORY, which has a different value on
-   * ARM.
-   */
-  private static final int TMPFILE_FLAGS = 02 | 02000000 | 020000000 | (isArm() ? 040000 : 0200000);
+  private static final int TMPFILE_FLAGS = LibC.O_RDWR | LibC.O_CLOEXEC | LinuxAbi.O_TMPFILE;
 
   private static final int OWNER_ONLY = 0600;
 
@@ -64,11 +61,6 @@ final class PassthroughFiles {
     InodeOpens plus(int more) {
       return new InodeOpens(count + more, backingId, saved);
     }
-  }
-
-  private static boolean isArm() {
-    String machine = System.getProperty("os.arch", "");
-    return machine.equals("aarch64") || machine.startsWith("arm");
   }
 
   /**

@@ -4,41 +4,30 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.libc.LinuxAbi;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.nio.ByteBuffer;
-import jnr.ffi.Platform;
-import jnr.ffi.Runtime;
-import jnr.ffi.Struct;
-import ru.serce.jnrfuse.struct.FileStat;
 
-/**
- * Converts attributes to and from {@code struct stat}, using jnr-fuse's offsets for the platform.
- */
+/** Converts attributes to and from {@code struct stat}. */
 final class StatLayout {
   private static final int BLOCK_BYTES = 512;
 
   /** The preferred I/O size reported to applications: one FUSE request. */
   private static final int PREFERRED_IO_BYTES = 128 << 10;
 
-  private static final FileStat LAYOUT = new FileStat(Runtime.getSystemRuntime());
-  static final int BYTES = Struct.size(LAYOUT);
-  private static final long INO = LAYOUT.st_ino.offset();
-  private static final long NLINK = LAYOUT.st_nlink.offset();
-  private static final long MODE = LAYOUT.st_mode.offset();
-  private static final long UID = LAYOUT.st_uid.offset();
-  private static final long GID = LAYOUT.st_gid.offset();
-  private static final long RDEV = LAYOUT.st_rdev.offset();
-  private static final long SIZE = LAYOUT.st_size.offset();
-  private static final long BLKSIZE = LAYOUT.st_blksize.offset();
-  private static final long BLOCKS = LAYOUT.st_blocks.offset();
-  private static final long ATIME = LAYOUT.st_atim.tv_sec.offset();
-  private static final long ATIME_NANOS = LAYOUT.st_atim.tv_nsec.offset();
-  private static final long MTIME = LAYOUT.st_mtim.tv_sec.offset();
-  private static final long MTIME_NANOS = LAYOUT.st_mtim.tv_nsec.offset();
-  private static final long CTIME = LAYOUT.st_ctim.tv_sec.offset();
-  private static final long CTIME_NANOS = LAYOUT.st_ctim.tv_nsec.offset();
-  private static final boolean WIDE_NLINK =
-      Platform.getNativePlatform().getCPU() == Platform.CPU.X86_64;
+  static final int BYTES = LinuxAbi.STAT_BYTES;
+
+  // The offsets that are not in LinuxAbi
+  private static final long INO = 8;
+  private static final long SIZE = 48;
+  private static final long BLKSIZE = 56;
+  private static final long BLOCKS = 64;
+  private static final long ATIME = 72;
+  private static final long ATIME_NANOS = 80;
+  private static final long MTIME = 88;
+  private static final long MTIME_NANOS = 96;
+  private static final long CTIME = 104;
+  private static final long CTIME_NANOS = 112;
 
   private static final int PERMISSIONS = 07777;
 
@@ -57,17 +46,17 @@ final class StatLayout {
   static void write(long stat, Attributes attributes) {
     NativeMemory.clear(stat, BYTES);
     NativeMemory.putLong(stat + INO, attributes.id().value());
-    if (WIDE_NLINK) {
-      NativeMemory.putLong(stat + NLINK, attributes.nlink());
+    if (LinuxAbi.STAT_NLINK_BYTES == Long.BYTES) {
+      NativeMemory.putLong(stat + LinuxAbi.STAT_NLINK, attributes.nlink());
     } else {
-      NativeMemory.putInt(stat + NLINK, attributes.nlink());
+      NativeMemory.putInt(stat + LinuxAbi.STAT_NLINK, attributes.nlink());
     }
-    NativeMemory.putInt(stat + MODE, typeBits(attributes.type()) | attributes.mode());
-    NativeMemory.putInt(stat + UID, attributes.uid());
-    NativeMemory.putInt(stat + GID, attributes.gid());
-    NativeMemory.putLong(stat + RDEV, attributes.rdev() & 0xFFFF_FFFFL);
+    NativeMemory.putInt(stat + LinuxAbi.STAT_MODE, typeBits(attributes.type()) | attributes.mode());
+    NativeMemory.putInt(stat + LinuxAbi.STAT_UID, attributes.uid());
+    NativeMemory.putInt(stat + LinuxAbi.STAT_GID, attributes.gid());
+    NativeMemory.putLong(stat + LinuxAbi.STAT_RDEV, attributes.rdev() & 0xFFFF_FFFFL);
     NativeMemory.putLong(stat + SIZE, attributes.length());
-    NativeMemory.putLong(stat + BLKSIZE, PREFERRED_IO_BYTES);
+    NativeMemory.putInt(stat + BLKSIZE, PREFERRED_IO_BYTES);
     NativeMemory.putLong(stat + BLOCKS, blocks(attributes));
     NativeMemory.putLong(stat + ATIME, attributes.atimeSeconds());
     NativeMemory.putLong(stat + ATIME_NANOS, attributes.atimeNanos());
@@ -129,13 +118,13 @@ final class StatLayout {
   static SetAttributes.Builder read(long inode, long stat, int toSet, Timestamp now) {
     SetAttributes.Builder set = SetAttributes.newBuilder().setInode(inode);
     if ((toSet & SET_MODE) != 0) {
-      set.setMode(permissions(NativeMemory.getInt(stat + MODE)));
+      set.setMode(permissions(NativeMemory.getInt(stat + LinuxAbi.STAT_MODE)));
     }
     if ((toSet & SET_UID) != 0) {
-      set.setUid(NativeMemory.getInt(stat + UID));
+      set.setUid(NativeMemory.getInt(stat + LinuxAbi.STAT_UID));
     }
     if ((toSet & SET_GID) != 0) {
-      set.setGid(NativeMemory.getInt(stat + GID));
+      set.setGid(NativeMemory.getInt(stat + LinuxAbi.STAT_GID));
     }
     if ((toSet & SET_SIZE) != 0) {
       set.setLength(NativeMemory.getLong(stat + SIZE));

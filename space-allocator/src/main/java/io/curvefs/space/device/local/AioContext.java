@@ -2,6 +2,7 @@ package io.curvefs.space.device.local;
 
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.LinuxAbi;
 import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.runtime.libc.SystemCall;
 import java.util.concurrent.TimeUnit;
@@ -12,14 +13,6 @@ import org.jspecify.annotations.Nullable;
  * Containers usually allow these calls but forbid io_uring. Not thread-safe.
  */
 final class AioContext {
-  /** Numbers of the system calls: setup, destroy, submit, getevents. */
-  private static final long @Nullable [] SYSCALL_NUMBERS =
-      switch (System.getProperty("os.arch")) {
-        case "amd64" -> new long[] {206, 207, 209, 208};
-        case "aarch64" -> new long[] {0, 1, 2, 4};
-        default -> null;
-      };
-
   /** Offsets in {@code struct iocb}. Its default opcode, 0, is a read. */
   private static final int FLAGS = 12;
 
@@ -40,12 +33,10 @@ final class AioContext {
   private static final int QUEUE = IOCB_ADDRESS + 8;
   private static final int BYTES = QUEUE + 8;
 
-  private final long[] calls;
   private final long memory;
   private final long queue;
 
-  private AioContext(long[] calls, long memory) {
-    this.calls = calls;
+  private AioContext(long memory) {
     this.memory = memory;
     this.queue = NativeMemory.getLong(memory + QUEUE);
     NativeMemory.putLong(memory + IOCB_ADDRESS, memory);
@@ -53,15 +44,12 @@ final class AioContext {
 
   /** Creates a context; null if AIO is unavailable. */
   static @Nullable AioContext open() {
-    if (SYSCALL_NUMBERS == null) {
-      return null;
-    }
     long memory = NativeMemory.allocate(BYTES);
-    if (SystemCall.invoke(SYSCALL_NUMBERS[0], 1, memory + QUEUE, 0, 0, 0) != 0) {
+    if (SystemCall.invoke(LinuxAbi.SYS_IO_SETUP, 1, memory + QUEUE, 0, 0, 0) != 0) {
       NativeMemory.free(memory);
       return null;
     }
-    return new AioContext(SYSCALL_NUMBERS, memory);
+    return new AioContext(memory);
   }
 
   /** Submits a read, if that is possible without blocking. */
@@ -71,7 +59,7 @@ final class AioContext {
     NativeMemory.putLong(memory + BUFFER, address);
     NativeMemory.putLong(memory + LENGTH, length);
     NativeMemory.putLong(memory + OFFSET, offset);
-    return SystemCall.invoke(calls[2], queue, 1, memory + IOCB_ADDRESS, 0, 0) == 1;
+    return SystemCall.invoke(LinuxAbi.SYS_IO_SUBMIT, queue, 1, memory + IOCB_ADDRESS, 0, 0) == 1;
   }
 
   /** Waits for the read to complete, and returns whether it did so in time. */
@@ -80,7 +68,9 @@ final class AioContext {
     for (long left = nanosMax; left > 0; left = deadline - System.nanoTime()) {
       NativeMemory.putLong(memory + TIMEOUT, TimeUnit.NANOSECONDS.toSeconds(left));
       NativeMemory.putLong(memory + TIMEOUT + 8, left % TimeUnit.SECONDS.toNanos(1));
-      long ended = SystemCall.invoke(calls[3], queue, 1, 1, memory + EVENT, memory + TIMEOUT);
+      long ended =
+          SystemCall.invoke(
+              LinuxAbi.SYS_IO_GETEVENTS, queue, 1, 1, memory + EVENT, memory + TIMEOUT);
       if (ended == 1) {
         return true;
       }
@@ -98,7 +88,7 @@ final class AioContext {
 
   /** Destroys the context. No read may be in flight. */
   void close() {
-    SystemCall.invoke(calls[1], queue, 0, 0, 0, 0);
+    SystemCall.invoke(LinuxAbi.SYS_IO_DESTROY, queue, 0, 0, 0, 0);
     NativeMemory.free(memory);
   }
 }

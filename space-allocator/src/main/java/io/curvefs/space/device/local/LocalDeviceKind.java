@@ -2,6 +2,7 @@ package io.curvefs.space.device.local;
 
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
+import io.curvefs.runtime.libc.LinuxAbi;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -71,7 +72,7 @@ enum LocalDeviceKind {
     } catch (NoSuchFileException e) {
       throw new IOException(name + ": there is no " + path + ". " + missingHint(path), e);
     }
-    int flags = LibC.O_RDWR | LibC.O_CLOEXEC | (direct ? directFlag() : 0);
+    int flags = LibC.O_RDWR | LibC.O_CLOEXEC | (direct ? LinuxAbi.O_DIRECT : 0);
     if (unused && this == BLOCK) {
       flags |= LibC.O_EXCL;
     }
@@ -88,7 +89,7 @@ enum LocalDeviceKind {
    * @return the new descriptor; negative if the file system does not support direct I/O
    */
   static int openDirect(int descriptor) {
-    int flags = LibC.O_CLOEXEC | directFlag();
+    int flags = LibC.O_CLOEXEC | LinuxAbi.O_DIRECT;
     return LibC.INSTANCE.open("/proc/self/fd/" + descriptor, flags, 0);
   }
 
@@ -100,12 +101,6 @@ enum LocalDeviceKind {
       return "Use block://" + path;
     }
     return "A volume is a plain file (file:///path) or a block device (block:///dev/name).";
-  }
-
-  /** O_DIRECT has a different value on ARM. */
-  private static int directFlag() {
-    String machine = System.getProperty("os.arch", "");
-    return machine.equals("aarch64") || machine.startsWith("arm") ? 0x10000 : 0x4000;
   }
 
   private static IOException openError(String name, Path path, int errno, boolean direct) {
