@@ -74,7 +74,7 @@ public enum ErrorCode {
   /**
    * The volumes have no free space now, but quarantined or reserved blocks may be released soon.
    */
-  SPACE_RESTS(1016, "freed or reserved blocks may come free soon"),
+  SPACE_QUARANTINED(1016, "freed or reserved blocks may come free soon"),
   /** A volume cannot be used; the detail says why. */
   BAD_VOLUME(1017, "volume not usable"),
   /** The blocks are not, or no longer, reserved by the session: they must not be written to. */

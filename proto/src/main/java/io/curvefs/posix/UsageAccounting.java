@@ -12,9 +12,9 @@ public final class UsageAccounting {
    * has preallocated past it. A file of a snapshot is not charged.
    */
   public static long bytes(FileType type, long length, InodeExtrasOrBuilder extras) {
-    int spans = extras.getPromisedCount();
+    int spans = extras.getPreallocatedCount();
     return type == FileType.REGULAR && !extras.hasSnapshot()
-        ? Math.max(length, spans == 0 ? 0 : extras.getPromised(spans - 1).getEnd())
+        ? Math.max(length, spans == 0 ? 0 : extras.getPreallocated(spans - 1).getEnd())
         : 0;
   }
 }

@@ -348,7 +348,7 @@ public final class LeakedObjectSweep {
         page -> {
           for (ScannedChunk each : page.getScannedList()) {
             Finding finding =
-                each.getHolder() == ScannedChunk.Holder.NOBODY
+                each.getHolder() == ScannedChunk.Holder.DELETED
                     ? Finding.IN_GARBAGE
                     : Finding.IN_FILE;
             mark(run, ReferencedObjectSet.of(each.getChunk().getExtentsList()), finding);

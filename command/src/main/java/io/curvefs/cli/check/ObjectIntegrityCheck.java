@@ -252,7 +252,7 @@ public final class ObjectIntegrityCheck {
         progress,
         page -> {
           for (ScannedChunk chunk : page.getScannedList()) {
-            if (chunk.getHolder() != ScannedChunk.Holder.NOBODY) {
+            if (chunk.getHolder() != ScannedChunk.Holder.DELETED) {
               Long last =
                   lastFiles.put(new InodeId(chunk.getInode()).partition(), chunk.getInode());
               files += last != null && last == chunk.getInode() ? 0 : 1;

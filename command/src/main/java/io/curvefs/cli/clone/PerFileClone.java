@@ -75,7 +75,7 @@ public final class PerFileClone {
                 + spec.fileSystem()
                 + "' is on volumes, where files cannot share blocks: copy the data with 'cp -a'");
       }
-      if (!routing.getOneHost()) {
+      if (!routing.getPosixFeatures()) {
         throw new IOException("cloning is unavailable because " + AbstractQuotaCommand.UPGRADE);
       }
     } catch (ErrorCodeException e) {

@@ -126,7 +126,7 @@ public final class BalanceCommand {
 
   /** Returns the number of steps remaining until the load is balanced. */
   private static int remainingSteps(BalanceReply reply) {
-    return reply.getPlannedCount() + reply.getUnderWayCount();
+    return reply.getPlannedCount() + reply.getInProgressCount();
   }
 
   /** Returns a one-line summary of the load balance. */
@@ -232,7 +232,7 @@ public final class BalanceCommand {
           .with("running", reply.getRunning())
           .withIf(
               reply.hasPaused(), "paused_since", TimeFormat.instant(reply.getPaused()).toString())
-          .with("under_way", BalanceCommand.toJson(reply.getUnderWayList()))
+          .with("under_way", BalanceCommand.toJson(reply.getInProgressList()))
           .with("steps_planned", reply.getPlannedCount())
           .with(
               "servers", reply.getServersList().stream().map(BalanceStatusCommand::toJson).toList())
@@ -348,7 +348,7 @@ public final class BalanceCommand {
       try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("balance", steps)) {
         while (reply.getRunning() || (remainingSteps(reply) > 0 && reply.getFailedCount() == 0)) {
           if (remainingSteps(reply) < least
-              || reply.getUnderWayCount() > 0) { // the cluster aborts steps that hang
+              || reply.getInProgressCount() > 0) { // the cluster aborts steps that hang
             least = remainingSteps(reply);
             progress = System.nanoTime();
           } else if (System.nanoTime() - progress > STUCK_NANOS) {

@@ -70,7 +70,7 @@ final class BalanceMoveCommand extends MetaServerRequestCommand {
           System.out.printf("%s is on server %d%n", what, to);
           yield 0;
         }
-        case UNDONE ->
+        case ROLLED_BACK ->
             throw new IOException(what + " stays on server " + from + ": " + move.getProblem());
         case UNKNOWN, UNRECOGNIZED ->
             throw new IOException("a later move of group " + group + " has started since this one");

@@ -84,7 +84,7 @@ public final class ClientsCommand extends MetaServerRequestCommand {
         .with("session", session.getId())
         .with("file_system", client.getFileSystem())
         .with("host", session.getHost())
-        .withIf(client.hasAsker(), "address", client.getAsker().getAddress())
+        .withIf(client.hasCaller(), "address", client.getCaller().getAddress())
         .with("mount_point", session.getMountPoint())
         .withIf(!session.getCsiVolume().isEmpty(), "csi_volume", session.getCsiVolume())
         .withIf(!session.getSite().isEmpty(), "site", session.getSite())
@@ -92,15 +92,16 @@ public final class ClientsCommand extends MetaServerRequestCommand {
         .with("read_only", session.getReadOnly())
         .withIf(reportsVersion, "version", session.getVersion())
         .withIf(
-            client.getAsker().hasGrant(),
+            client.getCaller().hasGrant(),
             "token_id",
-            AccessToken.idText(client.getAsker().getGrant().getId()))
-        .withIf(client.getAsker().hasGrant(), "old_token", client.getAsker().getGrant().getOldKey())
+            AccessToken.idText(client.getCaller().getGrant().getId()))
+        .withIf(
+            client.getCaller().hasGrant(), "old_token", client.getCaller().getGrant().getOldKey())
         .withIf(
             session.hasSince(),
             "since",
             Instant.ofEpochSecond(session.getSince().getSeconds()).toString())
-        .with("silent_seconds", client.getSilentMillis() / 1000.0)
+        .with("silent_seconds", client.getHeartbeatAgeMillis() / 1000.0)
         .withIf(hasSentHeartbeat, "changes_behind", epoch - client.getRoutingEpoch())
         .withIf(hasSentHeartbeat && reportsVersion, "staged_bytes", client.getStagedBytes())
         .withIf(client.hasWorker(), "crashes", client.getWorker().getCrashes())
@@ -136,8 +137,8 @@ public final class ClientsCommand extends MetaServerRequestCommand {
           session.getPid(),
           known.getOrDefault("version", "earlier"),
           known.getOrDefault("token_id", "-")
-              + (client.getAsker().getGrant().getOldKey() ? " (old)" : ""),
-          DurationFormat.approximate(Duration.ofMillis(client.getSilentMillis())),
+              + (client.getCaller().getGrant().getOldKey() ? " (old)" : ""),
+          DurationFormat.approximate(Duration.ofMillis(client.getHeartbeatAgeMillis())),
           known.getOrDefault("changes_behind", "-"),
           known.containsKey("staged_bytes") ? ByteSize.text(client.getStagedBytes()) : "-",
           known.getOrDefault("crashes", "-"),

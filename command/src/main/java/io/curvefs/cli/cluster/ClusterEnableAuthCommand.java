@@ -5,10 +5,10 @@ import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
+import io.curvefs.proto.AuthStage;
+import io.curvefs.proto.AuthState;
 import io.curvefs.proto.Client;
-import io.curvefs.proto.Closure;
 import io.curvefs.proto.Grant;
-import io.curvefs.proto.KeptKey;
 import io.curvefs.proto.KeyMaterial;
 import io.curvefs.proto.KeyReply;
 import io.curvefs.proto.KeyRequest;
@@ -37,7 +37,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
 /**
- * Enables authentication by moving all metaservers through the stages of {@link Closure} and
+ * Enables authentication by moving all metaservers through the stages of {@link AuthStage} and
  * waiting for the mounts to obtain tokens.
  */
 @Command(
@@ -71,7 +71,7 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
   public Integer call() throws IOException, InterruptedException {
     try (AdminClient client = connect();
         RpcClient anonymous = new RpcClient(1, ClientCredentials.anonymous())) {
-      Map<HostPort, KeptKey> open =
+      Map<HostPort, AuthState> open =
           serversWithoutAuth(anonymous, servers(client, ServerFeatures.TOKENS));
       if (open.isEmpty()) {
         System.out.println("authentication is already enabled");
@@ -82,17 +82,17 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
           "run a version without token support: upgrade and remount them");
       KeyMaterial key =
           open.values().stream()
-              .filter(KeptKey::hasKey)
-              .map(KeptKey::getKey)
+              .filter(AuthState::hasKey)
+              .map(AuthState::getKey)
               .findFirst()
               .orElseGet(() -> ClusterKey.generate(new SecureRandom()).material());
-      advanceStage(anonymous, open.keySet(), key, Closure.CLOSURE_KEYED);
-      advanceStage(anonymous, open.keySet(), key, Closure.CLOSURE_CLOSING);
+      advanceStage(anonymous, open.keySet(), key, AuthStage.AUTH_STAGE_KEY_INSTALLED);
+      advanceStage(anonymous, open.keySet(), key, AuthStage.AUTH_STAGE_ENABLING);
       System.out.println("the metaservers now use TLS between each other");
       client.credentials().adopt(new ClusterKey(key).issue(Grant.getDefaultInstance(), List.of()));
       saveAdminToken(client, new ClusterKey(key));
       awaitMounts(client);
-      advanceStage(anonymous, open.keySet(), key, Closure.CLOSURE_CLOSED);
+      advanceStage(anonymous, open.keySet(), key, AuthStage.AUTH_STAGE_ENFORCED);
       System.out.println(
           "authentication is enabled. 'curvefs cluster token list' shows the tokens that"
               + " mounts obtained; for other hosts, run 'curvefs cluster token create'");
@@ -124,9 +124,9 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
   }
 
   /** Returns the key state of each server that does not enforce authentication yet. */
-  private static Map<HostPort, KeptKey> serversWithoutAuth(
+  private static Map<HostPort, AuthState> serversWithoutAuth(
       RpcClient anonymous, List<ServerInfo> servers) throws IOException {
-    Map<HostPort, KeptKey> open = new LinkedHashMap<>();
+    Map<HostPort, AuthState> open = new LinkedHashMap<>();
     for (ServerInfo server : servers) {
       HostPort address = LeaderClient.address(server);
       try {
@@ -144,14 +144,15 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
   }
 
   private static void advanceStage(
-      RpcClient anonymous, Set<HostPort> servers, KeyMaterial key, Closure closure)
+      RpcClient anonymous, Set<HostPort> servers, KeyMaterial key, AuthStage authStage)
       throws IOException {
     for (HostPort server : servers) {
       try {
         sendKeyRequest(
             anonymous,
             server,
-            KeyRequest.newBuilder().setPut(KeptKey.newBuilder().setKey(key).setClosure(closure)));
+            KeyRequest.newBuilder()
+                .setPut(AuthState.newBuilder().setKey(key).setAuthStage(authStage)));
       } catch (ErrorCodeException e) {
         throw new IOException(
             "the cluster is working, but authentication is not enabled yet; run this command"
@@ -162,11 +163,11 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
     }
   }
 
-  static KeptKey sendKeyRequest(RpcClient rpc, HostPort server, KeyRequest.Builder request)
+  static AuthState sendKeyRequest(RpcClient rpc, HostPort server, KeyRequest.Builder request)
       throws IOException {
     return AdminClient.await(
             rpc.call(server, RpcMethod.KEY, request.build(), KeyReply.class, RPC_TIMEOUT))
-        .getKept();
+        .getState();
   }
 
   private static void saveAdminToken(AdminClient client, ClusterKey key) throws IOException {
@@ -183,7 +184,7 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
     Deadline deadline = Deadline.in(MOUNTS_TIMEOUT);
     int lastReported = 0;
     while (true) {
-      List<Client> left = clients(client, one -> !one.getAsker().hasGrant());
+      List<Client> left = clients(client, one -> !one.getCaller().hasGrant());
       if (left.stream().allMatch(ClusterEnableAuthCommand::lacksTokenSupport)
           || deadline.hasPassed()) {
         requireNone(left, "have not obtained a token: check their logs and run this command again");

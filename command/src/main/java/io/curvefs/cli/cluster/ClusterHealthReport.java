@@ -315,11 +315,11 @@ final class ClusterHealthReport {
     if (server.groups() == 0) {
       return DownServerAdvice.START_OR_FORGET;
     }
-    if (coordinatorInfo == null || !coordinatorInfo.hasSilentMillis()) {
+    if (coordinatorInfo == null || !coordinatorInfo.hasHeartbeatAgeMillis()) {
       return DownServerAdvice.START;
     }
-    if (!coordinatorInfo.getUnheard()
-        && coordinatorInfo.getSilentMillis() < RECENT_HEARTBEAT_AGE.toMillis()) {
+    if (!coordinatorInfo.getAwaitingHeartbeat()
+        && coordinatorInfo.getHeartbeatAgeMillis() < RECENT_HEARTBEAT_AGE.toMillis()) {
       return DownServerAdvice.START_OR_REACH;
     }
     if (view.balance().getReplicas() == 0) { // the cluster will not replace it automatically
@@ -328,7 +328,7 @@ final class ClusterHealthReport {
     if (view.routing().getMovesList().stream().anyMatch(move -> move.getRemove() == server.id())) {
       return DownServerAdvice.IS_COPIED;
     }
-    return coordinatorInfo.getSilentMillis() < view.balance().getLostMillis()
+    return coordinatorInfo.getHeartbeatAgeMillis() < view.balance().getLostMillis()
         ? DownServerAdvice.START_OR_REPLACE
         : DownServerAdvice.START_OR_JOIN;
   }

@@ -6,10 +6,10 @@ import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
+import io.curvefs.proto.AuthState;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Grant;
-import io.curvefs.proto.KeptKey;
 import io.curvefs.proto.KeyRequest;
 import io.curvefs.proto.KeyStatus;
 import io.curvefs.proto.RotationStep;
@@ -96,9 +96,9 @@ final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
     }
     long old =
         clients.getClientsList().stream()
-            .filter(one -> one.getAsker().getGrant().getOldKey())
+            .filter(one -> one.getCaller().getGrant().getOldKey())
             .count();
-    long unknown = clients.getClientsList().stream().filter(one -> !one.hasAsker()).count();
+    long unknown = clients.getClientsList().stream().filter(one -> !one.hasCaller()).count();
     return "%s; clients that use one: %d%s"
         .formatted(period(key), old, unknown == 0 ? "" : " (not heard from yet: " + unknown + ")");
   }
@@ -113,7 +113,7 @@ final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
     List<ServerInfo> servers = ClusterEnableAuthCommand.servers(client, ServerFeatures.FORMAT_6);
     KeyStatus recorded = TokenCommand.list(client).getKeyStatus();
     try (RpcClient rpc = new RpcClient(1, client.credentials())) {
-      List<KeptKey> states = sendToAll(rpc, servers, KeyRequest.newBuilder(), ALL_UP);
+      List<AuthState> states = sendToAll(rpc, servers, KeyRequest.newBuilder(), ALL_UP);
       boolean isUnfinished =
           states.stream()
               .anyMatch(
@@ -132,7 +132,7 @@ final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
       step(rpc, servers, RotationStep.newBuilder().setUse(true));
       long until =
           states.stream()
-              .map(KeptKey::getKey)
+              .map(AuthState::getKey)
               .filter(key -> key.getReplacedCount() > recorded.getGeneration())
               .mapToLong(key -> key.getPreviousUntil())
               .filter(begun -> begun != 0)
@@ -199,10 +199,10 @@ final class ClusterRotateKeyCommand extends MetaServerRequestCommand {
   }
 
   /** Sends a request to one server after the other, and returns their key states. */
-  private static List<KeptKey> sendToAll(
+  private static List<AuthState> sendToAll(
       RpcClient rpc, List<ServerInfo> servers, KeyRequest.Builder request, String onFailure)
       throws IOException {
-    List<KeptKey> states = new ArrayList<>();
+    List<AuthState> states = new ArrayList<>();
     for (ServerInfo server : servers) {
       try {
         states.add(

@@ -154,10 +154,10 @@ final class ClusterStatusCollector {
   }
 
   private static Duration statsTimeout(@Nullable ServerBalance reported) {
-    if (reported == null || !reported.hasSilentMillis() || reported.getUnheard()) {
+    if (reported == null || !reported.hasHeartbeatAgeMillis() || reported.getAwaitingHeartbeat()) {
       return RPC_TIMEOUT;
     }
-    return reported.getSilentMillis() < RPC_TIMEOUT.toMillis()
+    return reported.getHeartbeatAgeMillis() < RPC_TIMEOUT.toMillis()
         ? LIVE_SERVER_TIMEOUT
         : SILENT_SERVER_TIMEOUT;
   }

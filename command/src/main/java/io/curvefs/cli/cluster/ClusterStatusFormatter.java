@@ -35,7 +35,7 @@ final class ClusterStatusFormatter {
           answers && coordinatorInfo != null
               ? "%.0f".formatted(coordinatorInfo.getOperations())
               : "",
-          coordinatorInfo != null && coordinatorInfo.hasSilentMillis()
+          coordinatorInfo != null && coordinatorInfo.hasHeartbeatAgeMillis()
               ? Long.toString(coordinatorInfo.getInodes())
               : "",
           server.free() == null ? "" : ByteSize.text(server.free()),
@@ -98,10 +98,10 @@ final class ClusterStatusFormatter {
       described.put("groups", server.groups());
     }
     // older coordinators do not report these fields
-    if (coordinatorInfo != null && coordinatorInfo.hasSilentMillis()) {
+    if (coordinatorInfo != null && coordinatorInfo.hasHeartbeatAgeMillis()) {
       described.put("zone", coordinatorInfo.getZone());
       described.put("inodes", coordinatorInfo.getInodes());
-      described.put("leaving", coordinatorInfo.getLeaving());
+      described.put("leaving", coordinatorInfo.getDraining());
     }
     Duration since = server.since();
     if (since != null) {

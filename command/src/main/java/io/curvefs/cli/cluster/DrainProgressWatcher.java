@@ -5,8 +5,8 @@ import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CoordinateRequest;
-import io.curvefs.proto.EmptyServerReply;
-import io.curvefs.proto.EmptyServerRequest;
+import io.curvefs.proto.DrainServerReply;
+import io.curvefs.proto.DrainServerRequest;
 import io.curvefs.proto.RemoveServer;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
@@ -24,7 +24,7 @@ record DrainProgressWatcher(AdminClient client, int id) {
   private static final long REMINDER_NANOS = TimeUnit.MINUTES.toNanos(1);
 
   void cancel() throws IOException {
-    send(EmptyServerRequest.newBuilder().setKeep(true));
+    send(DrainServerRequest.newBuilder().setKeep(true));
   }
 
   /**
@@ -33,8 +33,8 @@ record DrainProgressWatcher(AdminClient client, int id) {
    * @param isLost the server has failed for good; the request is rejected if it still responds
    */
   void drain(boolean isLost) throws IOException, InterruptedException {
-    EmptyServerRequest.Builder request = EmptyServerRequest.newBuilder().setLost(isLost);
-    EmptyServerReply reply = send(request);
+    DrainServerRequest.Builder request = DrainServerRequest.newBuilder().setLost(isLost);
+    DrainServerReply reply = send(request);
     int replicas = reply.getReplicas();
     int least = replicas;
     long progress = System.nanoTime();
@@ -73,7 +73,7 @@ record DrainProgressWatcher(AdminClient client, int id) {
     }
   }
 
-  private String waitingMessage(EmptyServerReply reply) {
+  private String waitingMessage(DrainServerReply reply) {
     return "curvefs: waiting for metaserver %d to drain (replicas left: %d): %s"
         .formatted(
             id,
@@ -83,13 +83,13 @@ record DrainProgressWatcher(AdminClient client, int id) {
                 : reply.getProblem());
   }
 
-  private EmptyServerReply send(EmptyServerRequest.Builder request) throws IOException {
+  private DrainServerReply send(DrainServerRequest.Builder request) throws IOException {
     try {
       return client
           .callCoordinator(
-              CoordinateRequest.newBuilder().setEmptyServer(request.setId(id)),
+              CoordinateRequest.newBuilder().setDrainServer(request.setId(id)),
               AdminClient.DEFAULT_TIMEOUT)
-          .getEmptied();
+          .getDrain();
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.BAD_REQUEST || request.getKeep()) {
         throw e;
@@ -98,7 +98,7 @@ record DrainProgressWatcher(AdminClient client, int id) {
       client.callCoordinator(
           CoordinateRequest.newBuilder().setRemoveServer(RemoveServer.newBuilder().setId(id)),
           AdminClient.DEFAULT_TIMEOUT);
-      return EmptyServerReply.newBuilder().setRemoved(true).build();
+      return DrainServerReply.newBuilder().setRemoved(true).build();
     }
   }
 }

@@ -31,7 +31,9 @@ record JobRankingReport(JobRanking ranking, Map<Long, String> userNames) {
   }
 
   private int missingMounts() {
-    return ranking.getMountsOutdated() + ranking.getMountsUnheard() + ranking.getMountsSilent();
+    return ranking.getMountsOutdated()
+        + ranking.getMountsAwaitingHeartbeat()
+        + ranking.getMountsUnresponsive();
   }
 
   String text() {
@@ -58,10 +60,10 @@ record JobRankingReport(JobRanking ranking, Map<Long, String> userNames) {
     return text
         + gap(ranking.getMountsOutdated(), "an older version; run 'curvefs upgrade DIR' there")
         + gap(
-            ranking.getMountsUnheard(),
+            ranking.getMountsAwaitingHeartbeat(),
             "no heartbeat yet, because the mount or the coordinator's leader is new; try again in"
                 + " a few seconds")
-        + gap(ranking.getMountsSilent(), "no recent heartbeat; see 'curvefs clients'");
+        + gap(ranking.getMountsUnresponsive(), "no recent heartbeat; see 'curvefs clients'");
   }
 
   private static String gap(int mounts, String cause) {
@@ -122,8 +124,8 @@ record JobRankingReport(JobRanking ranking, Map<Long, String> userNames) {
         .with("total", withRates(new JsonObject(), ranking.getTotal()))
         .with("mounts_reporting", ranking.getMountsReporting())
         .with("mounts_outdated", ranking.getMountsOutdated())
-        .with("mounts_unheard", ranking.getMountsUnheard())
-        .with("mounts_silent", ranking.getMountsSilent());
+        .with("mounts_unheard", ranking.getMountsAwaitingHeartbeat())
+        .with("mounts_silent", ranking.getMountsUnresponsive());
   }
 
   private JsonObject toJson(RankedJob job) {

@@ -2,9 +2,9 @@ package io.curvefs.cli.cluster;
 
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.metaserver.node.DataDirectory;
+import io.curvefs.proto.AuthState;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.HelloReply;
-import io.curvefs.proto.KeptKey;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.auth.ClusterKey;
 import io.curvefs.runtime.rpc.ClientCredentials;
@@ -64,7 +64,7 @@ final class RebuildPrecondition {
 
   private static ClientCredentials credentials(DataDirectory survivor) throws IOException {
     ClientCredentials credentials = ClientCredentials.none();
-    KeptKey key = survivor.key();
+    AuthState key = survivor.key();
     if (key.hasKey()) {
       Grant grant = Grant.newBuilder().setServer(survivor.serverId().value()).build();
       credentials.adopt(new ClusterKey(key.getKey()).issue(grant, List.of()));

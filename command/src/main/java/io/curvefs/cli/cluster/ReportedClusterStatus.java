@@ -135,24 +135,25 @@ record ReportedClusterStatus(
     boolean missesHeartbeats() {
       return isResponding
           && coordinatorInfo != null
-          && coordinatorInfo.getSilentMillis() >= HEARTBEAT_GAP_MAX.toMillis();
+          && coordinatorInfo.getHeartbeatAgeMillis() >= HEARTBEAT_GAP_MAX.toMillis();
     }
 
     boolean isLeaving() {
-      return coordinatorInfo != null && coordinatorInfo.getLeaving();
+      return coordinatorInfo != null && coordinatorInfo.getDraining();
     }
 
     /** Returns its uptime, or the time since its last heartbeat if it is down; null if unknown. */
     @Nullable Duration since() {
-      if (coordinatorInfo == null || !coordinatorInfo.hasSilentMillis()) {
+      if (coordinatorInfo == null || !coordinatorInfo.hasHeartbeatAgeMillis()) {
         return null;
       }
       if (!isResponding) {
-        return Duration.ofMillis(coordinatorInfo.getSilentMillis());
+        return Duration.ofMillis(coordinatorInfo.getHeartbeatAgeMillis());
       }
       return coordinatorInfo.getUpMillis() == 0
           ? null
-          : Duration.ofMillis(coordinatorInfo.getUpMillis() + coordinatorInfo.getSilentMillis());
+          : Duration.ofMillis(
+              coordinatorInfo.getUpMillis() + coordinatorInfo.getHeartbeatAgeMillis());
     }
 
     /**
@@ -160,7 +161,7 @@ record ReportedClusterStatus(
      * the coordinator's leader changed.
      */
     boolean isDowntimeLowerBound() {
-      return !isResponding && coordinatorInfo != null && coordinatorInfo.getUnheard();
+      return !isResponding && coordinatorInfo != null && coordinatorInfo.getAwaitingHeartbeat();
     }
   }
 }

@@ -222,7 +222,7 @@ final class DumpLineParser {
     for (JsonNode span : json.path("promised")) {
       long begin = number(span.path(0), "promised", ChunkLayout.FILE_BYTES_MAX);
       long length = number(span.path(1), "promised", ChunkLayout.FILE_BYTES_MAX - begin);
-      extras.addPromisedBuilder().setBegin(begin).setEnd(begin + length);
+      extras.addPreallocatedBuilder().setBegin(begin).setEnd(begin + length);
     }
     if (json.has("imported")) {
       extras.setImported(new DumpLineParser(json.path("imported")).importRecord());

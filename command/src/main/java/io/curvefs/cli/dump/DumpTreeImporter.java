@@ -21,9 +21,9 @@ import io.curvefs.proto.HeldJournal;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.NewEntry;
-import io.curvefs.proto.Promise;
+import io.curvefs.proto.Preallocate;
 import io.curvefs.proto.SetAttributes;
-import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetSecurityAttributes;
 import io.curvefs.proto.SetXattr;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.PendingWrites;
@@ -145,7 +145,7 @@ public final class DumpTreeImporter {
       this.parent = parent;
       waitingIn = parent;
       linksLeft = inode.getNlink() - 1;
-      needsFinish = linksLeft > 0 || inode.getExtras().getPromisedCount() > 0;
+      needsFinish = linksLeft > 0 || inode.getExtras().getPreallocatedCount() > 0;
     }
   }
 
@@ -554,13 +554,16 @@ public final class DumpTreeImporter {
     Inode inode = file.inode;
     long id = file.id().value();
     NamespaceClient client = clientFor(file);
-    for (FileSpan span : inode.getExtras().getPromisedList()) {
+    for (FileSpan span : inode.getExtras().getPreallocatedList()) {
       client.preallocate(
-          Promise.newBuilder().setInode(id).setSpan(span).setKind(Promise.Kind.KEEP_LENGTH));
+          Preallocate.newBuilder()
+              .setInode(id)
+              .setSpan(span)
+              .setKind(Preallocate.Kind.KEEP_LENGTH));
     }
     ByteString capability = inode.getExtras().getCapability();
     if (!capability.isEmpty()) {
-      client.setAcl(SetRights.newBuilder().setInode(id).setCapability(capability));
+      client.setAcl(SetSecurityAttributes.newBuilder().setInode(id).setCapability(capability));
     }
     client.setAttributes(
         SetAttributes.newBuilder()

@@ -232,11 +232,11 @@ public final class DumpWriter {
     if (extras.hasWriteback()) {
       line.raw("writeback", extras.getWriteback());
     }
-    if (extras.getPromisedCount() > 0) {
+    if (extras.getPreallocatedCount() > 0) {
       line.raw(
           "promised",
           array(
-              extras.getPromisedList(),
+              extras.getPreallocatedList(),
               span -> "[" + span.getBegin() + "," + (span.getEnd() - span.getBegin()) + "]"));
     }
     if (extras.hasImported()) {

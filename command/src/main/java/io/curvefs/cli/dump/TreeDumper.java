@@ -150,7 +150,7 @@ final class TreeDumper {
     for (int next = 0; next < chunks; ) {
       List<NamespaceRows.IndexedChunk> page = chunkPage(inode, next);
       for (NamespaceRows.IndexedChunk row : page) {
-        if (inode.getCutsCount() > 0 && rows.chunk(inode, row.index()) == null) {
+        if (inode.getPendingTruncationsCount() > 0 && rows.chunk(inode, row.index()) == null) {
           continue;
         }
         long bytesLeft = inode.getLength() - (long) row.index() * ChunkLayout.CHUNK_BYTES;
@@ -173,7 +173,8 @@ final class TreeDumper {
   /** Only the last page is short, so a page may have chunks of pending truncations. */
   private List<NamespaceRows.IndexedChunk> chunkPage(Inode inode, int first) {
     if (inode.getLength() > ChunkLayout.CHUNK_BYTES) {
-      return rows.chunksFrom(inode.toBuilder().clearCuts().build(), first, CHUNKS_PER_PAGE);
+      return rows.chunksFrom(
+          inode.toBuilder().clearPendingTruncations().build(), first, CHUNKS_PER_PAGE);
     }
     RowView.Row prefetched = directoryStack.element().firstChunks.get(inode.getId());
     Chunk only = prefetched != null ? prefetched.parse(Chunk.parser()) : rows.chunk(inode, 0);

@@ -52,7 +52,7 @@ public record ObjectReferences(
         page -> {
           for (ScannedChunk each : page.getScannedList()) {
             ReferencedObjectSet referred = ReferencedObjectSet.of(each.getChunk().getExtentsList());
-            if (each.getHolder() == ScannedChunk.Holder.NOBODY) {
+            if (each.getHolder() == ScannedChunk.Holder.DELETED) {
               garbage.addAll(referred);
             } else if (has(referred, object)) {
               List<FileObjectRange> pieces =

@@ -66,7 +66,7 @@ record SourceObjectReport(String fileSystem, String url, List<ReferencingFile> f
       String key,
       Map<Long, Map<ImportedObject, Long>> bytesByFile) {
     for (SourceObjectRange range : SourceObjectRange.of(chunk.getIndex(), chunk.getChunk())) {
-      if (chunk.getHolder() != ScannedChunk.Holder.NOBODY
+      if (chunk.getHolder() != ScannedChunk.Holder.DELETED
           && range.object().getSource() == source.getId()
           && range.object().getKey().equals(key)) {
         bytesByFile

@@ -206,7 +206,7 @@ public final class SourceRegistryClient {
       throws IOException {
     String remedy =
         switch (chunk.getHolder()) {
-          case NOBODY -> "";
+          case DELETED -> "";
           case TRASHED -> "it is in the trash; see 'curvefs trash empty'";
           case ORPHAN -> "it is deleted, but may still be open; try again after it is closed";
           case NAMED, UNRECOGNIZED ->

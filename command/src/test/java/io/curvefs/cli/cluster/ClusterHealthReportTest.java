@@ -69,7 +69,7 @@ class ClusterHealthReportTest {
             true,
             0,
             70 * GIB,
-            ServerBalance.newBuilder().setServer(id).setSilentMillis(500).build(),
+            ServerBalance.newBuilder().setServer(id).setHeartbeatAgeMillis(500).build(),
             CONNECTED,
             InlineBacklog.NONE,
             ""));
@@ -93,7 +93,7 @@ class ClusterHealthReportTest {
   }
 
   private static ServerBalance.Builder silent(long millis) {
-    return ServerBalance.newBuilder().setSilentMillis(millis);
+    return ServerBalance.newBuilder().setHeartbeatAgeMillis(millis);
   }
 
   private List<String> lines() {

@@ -58,7 +58,7 @@ class ClusterStatusCollectorTest {
           .setId(1)
           .setHost("127.0.0.1")
           .setPort(server.port());
-      reply.getBalanceBuilder().addServersBuilder().setServer(1).setSilentMillis(0);
+      reply.getBalanceBuilder().addServersBuilder().setServer(1).setHeartbeatAgeMillis(0);
       coordinator.complete(reply.build());
       List<HostPort> addresses = List.of(new HostPort("127.0.0.1", server.port()));
 

@@ -28,7 +28,10 @@ class ClusterStatusFormatterTest {
   }
 
   private static ServerBalance.Builder told() {
-    return ServerBalance.newBuilder().setServer(1).setOperations(12).setSilentMillis(3 * 60_000);
+    return ServerBalance.newBuilder()
+        .setServer(1)
+        .setOperations(12)
+        .setHeartbeatAgeMillis(3 * 60_000);
   }
 
   private static String row(MetaserverStatus server) {
@@ -39,7 +42,7 @@ class ClusterStatusFormatterTest {
   void a_row_says_since_when_a_server_is_up_or_down() {
     ServerBalance up =
         told()
-            .setSilentMillis(1000)
+            .setHeartbeatAgeMillis(1000)
             .setUpMillis(63 * 60_000 - 1000)
             .setZone("east")
             .setInodes(5)
@@ -48,12 +51,17 @@ class ClusterStatusFormatterTest {
         .containsExactly(
             "1", "host1:6700", "east", "up 63m", "4", "2", "12", "5", "3.0 GiB", "7", "earlier");
     assertThat(row(server(false, told().build()))).contains("down 3m");
-    assertThat(row(server(false, told().setUnheard(true).build()))).contains("down over 3m");
+    assertThat(row(server(false, told().setAwaitingHeartbeat(true).build())))
+        .contains("down over 3m");
     assertThat(
             row(
                 server(
                     true,
-                    told().setSilentMillis(0).setUpMillis(3 * 60_000).setLeaving(true).build())))
+                    told()
+                        .setHeartbeatAgeMillis(0)
+                        .setUpMillis(3 * 60_000)
+                        .setDraining(true)
+                        .build())))
         .contains("leaving, up 3m");
     assertThat(row(server(true, told().setUpMillis(1).build()))).contains("cut off, up 3m");
   }
@@ -83,7 +91,7 @@ class ClusterStatusFormatterTest {
         .containsEntry("up_seconds", 180L);
     assertThat(
             ClusterStatusFormatter.toJson(
-                    List.of(server(false, told().setUnheard(true).build())), List.of())
+                    List.of(server(false, told().setAwaitingHeartbeat(true).build())), List.of())
                 .get(0))
         .containsEntry("state", "down")
         .containsEntry("down_seconds_min", 180L)

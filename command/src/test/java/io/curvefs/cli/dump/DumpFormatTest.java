@@ -112,7 +112,7 @@ class DumpFormatTest {
                       InodeExtras.newBuilder()
                           .setAcl(ACL)
                           .setCapability(ByteString.fromHex("01000002"))
-                          .addPromised(FileSpan.newBuilder().setBegin(4096).setEnd(8192)))),
+                          .addPreallocated(FileSpan.newBuilder().setBegin(4096).setEnd(8192)))),
           extents("/d/\u00e9\n\"\\", piece(0, 10, SLICE), piece(1, 0, COMPACTED)),
           new DumpEntry.XattrEntry(
               path("/d/\u00e9\n\"\\"), path("user.\u00ff"), ByteString.fromHex("00fff09f9280")),

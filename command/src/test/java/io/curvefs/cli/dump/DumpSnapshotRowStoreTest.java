@@ -8,7 +8,6 @@ import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.proto.BackupRow;
 import io.curvefs.proto.Chunk;
-import io.curvefs.proto.Cut;
 import io.curvefs.proto.Decision;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
@@ -17,6 +16,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertDentry;
 import io.curvefs.proto.Partition;
+import io.curvefs.proto.PendingTruncation;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TransactionId;
@@ -67,7 +67,8 @@ class DumpSnapshotRowStoreTest {
         "f",
         file(2)
             .setLength((long) chunks * ChunkLayout.CHUNK_BYTES)
-            .addCuts(Cut.newBuilder().setFirst(1).setEnd(chunks - 1).setNumber(5)));
+            .addPendingTruncations(
+                PendingTruncation.newBuilder().setFirst(1).setEnd(chunks - 1).setNumber(5)));
     for (int index = 0; index < chunks; index++) {
       put(
           RowKeys.chunk(ID, 2, index),

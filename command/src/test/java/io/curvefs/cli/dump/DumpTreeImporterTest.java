@@ -82,7 +82,7 @@ class DumpTreeImporterTest extends InspectionFixture {
     addFile("/d/large", large, 25_000);
     addXattrs("/d/large", 2, 10);
     Inode.Builder promised = inode(FileType.REGULAR);
-    promised.getExtrasBuilder().setCapability(CAPABILITY).addPromisedBuilder().setEnd(1 << 20);
+    promised.getExtrasBuilder().setCapability(CAPABILITY).addPreallocatedBuilder().setEnd(1 << 20);
     addFile("/d/promised", promised, 1);
     add("/d/symlink", inode(FileType.SYMLINK).setSymlinkTarget(name("target")));
     addFile("/d/xattrs", inode(FileType.REGULAR), 1);
@@ -178,7 +178,8 @@ class DumpTreeImporterTest extends InspectionFixture {
 
   @Test
   void a_snapshot_in_a_backup_loses_the_old_inode_numbers_of_its_sources() {
-    SnapshotMark.Builder mark = SnapshotMark.newBuilder().setSource(5).setBorn(1).setDataVersion(2);
+    SnapshotMark.Builder mark =
+        SnapshotMark.newBuilder().setSource(5).setGeneration(1).setDataVersion(2);
     Inode.Builder file = inode(FileType.REGULAR).setId(9);
     file.getExtrasBuilder().setSnapshot(mark).addTrees(3);
 

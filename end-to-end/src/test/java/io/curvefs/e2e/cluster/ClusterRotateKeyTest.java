@@ -63,7 +63,7 @@ class ClusterRotateKeyTest {
     ClientCredentials credentials = ClientCredentials.of(new TokenSource.FileSource(admin), "");
     try (RpcClient rpc = new RpcClient(1, credentials)) {
       ClusterKey key =
-          new ClusterKey(send(rpc, cluster, 1, KeyRequest.newBuilder()).getKept().getKey())
+          new ClusterKey(send(rpc, cluster, 1, KeyRequest.newBuilder()).getState().getKey())
               .successor(new SecureRandom());
       for (int id = 1; id <= 3; id++) {
         send(

@@ -162,7 +162,7 @@ class GrowingClusterTest {
               int leaves = leader == 5 ? 4 : 5;
               CompletableFuture<Void> leaving =
                   CompletableFuture.runAsync(() -> remove(cluster, leaves));
-              Await.until("a move", SOON, () -> balance(cluster).getUnderWayCount() > 0);
+              Await.until("a move", SOON, () -> balance(cluster).getInProgressCount() > 0);
               cluster.metaserver(leader).kill();
               cluster.startMetaserver(leader);
               leaving.join();

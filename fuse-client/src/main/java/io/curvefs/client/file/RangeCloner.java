@@ -80,7 +80,9 @@ public final class RangeCloner {
     }
     copy.chargeGrowth(end);
     CommitExtents.Builder commit =
-        commit(chunks, offset, end).setInode(copy.inode().value()).setBorn(before.generation());
+        commit(chunks, offset, end)
+            .setInode(copy.inode().value())
+            .setGeneration(before.generation());
     copy.changed(namespace.commit(commit));
 
     ReferencedObjectSet unreferenced = new ReferencedObjectSet();

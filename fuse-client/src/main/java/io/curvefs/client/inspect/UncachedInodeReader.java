@@ -259,7 +259,7 @@ public class UncachedInodeReader {
                   .setScanChunks(ScanChunks.newBuilder().setInode(file.getId()).setAfter(after)),
           page -> {
             for (ScannedChunk each : page.getScannedList()) {
-              if (each.getHolder() != ScannedChunk.Holder.NOBODY) {
+              if (each.getHolder() != ScannedChunk.Holder.DELETED) {
                 visitor.visit(
                     IndexedChunk.newBuilder()
                         .setIndex(each.getIndex())
@@ -300,7 +300,7 @@ public class UncachedInodeReader {
             visitor.visit(new InodeId(file.getInode().getId()), chunk);
           }
         }
-        left = left.subList(Math.max(1, reply.getIdsLookedAt()), left.size());
+        left = left.subList(Math.max(1, reply.getIdsProcessed()), left.size());
       }
     }
   }

@@ -77,7 +77,7 @@ public record Attributes(
         inode.getDataVersion(),
         inode.getAllocated(),
         inode.getPoolSet(),
-        inode.getBorn(),
+        inode.getGeneration(),
         inode.getExtras(),
         inode.getPendingList());
   }

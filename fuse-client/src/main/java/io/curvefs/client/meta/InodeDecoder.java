@@ -36,7 +36,7 @@ public final class InodeDecoder {
   private long dataVersion;
   private long allocated;
   private String poolSet = "";
-  private int born;
+  private int generation;
   private InodeExtras extras = InodeExtras.getDefaultInstance();
   private List<PendingWrite> pending = List.of();
 
@@ -84,7 +84,7 @@ public final class InodeDecoder {
       case Inode.DATA_VERSION_FIELD_NUMBER -> dataVersion = in.readUInt64();
       case Inode.ALLOCATED_FIELD_NUMBER -> allocated = in.readUInt64();
       case Inode.POOL_SET_FIELD_NUMBER -> poolSet = in.readStringRequireUtf8();
-      case Inode.BORN_FIELD_NUMBER -> born = in.readUInt32();
+      case Inode.GENERATION_FIELD_NUMBER -> generation = in.readUInt32();
       case Inode.EXTRAS_FIELD_NUMBER -> extras = InodeExtras.parseFrom(in.readBytes());
       case Inode.PENDING_FIELD_NUMBER ->
           pending =
@@ -128,7 +128,7 @@ public final class InodeDecoder {
         dataVersion,
         allocated,
         poolSet,
-        born,
+        generation,
         extras,
         pending);
   }

@@ -9,7 +9,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.Acl;
 import io.curvefs.proto.SetAttributes;
-import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetSecurityAttributes;
 import java.io.IOException;
 import java.util.List;
 
@@ -89,7 +89,7 @@ final class AclXattrs {
 
   void set(ControlXattrs.CallerCredentials caller, InodeId inode, ByteString name, ByteString value)
       throws IOException {
-    SetRights.Builder set = change(inode, name, value);
+    SetSecurityAttributes.Builder set = change(inode, name, value);
     if (name.equals(ACL)) {
       Acl acl = Acl.checked(value);
       Attributes file = cachedAttributes(inode);
@@ -108,15 +108,16 @@ final class AclXattrs {
     change(set);
   }
 
-  private static SetRights.Builder change(InodeId inode, ByteString name, ByteString value) {
-    SetRights.Builder set = SetRights.newBuilder().setInode(inode.value());
+  private static SetSecurityAttributes.Builder change(
+      InodeId inode, ByteString name, ByteString value) {
+    SetSecurityAttributes.Builder set = SetSecurityAttributes.newBuilder().setInode(inode.value());
     if (name.equals(CAPABILITY)) {
       return set.setCapability(value);
     }
     return name.equals(ACL) ? set.setAcl(value) : set.setDefaultAcl(value);
   }
 
-  private void change(SetRights.Builder set) throws IOException {
+  private void change(SetSecurityAttributes.Builder set) throws IOException {
     if (!namespace.meta().supportsExtendedFeatures()) {
       throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }

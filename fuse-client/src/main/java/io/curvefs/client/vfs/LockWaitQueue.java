@@ -271,7 +271,7 @@ final class LockWaitQueue implements AutoCloseable {
               wait.stage =
                   switch (turn) {
                     case YOUR_TURN -> Stage.READY;
-                    case ASK_AGAIN -> Stage.UNQUEUED;
+                    case POLL_AGAIN -> Stage.UNQUEUED;
                     case NOT_QUEUED, UNRECOGNIZED -> Stage.POLLING;
                   };
               wake(wait.inode);

@@ -10,7 +10,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileSpan;
-import io.curvefs.proto.Promise;
+import io.curvefs.proto.Preallocate;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
@@ -70,8 +70,8 @@ public final class SparseFileOperations {
   public void punchHole(long handle, long offset, long length) throws IOException {
     FileIo file = toChange(handle, offset, length).data;
     punchHole(file, offset, length);
-    if (namespace.lastKnown(file.inode()).extras().getPromisedCount() > 0) {
-      updatePreallocation(file, offset, offset + length, Promise.Kind.TAKE_BACK);
+    if (namespace.lastKnown(file.inode()).extras().getPreallocatedCount() > 0) {
+      updatePreallocation(file, offset, offset + length, Preallocate.Kind.DEALLOCATE);
     }
   }
 
@@ -120,20 +120,23 @@ public final class SparseFileOperations {
       open.runExclusively(() -> fill(open, begin, end));
     } else if (namespace.meta().supportsExtendedFeatures()) {
       updatePreallocation(
-          open.data, begin, end, keepLength ? Promise.Kind.KEEP_LENGTH : Promise.Kind.LENGTHEN);
+          open.data,
+          begin,
+          end,
+          keepLength ? Preallocate.Kind.KEEP_LENGTH : Preallocate.Kind.EXTEND);
     } else if (!keepLength && lengthOf(open.data) < end) {
       extend(open.data, end);
     }
   }
 
-  private void updatePreallocation(FileIo file, long begin, long end, Promise.Kind kind)
+  private void updatePreallocation(FileIo file, long begin, long end, Preallocate.Kind kind)
       throws IOException {
     file.drain();
     boolean lengthens =
-        kind == Promise.Kind.LENGTHEN && end > namespace.lastKnown(file.inode()).length();
+        kind == Preallocate.Kind.EXTEND && end > namespace.lastKnown(file.inode()).length();
     Attributes after =
         namespace.preallocate(
-            Promise.newBuilder()
+            Preallocate.newBuilder()
                 .setInode(file.inode().value())
                 .setSpan(FileSpan.newBuilder().setBegin(begin).setEnd(end))
                 .setKind(kind));

@@ -50,7 +50,7 @@ class InodeDecoderTest {
             .addJournalMarks(JournalMark.newBuilder().setWriter(random.nextLong()).setSequence(3))
             .addPending(PendingWrite.newBuilder().setWriter(1).setLength(random.nextLong()))
             .addPending(PendingWrite.newBuilder().setWriter(2).setHost("gpu7"))
-            .setBorn(random.nextInt());
+            .setGeneration(random.nextInt());
       }
       assertThat(InodeDecoder.attributes(inode.build().toByteString()))
           .as("seed %d", seed)

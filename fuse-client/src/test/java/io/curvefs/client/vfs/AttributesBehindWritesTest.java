@@ -13,7 +13,7 @@ import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.fault.FaultyObjectStore;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
 import io.curvefs.proto.CoordinateRequest;
-import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
@@ -237,6 +237,6 @@ class AttributesBehindWritesTest {
             .setFeatures(features);
     cluster.coordinate(
         CoordinateRequest.newBuilder()
-            .setServerBeat(ServerBeatRequest.newBuilder().setServer(second)));
+            .setServerHeartbeat(ServerHeartbeatRequest.newBuilder().setServer(second)));
   }
 }

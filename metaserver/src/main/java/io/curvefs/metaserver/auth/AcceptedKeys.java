@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.auth;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.proto.AuthState;
 import io.curvefs.proto.Grant;
-import io.curvefs.proto.KeptKey;
 import io.curvefs.proto.SignedGrant;
 import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.runtime.auth.ClusterKey;
@@ -52,7 +52,7 @@ final class AcceptedKeys {
    *
    * @throws IllegalArgumentException if a key is malformed
    */
-  AcceptedKeys(KeptKey stored) {
+  AcceptedKeys(AuthState stored) {
     current = new ClusterKey(stored.getKey());
     currentTls = TlsContext.of(current);
     if (stored.hasStaged()) {

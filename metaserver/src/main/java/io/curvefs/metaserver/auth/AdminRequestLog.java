@@ -4,16 +4,17 @@ import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.proto.Asker;
 import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.BalanceLimits;
 import io.curvefs.proto.BalanceRequest;
+import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.KeyRequest;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.runtime.auth.GrantChecks;
+import io.curvefs.runtime.rpc.OperationNames;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.time.Duration;
 import java.util.HashSet;
@@ -56,14 +57,15 @@ final class AdminRequestLog {
   }
 
   /** Logs a request when it ends, if it is administrative. */
-  void watch(Asker caller, MessageLite request, CompletableFuture<?> reply) {
+  void watch(CallerIdentity caller, MessageLite request, CompletableFuture<?> reply) {
     String action = describe(request, caller.getGrant().getServer() != 0);
     if (action != null) {
       var unused = reply.whenComplete((result, failure) -> ended(caller, action, failure));
     }
   }
 
-  private synchronized void ended(Asker caller, String action, @Nullable Throwable failure) {
+  private synchronized void ended(
+      CallerIdentity caller, String action, @Nullable Throwable failure) {
     ErrorCode error =
         failure == null ? null : ErrorCode.ofCode(RpcErrors.toMessage(failure).getCode());
     if (error == ErrorCode.NOT_LEADER || error == ErrorCode.WRONG_GROUP) {
@@ -82,7 +84,7 @@ final class AdminRequestLog {
     }
   }
 
-  private static String name(Asker caller) {
+  private static String name(CallerIdentity caller) {
     if (!caller.hasGrant()) {
       return "no token";
     }
@@ -101,7 +103,7 @@ final class AdminRequestLog {
     if (request instanceof BackupRequest backup) {
       return backup.hasHold() && !isFromServer ? "backup" : null;
     }
-    if (request instanceof KeyRequest key && key.getFounder() == 0) {
+    if (request instanceof KeyRequest key && key.getInitialServer() == 0) {
       if (key.hasRotate()) {
         return "rotate_key step=" + lowerCase(key.getRotate().getKindCase());
       }
@@ -152,7 +154,7 @@ final class AdminRequestLog {
           JOIN_SERVER,
           REMOVE_SERVER,
           MOVE_REPLICA,
-          EMPTY_SERVER,
+          DRAIN_SERVER,
           CREATE_TOKEN,
           REVOKE_TOKEN,
           RECORD_KEY,
@@ -170,7 +172,7 @@ final class AdminRequestLog {
           HEARTBEAT,
           CLOSE_SESSION,
           VIEW,
-          SERVER_BEAT,
+          SERVER_HEARTBEAT,
           WATCH_SETTINGS,
           CONFIRM_SETTINGS,
           ASSIGN_BLOCK_GROUPS,
@@ -228,6 +230,6 @@ final class AdminRequestLog {
   }
 
   private static String lowerCase(Enum<?> kind) {
-    return kind.name().toLowerCase(Locale.ROOT);
+    return OperationNames.of(kind).toLowerCase(Locale.ROOT);
   }
 }

@@ -5,10 +5,10 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.membership.ClusterJoiner;
 import io.curvefs.metaserver.node.MetaServerConfig;
-import io.curvefs.proto.Closure;
+import io.curvefs.proto.AuthStage;
+import io.curvefs.proto.AuthState;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
-import io.curvefs.proto.KeptKey;
 import io.curvefs.proto.KeyReply;
 import io.curvefs.proto.KeyRequest;
 import io.curvefs.runtime.auth.TokenSource;
@@ -131,7 +131,7 @@ public record ClusterKeyBootstrap(
 
   private boolean tryObtainKey() throws IOException {
     Map<HostPort, PeerAuthMode> others = probePeers();
-    boolean hasKey = keys.authStage() != Closure.CLOSURE_OPEN;
+    boolean hasKey = keys.authStage() != AuthStage.AUTH_STAGE_DISABLED;
     if (others.containsValue(PeerAuthMode.CLOSED)) {
       others.values().removeIf(seen -> seen != PeerAuthMode.CLOSED);
       return fetch(others.keySet(), hasKey) || hasKey;
@@ -139,7 +139,7 @@ public record ClusterKeyBootstrap(
     if (others.containsValue(PeerAuthMode.OPEN)
         || (config.access().open() && config.join().isEmpty())) {
       if (hasKey) { // this server started before the others, which have authentication disabled
-        keys.store(KeptKey.getDefaultInstance());
+        keys.store(AuthState.getDefaultInstance());
       }
       return true;
     }
@@ -190,7 +190,7 @@ public record ClusterKeyBootstrap(
         fetch(
             keyGenerator,
             ClientCredentials.anonymous(),
-            KeyRequest.newBuilder().setFounder(config.id().value()));
+            KeyRequest.newBuilder().setInitialServer(config.id().value()));
         return true;
       } catch (ErrorCodeException e) {
         if (!RpcErrors.isAuthFailure(e)) {
@@ -222,10 +222,10 @@ public record ClusterKeyBootstrap(
   private void fetch(HostPort server, ClientCredentials passport, KeyRequest.Builder request)
       throws IOException {
     try (RpcTransport rpc = network.connect(1, passport)) {
-      KeptKey theirs =
+      AuthState theirs =
           scheduler
               .join(rpc.call(server, RpcMethod.KEY, request.build(), KeyReply.class, KEY_TIMEOUT))
-              .getKept();
+              .getState();
       if (!theirs.getKey().equals(keys.forOthers().getKey())) {
         keys.store(theirs);
       }

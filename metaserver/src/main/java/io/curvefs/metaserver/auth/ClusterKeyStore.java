@@ -11,9 +11,9 @@ import io.curvefs.metaserver.auth.AcceptedKeys.VerifiedGrant;
 import io.curvefs.metaserver.membership.HeartbeatAuthState;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.MetaServerConfig;
-import io.curvefs.proto.Closure;
+import io.curvefs.proto.AuthStage;
+import io.curvefs.proto.AuthState;
 import io.curvefs.proto.Grant;
-import io.curvefs.proto.KeptKey;
 import io.curvefs.proto.KeyMaterial;
 import io.curvefs.proto.KeyRequest;
 import io.curvefs.proto.KeyStatus;
@@ -53,7 +53,7 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
   /** The credentials that this server presents to the other servers. */
   private final ClientCredentials credentials = ClientCredentials.none();
 
-  private volatile KeptKey stored;
+  private volatile AuthState stored;
   private volatile Set<Long> revoked;
   private volatile @Nullable Grant ownToken;
 
@@ -75,12 +75,12 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
     this.revoked = Set.copyOf(stored.getRevokedList());
   }
 
-  Closure authStage() {
-    return stored.getClosure();
+  AuthStage authStage() {
+    return stored.getAuthStage();
   }
 
   /** Returns the key state in the form that another server should store. */
-  KeptKey forOthers() {
+  AuthState forOthers() {
     return stored.toBuilder().clearAwaited().clearStaged().build();
   }
 
@@ -90,10 +90,10 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
    *
    * @param signer the fingerprint of the key that signed the grant; empty without a grant
    */
-  synchronized KeptKey handle(KeyRequest request, Grant grant, ByteString signer)
+  synchronized AuthState handle(KeyRequest request, Grant grant, ByteString signer)
       throws IOException {
     Standing standing = signer.isEmpty() ? Standing.CURRENT : standing(signer);
-    if (signer.isEmpty() && (request.hasRotate() || authStage() == Closure.CLOSURE_CLOSED)) {
+    if (signer.isEmpty() && (request.hasRotate() || authStage() == AuthStage.AUTH_STAGE_ENFORCED)) {
       throw RequestAuthorizer.authenticationRequired();
     }
     if (standing != Standing.CURRENT && standing != Standing.STAGED) {
@@ -103,7 +103,7 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
       advance(request.getPut());
     }
     if (request.hasRotate()) {
-      KeptKey next = KeyRotationSteps.apply(stored, request.getRotate(), standing);
+      AuthState next = KeyRotationSteps.apply(stored, request.getRotate(), standing);
       boolean changesKey = !next.getKey().equals(stored.getKey());
       store(next);
       if (changesKey) {
@@ -126,8 +126,8 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
 
   @Override
   public @Nullable ClusterKey key() {
-    KeptKey now = stored;
-    return now.getClosureValue() >= Closure.CLOSURE_CLOSING_VALUE
+    AuthState now = stored;
+    return now.getAuthStageValue() >= AuthStage.AUTH_STAGE_ENABLING_VALUE
         ? new ClusterKey(now.getKey())
         : null;
   }
@@ -177,12 +177,12 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
             .build());
   }
 
-  public static KeptKey enforcedKey(KeyMaterial key) {
-    return KeptKey.newBuilder().setKey(key).setClosure(Closure.CLOSURE_CLOSED).build();
+  public static AuthState enforcedKey(KeyMaterial key) {
+    return AuthState.newBuilder().setKey(key).setAuthStage(AuthStage.AUTH_STAGE_ENFORCED).build();
   }
 
   /** Stores the key state, unconditionally replacing the previous one. */
-  public synchronized void store(KeptKey next) throws IOException {
+  public synchronized void store(AuthState next) throws IOException {
     AcceptedKeys nextKeys = accepted;
     if (!next.getKey().equals(stored.getKey()) || !next.getStaged().equals(stored.getStaged())) {
       nextKeys = next.hasKey() ? new AcceptedKeys(next) : null; // validates them
@@ -194,8 +194,8 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
   }
 
   /** Applies one step of {@code curvefs cluster close}. Steps cannot be reverted. */
-  private void advance(KeptKey step) throws IOException {
-    if (!step.hasKey() || step.getClosure() == Closure.UNRECOGNIZED) {
+  private void advance(AuthState step) throws IOException {
+    if (!step.hasKey() || step.getAuthStage() == AuthStage.UNRECOGNIZED) {
       throw new ErrorCodeException(ErrorCode.BAD_REQUEST);
     }
     if (stored.hasKey() && !stored.getKey().equals(step.getKey())) {
@@ -205,8 +205,8 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
               + config.id()
               + " has a different cluster key: is 'curvefs cluster enable-auth' running elsewhere?");
     }
-    if (step.getClosureValue() > stored.getClosureValue()) {
-      store(stored.toBuilder().setKey(step.getKey()).setClosure(step.getClosure()).build());
+    if (step.getAuthStageValue() > stored.getAuthStageValue()) {
+      store(stored.toBuilder().setKey(step.getKey()).setAuthStage(step.getAuthStage()).build());
       activate();
     }
   }
@@ -235,15 +235,15 @@ public final class ClusterKeyStore implements HeartbeatAuthState {
       }
     }
     switch (authStage()) {
-      case CLOSURE_OPEN ->
+      case AUTH_STAGE_DISABLED ->
           log.warn(
               "authentication is disabled: anyone who can reach this cluster's ports can"
                   + " access its files and bucket credentials. 'curvefs cluster enable-auth' enables"
                   + " it without downtime");
-      case CLOSURE_KEYED, CLOSURE_CLOSING ->
+      case AUTH_STAGE_KEY_INSTALLED, AUTH_STAGE_ENABLING ->
           log.warn(
               "authentication is not enforced until 'curvefs cluster enable-auth' has finished");
-      case CLOSURE_CLOSED, UNRECOGNIZED ->
+      case AUTH_STAGE_ENFORCED, UNRECOGNIZED ->
           log.info("authentication is enabled: clients need a token");
     }
   }

@@ -3,8 +3,8 @@ package io.curvefs.metaserver.auth;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.auth.AcceptedKeys.Standing;
-import io.curvefs.proto.Closure;
-import io.curvefs.proto.KeptKey;
+import io.curvefs.proto.AuthStage;
+import io.curvefs.proto.AuthState;
 import io.curvefs.proto.KeyMaterial;
 import io.curvefs.proto.RotationStep;
 import io.curvefs.runtime.auth.ClusterKey;
@@ -18,9 +18,9 @@ final class KeyRotationSteps {
    *
    * @param caller the standing of the key that signed the caller's token: current or staged
    */
-  static KeptKey apply(KeptKey stored, RotationStep step, Standing caller)
+  static AuthState apply(AuthState stored, RotationStep step, Standing caller)
       throws ErrorCodeException {
-    if (stored.getClosure() != Closure.CLOSURE_CLOSED) {
+    if (stored.getAuthStage() != AuthStage.AUTH_STAGE_ENFORCED) {
       throw new ErrorCodeException(
           ErrorCode.WRONG_STATE, "'curvefs cluster enable-auth' has not finished: run it again");
     }
@@ -36,7 +36,7 @@ final class KeyRotationSteps {
    * Replaces the key that an interrupted command may have staged. Also stops handing the key to
    * initial servers, which need no token for that.
    */
-  private static KeptKey stage(KeptKey stored, KeyMaterial next) throws ErrorCodeException {
+  private static AuthState stage(AuthState stored, KeyMaterial next) throws ErrorCodeException {
     ClusterKey key = new ClusterKey(stored.getKey());
     if (key.awaitsGracePeriod()
         || next.getReplacedCount() != key.generation() + 1
@@ -50,7 +50,7 @@ final class KeyRotationSteps {
         .build();
   }
 
-  private static KeptKey use(KeptKey stored) {
+  private static AuthState use(AuthState stored) {
     return stored.toBuilder()
         .setKey(stored.getStaged().toBuilder().setPrevious(stored.getKey()))
         .clearStaged()
@@ -58,7 +58,7 @@ final class KeyRotationSteps {
   }
 
   /** A period that has begun keeps its end. */
-  private static KeptKey beginGrace(KeptKey stored, long until, Standing caller)
+  private static AuthState beginGrace(AuthState stored, long until, Standing caller)
       throws ErrorCodeException {
     if (caller != Standing.CURRENT || until <= 0) {
       throw outOfOrder();

@@ -8,11 +8,11 @@ import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.auth.AcceptedKeys.Standing;
 import io.curvefs.metaserver.auth.AcceptedKeys.VerifiedGrant;
 import io.curvefs.metaserver.membership.HeartbeatSender;
-import io.curvefs.proto.Asker;
-import io.curvefs.proto.Closure;
+import io.curvefs.proto.AuthStage;
+import io.curvefs.proto.AuthenticateReply;
+import io.curvefs.proto.AuthenticateRequest;
+import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.CoordinateRequest;
-import io.curvefs.proto.EnterReply;
-import io.curvefs.proto.EnterRequest;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.KeepOpenRequest;
@@ -121,7 +121,7 @@ public record RequestAuthorizer(
     private final AdminRequestLog adminRequests = new AdminRequestLog(clock::nanoTime);
 
     /** The caller's identity, which has no grant until the connection has authenticated. */
-    private Asker caller;
+    private CallerIdentity caller;
 
     /** The fingerprint of the key that signed the caller's grant; empty without a grant. */
     private ByteString signer = ByteString.EMPTY;
@@ -132,12 +132,12 @@ public record RequestAuthorizer(
     ConnectionAuthorizer(InetAddress from, boolean hasTls) {
       this.from = from;
       this.hasTls = hasTls;
-      this.caller = Asker.newBuilder().setAddress(from.getHostAddress()).build();
+      this.caller = CallerIdentity.newBuilder().setAddress(from.getHostAddress()).build();
     }
 
     @Override
     public void authorize(RpcMethod method) throws ErrorCodeException {
-      if (method != RpcMethod.ENTER && method != RpcMethod.KEY) {
+      if (method != RpcMethod.AUTHENTICATE && method != RpcMethod.KEY) {
         requireAuthenticated();
       } else if (!hasTls) {
         throw authenticationRequired();
@@ -150,7 +150,7 @@ public record RequestAuthorizer(
         if (keys.requireValid(grant, signer) == Standing.IN_GRACE && !grant.getOldKey()) {
           caller = caller.toBuilder().setGrant(grant.toBuilder().setOldKey(true)).build();
         }
-      } else if (keys.authStage() == Closure.CLOSURE_CLOSED) {
+      } else if (keys.authStage() == AuthStage.AUTH_STAGE_ENFORCED) {
         throw authenticationRequired();
       }
     }
@@ -172,12 +172,12 @@ public record RequestAuthorizer(
         RpcMethod method, MessageLite request, Deadline deadline) throws ErrorCodeException {
       Grant grant = caller.getGrant();
       return switch (method) {
-        case ENTER -> authenticate((EnterRequest) request);
+        case AUTHENTICATE -> authenticate((AuthenticateRequest) request);
         case KEY -> key((KeyRequest) request);
         case COORDINATE ->
             delegate.handle(
                 method,
-                ((CoordinateRequest) request).toBuilder().setAsker(caller).build(),
+                ((CoordinateRequest) request).toBuilder().setCaller(caller).build(),
                 deadline);
         case READ -> {
           ReadRequest read = (ReadRequest) request;
@@ -203,7 +203,7 @@ public record RequestAuthorizer(
           }
           yield delegate.handle(method, request, deadline);
         }
-        case PARTICIPATE, STEER, BACKUP -> {
+        case PARTICIPATE, RECONFIGURE_GROUP, BACKUP -> {
           requireAdmin();
           yield delegate.handle(method, request, deadline);
         }
@@ -250,7 +250,7 @@ public record RequestAuthorizer(
               });
     }
 
-    private CompletableFuture<EnterReply> authenticate(EnterRequest request)
+    private CompletableFuture<AuthenticateReply> authenticate(AuthenticateRequest request)
         throws ErrorCodeException {
       VerifiedGrant verified = keys.authenticate(request.getTokensList());
       Grant grant = verified.grant();
@@ -258,25 +258,25 @@ public record RequestAuthorizer(
       caller = caller.toBuilder().setGrant(grant).build();
       session = 0;
       if (!keys.awaits(grant.getServer())) {
-        return CompletableFuture.completedFuture(EnterReply.getDefaultInstance());
+        return CompletableFuture.completedFuture(AuthenticateReply.getDefaultInstance());
       }
       return runBlocking(
           () -> {
             keys.confirmKeyReceived(grant.getServer());
-            return EnterReply.getDefaultInstance();
+            return AuthenticateReply.getDefaultInstance();
           });
     }
 
     private CompletableFuture<KeyReply> key(KeyRequest request) throws ErrorCodeException {
-      if (request.getFounder() != 0) {
-        return runBlocking(() -> keyForInitialServer(request.getFounder()));
+      if (request.getInitialServer() != 0) {
+        return runBlocking(() -> keyForInitialServer(request.getInitialServer()));
       }
       requireAuthenticated();
       requireAdmin();
       Grant grant = caller.getGrant();
       ByteString signedBy = signer;
       return runBlocking(
-          () -> KeyReply.newBuilder().setKept(keys.handle(request, grant, signedBy)).build());
+          () -> KeyReply.newBuilder().setState(keys.handle(request, grant, signedBy)).build());
     }
 
     /**
@@ -298,7 +298,7 @@ public record RequestAuthorizer(
         throw authenticationRequired();
       }
       log.info("sending the cluster key to metaserver {} at {}", server, from.getHostAddress());
-      return KeyReply.newBuilder().setKept(keys.forOthers()).build();
+      return KeyReply.newBuilder().setState(keys.forOthers()).build();
     }
 
     private boolean isFrom(InetAddress address) {

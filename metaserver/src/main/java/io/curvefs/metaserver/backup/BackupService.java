@@ -32,8 +32,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Takes snapshots of the Raft groups that this server leads and serves their rows. A group's rows
- * do not change between the responses to HOLD and GO_ON. If every group has responded to HOLD
- * before any receives GO_ON, the snapshots therefore form one consistent state of the cluster.
+ * do not change between the responses to HOLD and RESUME. If every group has responded to HOLD
+ * before any receives RESUME, the snapshots therefore form one consistent state of the cluster.
  * Because the client may crash, a group is paused for at most {@link #HELD_MAX}. Thread-safe.
  */
 public final class BackupService implements AutoCloseable {
@@ -94,7 +94,7 @@ public final class BackupService implements AutoCloseable {
             hold(key, request.getHold())
                 .frozen
                 .thenApply(reply -> reply.toBuilder().setServer(self).build());
-        case GO_ON -> find(key).resume();
+        case RESUME -> find(key).resume();
         case READ -> {
           GroupView view = find(key);
           BackupRead read = request.getRead();

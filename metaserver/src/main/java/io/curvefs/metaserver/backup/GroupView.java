@@ -123,7 +123,10 @@ final class GroupView {
       throw new NotLeaderException(null);
     }
     rows = purpose == BackupHold.Purpose.SNAPSHOT ? raft.freezeRowsForLookups() : raft.freezeRows();
-    return BackupReply.newBuilder().setTerm(term).setRowsAbout(raft.storeStats().rows()).build();
+    return BackupReply.newBuilder()
+        .setTerm(term)
+        .setEstimatedRows(raft.storeStats().rows())
+        .build();
   }
 
   /**

@@ -7,12 +7,12 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.proto.BackupDone;
-import io.curvefs.proto.BackupGoOn;
 import io.curvefs.proto.BackupHeader;
 import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.BackupRead;
 import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;
+import io.curvefs.proto.BackupResume;
 import io.curvefs.proto.BackupRow;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Decision;
@@ -241,7 +241,7 @@ public final class MetadataSnapshot implements AutoCloseable {
         // leader
         continue;
       }
-      if (!hello.getBacksUp()) {
+      if (!hello.getSupportsBackup()) {
         throw new IOException(
             ("metaserver %s at %s runs an older version that does not support backup or dump:"
                     + " upgrade all metaservers first")
@@ -270,7 +270,7 @@ public final class MetadataSnapshot implements AutoCloseable {
     pauseGroups(routing.getGroupsList().stream().map(GroupInfo::getId).toList());
     List<CompletableFuture<BackupReply>> going = new ArrayList<>();
     for (SnapshotReadCursor part : cursors) {
-      going.add(send(part, request(part.group).setGoOn(BackupGoOn.getDefaultInstance())));
+      going.add(send(part, request(part.group).setResume(BackupResume.getDefaultInstance())));
     }
     for (CompletableFuture<BackupReply> one : going) {
       await(scheduler, one);
@@ -293,7 +293,7 @@ public final class MetadataSnapshot implements AutoCloseable {
             new SnapshotReadCursor(group, reply.getServer(), ByteString.EMPTY);
         cursors.add(part);
         frozen.add(part);
-        estimatedRows += reply.getRowsAbout();
+        estimatedRows += reply.getEstimatedRows();
         more.addGroups(group).setTerm(Math.max(more.getTerm(), reply.getTerm()));
       } catch (IOException e) {
         failure = e;

@@ -60,7 +60,7 @@ final class RestoreRowTransformer {
               .setRoutingEpoch(cluster.getRoutingEpoch() + ROUTING_EPOCHS)
               .clearRemovedServers()
               .clearCoordinators()
-              .clearLeavingServers()
+              .clearDrainingServers()
               .build()
               .toByteArray());
     }

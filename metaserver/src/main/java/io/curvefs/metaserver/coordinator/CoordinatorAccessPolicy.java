@@ -22,7 +22,7 @@ final class CoordinatorAccessPolicy {
    */
   static void require(CoordinateRequest request, CoordinatorTables tables)
       throws ErrorCodeException {
-    Grant grant = request.getAsker().getGrant();
+    Grant grant = request.getCaller().getGrant();
     if (!GrantChecks.isAdmin(grant) && !allows(grant, request, tables)) {
       throw GrantChecks.permissionDenied(grant);
     }
@@ -66,7 +66,7 @@ final class CoordinatorAccessPolicy {
           grant.getFileSystem() == 0 && request.getBalance().getKind() == BalanceRequest.Kind.SHOW;
       case CREATE_FS,
           DELETE_FS,
-          SERVER_BEAT,
+          SERVER_HEARTBEAT,
           PUT_CACHE_CLUSTER,
           REMOVE_CACHE_CLUSTER,
           BIND_CACHE_CLUSTER,
@@ -90,7 +90,7 @@ final class CoordinatorAccessPolicy {
           JOIN_SERVER,
           REMOVE_SERVER,
           MOVE_REPLICA,
-          EMPTY_SERVER,
+          DRAIN_SERVER,
           BALANCE_LIMITS,
           CREATE_TOKEN,
           REVOKE_TOKEN,

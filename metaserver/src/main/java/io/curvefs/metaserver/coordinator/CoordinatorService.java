@@ -32,8 +32,8 @@ import io.curvefs.metaserver.coordinator.table.ServerFeatureGate;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.coordinator.token.KeyRotationHandler;
 import io.curvefs.metaserver.coordinator.token.TokenService;
-import io.curvefs.proto.Asker;
 import io.curvefs.proto.CacheCluster;
+import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
@@ -41,7 +41,7 @@ import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.Routing;
-import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.auth.ClusterKey;
 import io.curvefs.runtime.auth.GrantChecks;
@@ -135,7 +135,7 @@ public final class CoordinatorService {
   private CompletableFuture<CoordinateReply> handle(
       LeaderTerm leaderTerm, CoordinateRequest request) throws ErrorCodeException {
     CoordinatorAccessPolicy.require(request, coordinator.tables());
-    Asker caller = request.getAsker();
+    CallerIdentity caller = request.getCaller();
     return switch (request.getKindCase()) {
       case GET_ROUTING ->
           coordinator.query(tables -> routing(tables, request.getGetRouting(), caller));
@@ -172,9 +172,9 @@ public final class CoordinatorService {
               tables -> sessions.open(leaderTerm, tables, request.getOpenSession(), caller));
       case HEARTBEAT -> sessions.heartbeat(leaderTerm, request.getHeartbeat(), caller);
       case CLOSE_SESSION -> sessions.close(leaderTerm, request.getCloseSession());
-      case SERVER_BEAT ->
+      case SERVER_HEARTBEAT ->
           coordinator.read(
-              tables -> handleServerHeartbeat(leaderTerm, tables, request.getServerBeat()));
+              tables -> handleServerHeartbeat(leaderTerm, tables, request.getServerHeartbeat()));
       case WATCH_SETTINGS -> settings.watch(leaderTerm, request.getWatchSettings());
       case CONFIRM_SETTINGS ->
           coordinator.query(
@@ -231,7 +231,7 @@ public final class CoordinatorService {
       case MOVE_REPLICA -> moves.handle(leaderTerm, request.getMoveReplica());
       case JOIN_SERVER -> membership.join(leaderTerm, request.getJoinServer());
       case REMOVE_SERVER -> membership.remove(leaderTerm, request.getRemoveServer());
-      case EMPTY_SERVER -> leaving.handle(leaderTerm, request.getEmptyServer());
+      case DRAIN_SERVER -> leaving.handle(leaderTerm, request.getDrainServer());
       case BALANCE -> balance.handle(leaderTerm, request.getBalance());
       case BALANCE_LIMITS -> limits.handle(leaderTerm, request.getBalanceLimits());
       case KIND_NOT_SET ->
@@ -240,7 +240,7 @@ public final class CoordinatorService {
     };
   }
 
-  private CoordinateReply routing(CoordinatorTables tables, GetRouting get, Asker caller)
+  private CoordinateReply routing(CoordinatorTables tables, GetRouting get, CallerIdentity caller)
       throws ErrorCodeException {
     Routing.Builder routing = tables.routing();
     if (!get.getFileSystem().isEmpty()) {
@@ -258,7 +258,7 @@ public final class CoordinatorService {
 
   /** Returns the named file system or, without a name, all that the caller's token covers. */
   private static List<FileSystem> selectFileSystems(
-      CoordinatorTables tables, String name, Asker caller) throws ErrorCodeException {
+      CoordinatorTables tables, String name, CallerIdentity caller) throws ErrorCodeException {
     return name.isEmpty()
         ? tables.fileSystems().stream()
             .filter(one -> GrantChecks.covers(caller.getGrant(), one.getId()))
@@ -267,7 +267,10 @@ public final class CoordinatorService {
   }
 
   private CoordinateReply list(
-      Coordinator.LeaderTerm leaderTerm, CoordinatorTables tables, ListFsRequest list, Asker caller)
+      Coordinator.LeaderTerm leaderTerm,
+      CoordinatorTables tables,
+      ListFsRequest list,
+      CallerIdentity caller)
       throws ErrorCodeException {
     CoordinateReply.Builder reply = CoordinateReply.newBuilder();
     for (FileSystem fileSystem : selectFileSystems(tables, list.getName(), caller)) {
@@ -285,7 +288,7 @@ public final class CoordinatorService {
   }
 
   private CompletableFuture<CoordinateReply> handleServerHeartbeat(
-      LeaderTerm leaderTerm, CoordinatorTables tables, ServerBeatRequest heartbeat)
+      LeaderTerm leaderTerm, CoordinatorTables tables, ServerHeartbeatRequest heartbeat)
       throws ErrorCodeException {
     String theirs = heartbeat.getClusterUuid();
     String ours = tables.cluster().getUuid();
@@ -329,7 +332,7 @@ public final class CoordinatorService {
         .addAllFileSystemTable(tables.fileSystems())
         .addAllLoads(leaderTerm.reports().loads())
         .setJournals(leaderTerm.leases().journals(live))
-        .setEras(tables.haveEras())
+        .setVersionEpochs(tables.haveVersionEpochs())
         .setLeases(tables.serversWithout(ServerFeatures.LEASES).isEmpty())
         .addAllSessionsWithoutLeases(
             live.stream().filter(session -> !session.getLeases()).map(Session::getId).toList())

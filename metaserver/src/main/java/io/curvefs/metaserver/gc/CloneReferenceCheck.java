@@ -4,8 +4,8 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
-import io.curvefs.proto.AskShared;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.GetSharedSlices;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.Slice;
@@ -54,8 +54,8 @@ record CloneReferenceCheck(Scheduler scheduler, GroupLeaderClient groups) {
       throws ErrorCodeException {
     ParticipateRequest request =
         ParticipateRequest.newBuilder()
-            .setAskShared(
-                AskShared.newBuilder().setFileSystem(fileSystem.getId()).addAllSlices(slices))
+            .setGetSharedSlices(
+                GetSharedSlices.newBuilder().setFileSystem(fileSystem.getId()).addAllSlices(slices))
             .build();
     Map<RaftGroupId, ParticipateRequest> all = new HashMap<>();
     fileSystem.getPartitionGroupsList().forEach(group -> all.put(new RaftGroupId(group), request));

@@ -17,12 +17,12 @@ import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.BackupReferences;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.FileSystem;
-import io.curvefs.proto.ForgetGarbage;
 import io.curvefs.proto.Garbage;
 import io.curvefs.proto.HoldsReply;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.ObjectHold;
 import io.curvefs.proto.ObjectHolds;
+import io.curvefs.proto.RemoveGarbageRows;
 import io.curvefs.proto.RetainObjects;
 import io.curvefs.proto.Slice;
 import io.curvefs.slice.HoldStates;
@@ -92,7 +92,7 @@ final class GarbageCollector {
       Row row,
       ReferencedObjectSet objects,
       ObjectFacts facts,
-      ForgetGarbage rowsToDelete,
+      RemoveGarbageRows rowsToDelete,
       boolean last,
       int cost) {
     boolean areShared() {
@@ -281,8 +281,8 @@ final class GarbageCollector {
       }
       ReferencedObjectSet objects = new ReferencedObjectSet();
       objects.add(row.parse(Slice.parser()));
-      ForgetGarbage forget =
-          ForgetGarbage.newBuilder().addKeys(ByteString.copyFrom(row.key())).build();
+      RemoveGarbageRows forget =
+          RemoveGarbageRows.newBuilder().addKeys(ByteString.copyFrom(row.key())).build();
       steps.add(
           new GarbageBatch(
               row, objects, retainedFacts(fileSystem, row), forget, true, objects.size()));
@@ -311,7 +311,7 @@ final class GarbageCollector {
       List<GarbageBatch> steps)
       throws IOException {
     DeletionResult deletion = delete(fileSystem, steps);
-    ForgetGarbage.Builder forget = ForgetGarbage.newBuilder();
+    RemoveGarbageRows.Builder forget = RemoveGarbageRows.newBuilder();
     deletion.done.forEach(step -> forget.mergeFrom(step.rowsToDelete));
     GarbageEntryParts parts = new GarbageEntryParts(forget.build());
     BlockingProposer.proposeYielding(group, leadership, parts.count(), parts);
@@ -434,7 +434,7 @@ final class GarbageCollector {
     ReferencedObjectSet objects = new ReferencedObjectSet();
     left.getSlicesList().forEach(objects::add);
     boolean areShared = RowKeys.garbageNumberOf(row.key()) <= sharedUpTo || left.getShared();
-    ForgetGarbage.Builder forget = ForgetGarbage.newBuilder();
+    RemoveGarbageRows.Builder forget = RemoveGarbageRows.newBuilder();
     int cost = objects.size();
     boolean last = !left.getWholeInode();
     byte[] after = null;

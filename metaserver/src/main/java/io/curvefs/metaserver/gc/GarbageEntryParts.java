@@ -2,8 +2,8 @@ package io.curvefs.metaserver.gc;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.proto.ForgetGarbage;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.RemoveGarbageRows;
 import java.util.List;
 
 /**
@@ -14,7 +14,7 @@ import java.util.List;
  *
  * @param all lists each chunk's key before the keys of its shared slices
  */
-record GarbageEntryParts(ForgetGarbage all) implements BlockingProposer.EntryPart {
+record GarbageEntryParts(RemoveGarbageRows all) implements BlockingProposer.EntryPart {
   int count() {
     return all.getChunkKeysCount() + all.getKeysCount();
   }
@@ -23,8 +23,8 @@ record GarbageEntryParts(ForgetGarbage all) implements BlockingProposer.EntryPar
   public LogEntry.Builder of(int from, int to) {
     List<ByteString> chunks = all.getChunkKeysList();
     return LogEntry.newBuilder()
-        .setForgetGarbage(
-            ForgetGarbage.newBuilder()
+        .setRemoveGarbageRows(
+            RemoveGarbageRows.newBuilder()
                 .addAllChunkKeys(BlockingProposer.within(chunks, nextChunk(from), nextChunk(to)))
                 .addAllKeys(
                     BlockingProposer.within(

@@ -16,9 +16,9 @@ import io.curvefs.proto.Dentry;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.GetInodeOrDentry;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.LogEntry;
-import io.curvefs.proto.LookAt;
 import io.curvefs.proto.MoveIntoTrees;
 import io.curvefs.proto.Mutation;
 import io.curvefs.proto.ParticipateReply;
@@ -148,9 +148,10 @@ record QuotaRecounter(GroupLeaderClient groups) {
     }
 
     private @Nullable Inode fetchInode(RaftGroupId group, InodeId inode) throws ErrorCodeException {
-      LookAt.Builder look =
-          LookAt.newBuilder().setFileSystem(fileSystem.getId()).setInode(inode.value());
-      ParticipateRequest request = ParticipateRequest.newBuilder().setLookAt(look).build();
+      GetInodeOrDentry.Builder look =
+          GetInodeOrDentry.newBuilder().setFileSystem(fileSystem.getId()).setInode(inode.value());
+      ParticipateRequest request =
+          ParticipateRequest.newBuilder().setGetInodeOrDentry(look).build();
       ParticipateReply seen =
           Objects.requireNonNull(
               BlockingProposer.callAll(home.scheduler(), groups, Map.of(group, request))

@@ -6,7 +6,7 @@ import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.state.PendingTruncations;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
-import io.curvefs.proto.FreeCut;
+import io.curvefs.proto.FreeTruncatedChunks;
 import io.curvefs.proto.LogEntry;
 import java.util.List;
 
@@ -27,12 +27,13 @@ final class TruncationReclaimer {
       throws ErrorCodeException {
     List<Row> files = group.rows().scan(RowKeys.pendingTruncations(fileSystem), null, 1);
     for (Row file : files) {
-      FreeCut.Builder free =
-          FreeCut.newBuilder()
+      FreeTruncatedChunks.Builder free =
+          FreeTruncatedChunks.newBuilder()
               .setFileSystem(fileSystem)
               .setInode(RowKeys.inodeOf(file.key()))
               .setExtentsMax(PendingTruncations.EXTENTS_PER_STEP);
-      BlockingProposer.propose(group, leadership, LogEntry.newBuilder().setFreeCut(free));
+      BlockingProposer.propose(
+          group, leadership, LogEntry.newBuilder().setFreeTruncatedChunks(free));
     }
     return !files.isEmpty();
   }

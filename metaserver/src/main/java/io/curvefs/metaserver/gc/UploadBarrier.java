@@ -4,8 +4,8 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
-import io.curvefs.proto.AskPendingAges;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.GetPendingAges;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.PendingAges;
@@ -108,14 +108,14 @@ final class UploadBarrier {
   }
 
   private CompletableFuture<ParticipateReply> ask(int group, long limitMillis) {
-    AskPendingAges.Builder ask =
-        AskPendingAges.newBuilder()
+    GetPendingAges.Builder ask =
+        GetPendingAges.newBuilder()
             .setFileSystem(fileSystem.getId())
             .setLimitMillis(limitMillis)
             .setFrom(latest.getOrDefault(group, PendingAges.getDefaultInstance()).getOldest());
     return groups.send(
         new RaftGroupId(group),
-        ParticipateRequest.newBuilder().setAskPendingAges(ask).build(),
+        ParticipateRequest.newBuilder().setGetPendingAges(ask).build(),
         Deadline.in(scheduler, BlockingProposer.REMOTE_TIMEOUT));
   }
 

@@ -113,7 +113,7 @@ public final class FileLockQueues {
   }
 
   public void cancel(FileKey file, FileLock wanted) {
-    update(file, queue -> queue.remove(wanted, LockTurn.ASK_AGAIN));
+    update(file, queue -> queue.remove(wanted, LockTurn.POLL_AGAIN));
   }
 
   public synchronized int waiters() {
@@ -229,8 +229,8 @@ public final class FileLockQueues {
             waiter,
             LockList.WAIT_RENEWAL_PERIOD,
             () -> {
-              reply(waiter, LockTurn.ASK_AGAIN);
-              setTimeout(waiter, RENEWAL, () -> remove(lock, LockTurn.ASK_AGAIN));
+              reply(waiter, LockTurn.POLL_AGAIN);
+              setTimeout(waiter, RENEWAL, () -> remove(lock, LockTurn.POLL_AGAIN));
             });
       }
     }
@@ -247,12 +247,12 @@ public final class FileLockQueues {
       waiters.keySet().stream()
           .filter(lock -> lock.getSession() == session)
           .toList()
-          .forEach(lock -> remove(lock, LockTurn.ASK_AGAIN));
+          .forEach(lock -> remove(lock, LockTurn.POLL_AGAIN));
     }
 
     void assignTurns() {
       if (isClosed) {
-        List.copyOf(waiters.keySet()).forEach(lock -> remove(lock, LockTurn.ASK_AGAIN));
+        List.copyOf(waiters.keySet()).forEach(lock -> remove(lock, LockTurn.POLL_AGAIN));
       }
       if (waiters.values().stream().allMatch(waiter -> waiter.hasTurn)) {
         return;

@@ -49,7 +49,7 @@ public final class LeaderState {
   private final RaftGroupId group;
   private final long term;
   private final WallClock clock;
-  private final Map<Integer, Integer> eras = new ConcurrentHashMap<>();
+  private final Map<Integer, Integer> versionEpochs = new ConcurrentHashMap<>();
   private final InodeAllocator inodes;
   private final SessionOpenInodeTracker opens;
   private final RecentRefusals refusals = new RecentRefusals();
@@ -151,11 +151,11 @@ public final class LeaderState {
   }
 
   /**
-   * See {@code Mutation.era}. Each file system has its own, so that a loaded one does not share an
-   * era with the one that it replaces under the same leader.
+   * See {@code Mutation.version_epoch}. Each file system has its own, so that a loaded one does not
+   * share an epoch with the one that it replaces under the same leader.
    */
-  public int era(int fileSystem) {
-    return eras.computeIfAbsent(fileSystem, id -> clock.idSeconds());
+  public int versionEpoch(int fileSystem) {
+    return versionEpochs.computeIfAbsent(fileSystem, id -> clock.idSeconds());
   }
 
   public QuotaUpdateOrder quotaUpdates() {

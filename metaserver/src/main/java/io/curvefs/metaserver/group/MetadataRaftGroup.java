@@ -524,8 +524,8 @@ public final class MetadataRaftGroup {
     Collection<InodeId> changed = ChangedInodes.of(entry);
     if (!changed.isEmpty()) {
       int fileSystem =
-          entry.hasFreeCut()
-              ? entry.getFreeCut().getFileSystem()
+          entry.hasFreeTruncatedChunks()
+              ? entry.getFreeTruncatedChunks().getFileSystem()
               : entry.getMutation().getFileSystem();
       return proposeAfterRecall(
               leader,

@@ -44,8 +44,8 @@ public interface PartitionPlacement {
    */
   long smallWritesEpoch(int fileSystem, RaftGroupId group);
 
-  /** Whether the replicas of all metaservers understand {@code Mutation.era}. */
-  boolean haveEras();
+  /** Whether the replicas of all metaservers understand {@code Mutation.version_epoch}. */
+  boolean haveVersionEpochs();
 
   /** Whether all metaservers recall leases before they change the leased metadata. */
   boolean haveLeases();

@@ -34,7 +34,7 @@ enum SpaceFaultPoints {
   static @Nullable SpaceFaultPoints of(LogEntry entry) {
     return switch (entry.getBodyCase()) {
       case MUTATION -> ofFirst(entry.getMutation().getEffectsList());
-      case FREE_CHUNKS, FREE_CUT -> RECLAIM;
+      case FREE_CHUNKS, FREE_TRUNCATED_CHUNKS -> RECLAIM;
       case RELEASE_QUARANTINE -> RELEASE;
       case EXPIRE_SESSION -> EXPIRE;
       case HOLD_BLOCK_GROUPS -> HOLD;

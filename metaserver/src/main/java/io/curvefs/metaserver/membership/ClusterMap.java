@@ -211,8 +211,8 @@ public final class ClusterMap implements PartitionPlacement {
   }
 
   @Override
-  public boolean haveEras() {
-    return latest.getEras();
+  public boolean haveVersionEpochs() {
+    return latest.getVersionEpochs();
   }
 
   @Override

@@ -14,7 +14,7 @@ import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.PendingWrite;
-import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.rpc.HostPort;
@@ -180,8 +180,8 @@ public final class HeartbeatSender implements SessionLivenessQuery {
     Set<LeaderState> unsettled = groups.awaitingLeaseRecovery();
     settling = unsettled;
     DiskSpace disk = diskSpace.get();
-    ServerBeatRequest.Builder heartbeat =
-        ServerBeatRequest.newBuilder()
+    ServerHeartbeatRequest.Builder heartbeat =
+        ServerHeartbeatRequest.newBuilder()
             .setServer(self)
             .setClusterUuid(directory.clusterUuid())
             .addAllGroups(groups.loads())
@@ -192,7 +192,7 @@ public final class HeartbeatSender implements SessionLivenessQuery {
             .setWatchesSettings(true);
     keys.ownToken().ifPresent(heartbeat::setOwnToken);
     return leaders
-        .coordinate(CoordinateRequest.newBuilder().setServerBeat(heartbeat), RESPONSE_TIMEOUT)
+        .coordinate(CoordinateRequest.newBuilder().setServerHeartbeat(heartbeat), RESPONSE_TIMEOUT)
         .thenApply(
             reply -> {
               applyReply(number, reply);
@@ -218,7 +218,7 @@ public final class HeartbeatSender implements SessionLivenessQuery {
       }
       keys.revoke(reply.getRevokedTokensList());
       keys.follow(reply.getKeyStatus());
-      if (reply.getRouting().getOneHost()) {
+      if (reply.getRouting().getPosixFeatures()) {
         raft.preventDowngrade();
       }
       if (reply.getFileSystemTableList().stream().anyMatch(one -> one.getSourcesCount() > 0)) {

@@ -7,9 +7,9 @@ import io.curvefs.metaserver.node.RaftNames;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.HelloReply;
+import io.curvefs.proto.ReconfigureGroupReply;
+import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.proto.SteerReply;
-import io.curvefs.proto.SteerRequest;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.NotLeaderException;
@@ -87,7 +87,7 @@ public final class LeadershipTransfer {
   }
 
   /** Handles a command from the coordinator to a group's leader. */
-  public CompletableFuture<SteerReply> handle(SteerRequest request) {
+  public CompletableFuture<ReconfigureGroupReply> handle(ReconfigureGroupRequest request) {
     RaftGroupReplica<?> group =
         groups.get().stream()
             .filter(one -> one.id().equals(new RaftGroupId(request.getGroup())))
@@ -108,9 +108,10 @@ public final class LeadershipTransfer {
     };
   }
 
-  private CompletableFuture<SteerReply> transferTo(RaftGroupReplica<?> group, ServerInfo to) {
+  private CompletableFuture<ReconfigureGroupReply> transferTo(
+      RaftGroupReplica<?> group, ServerInfo to) {
     if (to.getId() == self.getId()) {
-      return CompletableFuture.completedFuture(SteerReply.getDefaultInstance());
+      return CompletableFuture.completedFuture(ReconfigureGroupReply.getDefaultInstance());
     }
     return hello(to)
         .thenCompose(
@@ -123,7 +124,7 @@ public final class LeadershipTransfer {
         .thenCompose(
             leads ->
                 leads
-                    ? CompletableFuture.completedFuture(SteerReply.getDefaultInstance())
+                    ? CompletableFuture.completedFuture(ReconfigureGroupReply.getDefaultInstance())
                     : CompletableFuture.failedFuture(
                         wrongState(
                             "server " + to.getId() + " has not taken over group " + group.id())));
@@ -188,7 +189,7 @@ public final class LeadershipTransfer {
     if (hello == null) {
       return wrongState(name + " does not respond");
     }
-    if (hello.getEnding()) {
+    if (hello.getShuttingDown()) {
       return wrongState(name + " is shutting down");
     }
     if (hello.getReplicasCount() == 0) {

@@ -3,10 +3,10 @@ package io.curvefs.metaserver.membership;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.ChangeMembers;
 import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.ReconfigureGroupReply;
+import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.ReplicaMove;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.proto.SteerReply;
-import io.curvefs.proto.SteerRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcMethod;
@@ -91,10 +91,10 @@ record LocalReplicaReconciler(
 
   /** Returns whether the group's leader confirms that this server is not a member. */
   private boolean isConfirmedNonMember(RaftGroupId group) {
-    SteerRequest query =
-        SteerRequest.newBuilder()
+    ReconfigureGroupRequest query =
+        ReconfigureGroupRequest.newBuilder()
             .setGroup(group.value())
-            .setChangeMembers(ChangeMembers.newBuilder().setRemoved(self).setLook(true))
+            .setChangeMembers(ChangeMembers.newBuilder().setRemoved(self).setQueryOnly(true))
             .build();
     try {
       return !leaders
@@ -102,9 +102,9 @@ record LocalReplicaReconciler(
           .join(
               leaders.call(
                   group,
-                  RpcMethod.STEER,
+                  RpcMethod.RECONFIGURE_GROUP,
                   query,
-                  SteerReply.class,
+                  ReconfigureGroupReply.class,
                   Deadline.in(leaders.scheduler(), RESPONSE_TIMEOUT)))
           .getHasRemoved();
     } catch (CompletionException e) {

@@ -5,7 +5,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.node.RaftNames;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.proto.ChangeMembers;
-import io.curvefs.proto.SteerReply;
+import io.curvefs.proto.ReconfigureGroupReply;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.time.Scheduler;
@@ -31,7 +31,7 @@ final class RaftMembershipChangeHandler {
    *
    * @param stepDown transfers leadership to another member
    */
-  static CompletableFuture<SteerReply> handle(
+  static CompletableFuture<ReconfigureGroupReply> handle(
       Scheduler scheduler,
       RaftGroupReplica<?> group,
       ChangeMembers change,
@@ -39,17 +39,17 @@ final class RaftMembershipChangeHandler {
     HostPort added = change.hasAdded() ? RaftNames.of(change.getAdded()) : null;
     HostPort removed = change.hasRemoved() ? RaftNames.of(change.getRemoved()) : null;
     CompletableFuture<Set<HostPort>> members =
-        change.getLook()
+        change.getQueryOnly()
             // the barrier rules out a stale leader's view
             ? group.readBarrier().thenCompose(passed -> group.members())
             : group.replaceMember(added, removed, stepDown);
-    CompletableFuture<SteerReply> reply =
+    CompletableFuture<ReconfigureGroupReply> reply =
         members.thenApply(
             now ->
-                SteerReply.newBuilder()
+                ReconfigureGroupReply.newBuilder()
                     .setHasAdded(contains(now, added))
                     .setHasRemoved(contains(now, removed))
-                    .setLooked(change.getLook())
+                    .setQueriedOnly(change.getQueryOnly())
                     .build());
     return scheduler
         .orTimeout(reply, RESPONSE_TIMEOUT)

@@ -3,7 +3,7 @@ package io.curvefs.metaserver.node;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.backup.DataDirectoryRestorer;
-import io.curvefs.proto.KeptKey;
+import io.curvefs.proto.AuthState;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.io.Checksums;
 import io.curvefs.runtime.io.LocalFiles;
@@ -95,8 +95,8 @@ public final class DataDirectory implements AutoCloseable {
   private static final String GROUPS_KNOWN = "groups.known";
 
   /**
-   * A {@link KeptKey} in base64. Absent if authentication is disabled or this server does not know
-   * yet.
+   * An {@link AuthState} in base64. Absent if authentication is disabled or this server does not
+   * know yet.
    */
   private static final String KEY = "key";
 
@@ -422,9 +422,9 @@ public final class DataDirectory implements AutoCloseable {
     save();
   }
 
-  public synchronized KeptKey key() throws IOException {
+  public synchronized AuthState key() throws IOException {
     try {
-      return KeptKey.parseFrom(Base64.getDecoder().decode(identity.getProperty(KEY, "")));
+      return AuthState.parseFrom(Base64.getDecoder().decode(identity.getProperty(KEY, "")));
     } catch (IOException | IllegalArgumentException e) {
       throw new IOException(
           "the line '%s' of %s is damaged: copy it from another metaserver of the cluster"
@@ -433,7 +433,7 @@ public final class DataDirectory implements AutoCloseable {
     }
   }
 
-  public synchronized void saveKey(KeptKey key) throws IOException {
+  public synchronized void saveKey(AuthState key) throws IOException {
     identity.setProperty(KEY, Base64.getEncoder().encodeToString(key.toByteArray()));
     save();
     LocalFiles.force(root);

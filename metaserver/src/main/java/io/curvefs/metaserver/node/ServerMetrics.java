@@ -26,6 +26,7 @@ import io.curvefs.runtime.metrics.LatencyTimers;
 import io.curvefs.runtime.metrics.MeterValues;
 import io.curvefs.runtime.metrics.ProcessLabels;
 import io.curvefs.runtime.metrics.ProcessMeters;
+import io.curvefs.runtime.rpc.OperationNames;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.time.HostClock;
 import io.curvefs.space.VolumeLayout;
@@ -104,7 +105,7 @@ public final class ServerMetrics implements AutoCloseable {
     }
     requests
         .computeIfAbsent(
-            operation(method, request),
+            OperationNames.of(operation(method, request)),
             operation ->
                 LatencyTimers.timer(registry, "curvefs.server.requests", "operation", operation))
         .record(nanos, TimeUnit.NANOSECONDS);
@@ -115,13 +116,13 @@ public final class ServerMetrics implements AutoCloseable {
     overloads.increment();
   }
 
-  private static String operation(RpcMethod method, MessageLite request) {
+  private static Enum<?> operation(RpcMethod method, MessageLite request) {
     return switch (method) {
-      case READ -> ((ReadRequest) request).getKindCase().name();
-      case MUTATE -> ((MutateRequest) request).getKindCase().name();
-      case PARTICIPATE -> ((ParticipateRequest) request).getKindCase().name();
-      case COORDINATE -> ((CoordinateRequest) request).getKindCase().name();
-      case KEEP_OPEN, HELLO, STATS, BACKUP, STEER, ENTER, KEY -> method.name();
+      case READ -> ((ReadRequest) request).getKindCase();
+      case MUTATE -> ((MutateRequest) request).getKindCase();
+      case PARTICIPATE -> ((ParticipateRequest) request).getKindCase();
+      case COORDINATE -> ((CoordinateRequest) request).getKindCase();
+      case KEEP_OPEN, HELLO, STATS, BACKUP, RECONFIGURE_GROUP, AUTHENTICATE, KEY -> method;
     };
   }
 
@@ -137,7 +138,10 @@ public final class ServerMetrics implements AutoCloseable {
       public void applied(LogEntry.BodyCase kind) {
         entries
             .computeIfAbsent(
-                kind, k -> registry.counter("curvefs.raft.entries", "group", tag, "kind", k.name()))
+                kind,
+                k ->
+                    registry.counter(
+                        "curvefs.raft.entries", "group", tag, "kind", OperationNames.of(k)))
             .increment();
       }
 

@@ -25,8 +25,8 @@ final class CommitObjectDataOperation {
       throws ErrorCodeException, CannotPlanYetException {
     InodeId id = OperationChecks.id(commit.getInode());
     Inode inode = OperationChecks.inode(context, id);
-    if (commit.hasBorn()) {
-      OperationChecks.requireSameFile(inode, commit.getBorn());
+    if (commit.hasGeneration()) {
+      OperationChecks.requireSameFile(inode, commit.getGeneration());
     }
     if (inode.getType() != FileType.REGULAR) {
       throw new ErrorCodeException(ErrorCode.EINVAL);

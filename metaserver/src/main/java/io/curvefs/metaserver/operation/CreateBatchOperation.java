@@ -15,7 +15,7 @@ import io.curvefs.proto.InsertEntries;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.ReplacedImport;
 import io.curvefs.proto.SetAttributes;
-import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetSecurityAttributes;
 import io.curvefs.proto.SetXattr;
 import io.curvefs.proto.Xattr;
 import io.curvefs.slice.ChunkLayout;
@@ -140,8 +140,8 @@ final class CreateBatchOperation {
     }
   }
 
-  private static SetRights.Builder rights(Inode inode) {
-    return SetRights.newBuilder()
+  private static SetSecurityAttributes.Builder rights(Inode inode) {
+    return SetSecurityAttributes.newBuilder()
         .setAcl(inode.getExtras().getAcl())
         .setDefaultAcl(inode.getExtras().getDefaultAcl())
         .setCapability(inode.getExtras().getCapability());
@@ -162,9 +162,9 @@ final class CreateBatchOperation {
       plan.step(id, Effect.newBuilder().setSetXattr(set));
     }
     Inode inode = directory.getInode();
-    SetRights rights = rights(inode).setInode(id.value()).build();
+    SetSecurityAttributes rights = rights(inode).setInode(id.value()).build();
     SetAclOperation.check(rights, FileType.DIRECTORY);
-    plan.step(id, Effect.newBuilder().setSetRights(rights));
+    plan.step(id, Effect.newBuilder().setSetSecurityAttributes(rights));
     // After the ACL, which also sets permission bits.
     SetAttributes.Builder set =
         SetAttributes.newBuilder()

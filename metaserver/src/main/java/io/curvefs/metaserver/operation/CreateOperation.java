@@ -88,8 +88,8 @@ final class CreateOperation {
             .setCtime(context.time())
             .setRdev(create.getRdev())
             .setSymlinkTarget(create.getSymlinkTarget())
-            .setVersion(InodeVersionCalculator.next(0, context.era()))
-            .setBorn(context.era());
+            .setVersion(InodeVersionCalculator.next(0, context.versionEpoch()))
+            .setGeneration(context.versionEpoch());
     if (directory) {
       inode.setParent(create.getParent());
     }
@@ -97,7 +97,7 @@ final class CreateOperation {
       inode.setPoolSet(parent.getPoolSet());
     }
     if (create.getType() == FileType.REGULAR) {
-      inode.setDataVersion(InodeVersionCalculator.baseOfEra(context.era()));
+      inode.setDataVersion(InodeVersionCalculator.baseOfEpoch(context.versionEpoch()));
     }
     if (create.hasSnapshot()) {
       inode.getExtrasBuilder().setSnapshot(create.getSnapshot());

@@ -38,8 +38,9 @@ public final class MutationPlanner {
       case RECLAIM_LOCKS ->
           FileLockOperation.plan(
               request.getReclaimLocks(), request.getTarget().getSession(), context);
-      case SET_RIGHTS -> SetAclOperation.plan(request.getSetRights(), context);
-      case PROMISE -> FallocateOperation.plan(request.getPromise(), context);
+      case SET_SECURITY_ATTRIBUTES ->
+          SetAclOperation.plan(request.getSetSecurityAttributes(), context);
+      case PREALLOCATE -> FallocateOperation.plan(request.getPreallocate(), context);
       case SHARE_CHUNKS -> ShareChunksOperation.plan(request.getShareChunks(), context);
       case SHARE_FILES -> ShareChunksOperation.plan(request.getShareFiles(), context);
       case SET_QUOTA -> QuotaOperation.plan(request.getSetQuota(), context);

@@ -129,8 +129,8 @@ public interface MutationPlanningContext {
     return false;
   }
 
-  /** See {@code Mutation.era}. */
-  int era();
+  /** See {@code Mutation.version_epoch}. */
+  int versionEpoch();
 
   Timestamp time();
 }

@@ -74,10 +74,10 @@ final class OperationChecks {
    * directory is rolled back by hand or restored by release 0.5 or earlier, and a mount may still
    * hold an ID from before.
    *
-   * @param born the creation era of the expected file
+   * @param generation the generation number of the expected file
    */
-  static void requireSameFile(Inode inode, int born) throws ErrorCodeException {
-    if (inode.getBorn() != born) {
+  static void requireSameFile(Inode inode, int generation) throws ErrorCodeException {
+    if (inode.getGeneration() != generation) {
       throw new ErrorCodeException(
           ErrorCode.ENOENT,
           "inode "
@@ -129,7 +129,7 @@ final class OperationChecks {
 
   /** Requires that the file is below the limit of pending truncations. */
   static void requireTruncationSlot(Inode inode) throws RowLockedException {
-    if (inode.getCutsCount() >= PendingTruncations.MAX) {
+    if (inode.getPendingTruncationsCount() >= PendingTruncations.MAX) {
       throw new RowLockedException();
     }
   }

@@ -24,8 +24,8 @@ final class PendingWriteOperation {
       throws ErrorCodeException, CannotPlanYetException {
     InodeId id = OperationChecks.id(mark.getInode());
     Inode inode = file(id, context);
-    if (mark.hasBorn()) {
-      OperationChecks.requireSameFile(inode, mark.getBorn());
+    if (mark.hasGeneration()) {
+      OperationChecks.requireSameFile(inode, mark.getGeneration());
     }
     PendingWrite given = mark.getWrite();
     OperationChecks.requireValidLength(given.getLength());

@@ -63,14 +63,14 @@ final class ReserveBlocksOperation {
       throw new ErrorCodeException(
           ErrorCode.BAD_REQUEST, "1 to " + BLOCKS_MAX + " blocks at once, no less than needed");
     }
-    if (reserve.getBehind() != 0) {
-      OperationChecks.blocks(reserve.getBehind(), 1);
+    if (reserve.getAfterAddress() != 0) {
+      OperationChecks.blocks(reserve.getAfterAddress(), 1);
     }
     int ranges = reserve.getRangesMax() == 0 ? RANGES_MAX : reserve.getRangesMax();
     return new AllocationRequest(
         reserve.getBlocks(),
         reserve.getBlocksMin(),
-        reserve.getBehind(),
+        reserve.getAfterAddress(),
         Math.min(ranges, RANGES_MAX),
         reserve.getMoving());
   }

@@ -7,7 +7,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.posix.Acl;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
-import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetSecurityAttributes;
 import java.util.List;
 
 /**
@@ -20,14 +20,14 @@ final class SetAclOperation {
 
   private SetAclOperation() {}
 
-  static MutationPlan plan(SetRights set, MutationPlanningContext context)
+  static MutationPlan plan(SetSecurityAttributes set, MutationPlanningContext context)
       throws ErrorCodeException, CannotPlanYetException {
     InodeId id = OperationChecks.id(set.getInode());
     check(set, OperationChecks.inode(context, id).getType());
-    return MutationPlan.of(id, Effect.newBuilder().setSetRights(set));
+    return MutationPlan.of(id, Effect.newBuilder().setSetSecurityAttributes(set));
   }
 
-  static void check(SetRights set, FileType type) throws ErrorCodeException {
+  static void check(SetSecurityAttributes set, FileType type) throws ErrorCodeException {
     for (ByteString acl : List.of(set.getAcl(), set.getDefaultAcl())) {
       if (!acl.isEmpty()) {
         Acl.checked(acl);

@@ -26,8 +26,8 @@ final class SetAttributesOperation {
     if (inode.hasTrashed() && !context.mayBeOpen(id)) { // reached through a stale cached name
       throw new ErrorCodeException(ErrorCode.ENOENT);
     }
-    if (set.hasBorn()) {
-      OperationChecks.requireSameFile(inode, set.getBorn());
+    if (set.hasGeneration()) {
+      OperationChecks.requireSameFile(inode, set.getGeneration());
     }
     if (set.hasBasedOn() && set.getBasedOn() != inode.getDataVersion()) {
       throw new ErrorCodeException(ErrorCode.CHANGED);

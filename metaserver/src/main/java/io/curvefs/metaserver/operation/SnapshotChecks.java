@@ -72,8 +72,8 @@ final class SnapshotChecks {
       case DISCARD_PENDING -> mayChange(effect.getDiscardPending().getInode());
       case SET_XATTR -> mayChange(effect.getSetXattr().getInode());
       case REMOVE_XATTR -> mayChange(effect.getRemoveXattr().getInode());
-      case SET_RIGHTS -> mayChange(effect.getSetRights().getInode());
-      case PROMISE -> mayChange(effect.getPromise().getInode());
+      case SET_SECURITY_ATTRIBUTES -> mayChange(effect.getSetSecurityAttributes().getInode());
+      case PREALLOCATE -> mayChange(effect.getPreallocate().getInode());
       case SET_QUOTA -> mayChange(effect.getSetQuota().getDirectory());
       // These accompany a change of a directory entry.
       case REMOVE_DIRECTORY, REPARENT, RESTORE_INODE, HOLD_RENAME_LOCK -> true;

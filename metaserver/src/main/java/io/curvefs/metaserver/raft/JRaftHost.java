@@ -13,7 +13,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
-import io.curvefs.proto.Closure;
+import io.curvefs.proto.AuthStage;
 import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RaftPeerAuthenticator;
@@ -237,7 +237,7 @@ public final class JRaftHost implements RaftHost {
 
   @Override
   public void preventDowngrade() throws IOException {
-    logStore.preventDowngrade(guard.closure().get() != Closure.CLOSURE_OPEN);
+    logStore.preventDowngrade(guard.authStage().get() != AuthStage.AUTH_STAGE_DISABLED);
   }
 
   /**

@@ -343,7 +343,7 @@ final class NamespaceRepair {
             .setMtime(clock.now())
             .setCtime(clock.now())
             .setParent(ROOT)
-            .setBorn(clock.idSeconds())
+            .setGeneration(clock.idSeconds())
             .setVersion(1);
     group.apply(
         id, Effect.newBuilder().setInsertInode(InsertInode.newBuilder().setInode(directory)));

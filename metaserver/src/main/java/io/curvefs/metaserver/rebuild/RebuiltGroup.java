@@ -62,7 +62,7 @@ record RebuiltGroup(int id, RowView rows, Consumer<WriteSet> writer, WallClock c
             .setMutation(
                 Mutation.newBuilder()
                     .setFileSystem(fileSystem)
-                    .setEra(clock.idSeconds())
+                    .setVersionEpoch(clock.idSeconds())
                     .addEffects(effect)));
   }
 }

@@ -22,7 +22,7 @@ import io.curvefs.metaserver.coordinator.usage.UsageMetricsJob;
 import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.GroupInfo;
-import io.curvefs.proto.SteerReply;
+import io.curvefs.proto.ReconfigureGroupReply;
 import io.curvefs.runtime.concurrent.RunningWork;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcMethod;
@@ -73,7 +73,8 @@ final class CoordinatorJobs {
                 scheduler.newScheduledPool("small-writes", 1)));
     GroupAdminClient groupAdmin =
         (group, request, deadline) ->
-            leaders.call(group, RpcMethod.STEER, request, SteerReply.class, deadline);
+            leaders.call(
+                group, RpcMethod.RECONFIGURE_GROUP, request, ReconfigureGroupReply.class, deadline);
     ReplicaMover moves =
         resources.add(
             new ReplicaMover(

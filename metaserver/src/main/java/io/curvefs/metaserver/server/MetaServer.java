@@ -365,14 +365,14 @@ public final class MetaServer implements AutoCloseable {
                   .setClusterUuid(directory.clusterUuid())
                   .setServer(self)
                   .addAllGroups(hosted.withEntries())
-                  .setBacksUp(true)
+                  .setSupportsBackup(true)
                   .setRaftTag(directory.raftTag())
                   .addAllServers(servers.all())
                   .addAllReplicas(
                       hosted.rafts().stream()
                           .map(one -> HostedGroups.replica(one).build())
                           .toList())
-                  .setEnding(leadershipTransfer.isShuttingDown())
+                  .setShuttingDown(leadershipTransfer.isShuttingDown())
                   .build();
             },
             directory::clusterUuid,

@@ -23,10 +23,10 @@ import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.ServerStatsReply;
 import io.curvefs.proto.ServerStatsRequest;
-import io.curvefs.proto.SteerRequest;
 import io.curvefs.proto.Target;
 import io.curvefs.runtime.metrics.BuildVersion;
 import io.curvefs.runtime.metrics.MeterValues;
@@ -131,12 +131,12 @@ record RequestDispatcher(
         yield withLeaderHint(
             new RaftGroupId(backup.getGroup()), leaders, () -> backups.handle(backup));
       }
-      case STEER -> {
-        SteerRequest steer = (SteerRequest) request;
+      case RECONFIGURE_GROUP -> {
+        ReconfigureGroupRequest steer = (ReconfigureGroupRequest) request;
         yield withLeaderHint(
             new RaftGroupId(steer.getGroup()), leaders, () -> handOver.handle(steer));
       }
-      case ENTER, KEY ->
+      case AUTHENTICATE, KEY ->
           RpcErrors.failedWith(
               ErrorCode.BAD_REQUEST, "authentication requests are not handled here");
       case STATS ->

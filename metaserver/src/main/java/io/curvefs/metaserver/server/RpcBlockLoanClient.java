@@ -4,13 +4,13 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.membership.ClusterMap;
 import io.curvefs.metaserver.supply.BlockLoanClient;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
-import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.EndLoans;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Loan;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.RenewLoans;
+import io.curvefs.proto.RequestLoan;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.HostClock;
 import java.time.Duration;
@@ -44,8 +44,8 @@ record RpcBlockLoanClient(HostClock clock, ClusterMap map, GroupLeaderClient gro
   }
 
   @Override
-  public CompletableFuture<Loan> lend(RaftGroupId lender, AskLoan wanted) {
-    return send(lender, ParticipateRequest.newBuilder().setAskLoan(wanted))
+  public CompletableFuture<Loan> lend(RaftGroupId lender, RequestLoan wanted) {
+    return send(lender, ParticipateRequest.newBuilder().setRequestLoan(wanted))
         .thenApply(ParticipateReply::getLoan);
   }
 

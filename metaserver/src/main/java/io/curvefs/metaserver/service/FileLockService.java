@@ -57,7 +57,7 @@ record FileLockService(MutationService mutations, ScheduledExecutorService timer
           leadership
               .delegations()
               .awaitRecall(file)
-              .thenApply(isRecalled -> isRecalled ? LockTurn.YOUR_TURN : LockTurn.ASK_AGAIN);
+              .thenApply(isRecalled -> isRecalled ? LockTurn.YOUR_TURN : LockTurn.POLL_AGAIN);
     } else {
       turn = leadership.locks().await(file, wanted);
       leadership.delegations().recall(file);

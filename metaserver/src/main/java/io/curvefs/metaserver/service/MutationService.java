@@ -211,8 +211,10 @@ record MutationService(
     private Mutation.Builder mutation(LeaderState leadership, MutationPlan plan) {
       Mutation.Builder mutation =
           TransactionDriver.mutation(plan, request, id, effects(plan))
-              .setEra(
-                  placement.haveEras() ? leadership.era(request.getTarget().getFileSystem()) : 0);
+              .setVersionEpoch(
+                  placement.haveVersionEpochs()
+                      ? leadership.versionEpoch(request.getTarget().getFileSystem())
+                      : 0);
       // A row in this group is returned as it is after applying, not as planned.
       return plan.replyInode() == null ? mutation : mutation.clearReplyValue();
     }
@@ -273,7 +275,7 @@ record MutationService(
     private ErrorCodeException noSpaceError(
         LeaderState leadership, VolumePool pool, int blocks, BorrowResult supplied) {
       if (supplied == BorrowResult.SOON) {
-        return new ErrorCodeException(ErrorCode.SPACE_RESTS);
+        return new ErrorCodeException(ErrorCode.SPACE_QUARANTINED);
       }
       boolean isHeldOpen;
       try (RowSnapshot now = group.raft().freezeRows()) {
@@ -281,7 +283,7 @@ record MutationService(
             new ReclaimableSpaceChecker(now, leadership.opens(), pool);
         boolean cameFree = !request.getReserve().getMoving() && reclaimable.hasFree(blocks);
         if (cameFree || reclaimable.hasPendingFrees() || reclaimable.isReserved()) {
-          return new ErrorCodeException(ErrorCode.SPACE_RESTS);
+          return new ErrorCodeException(ErrorCode.SPACE_QUARANTINED);
         }
         isHeldOpen = supplied == BorrowResult.HELD_OPEN || reclaimable.isHeldOpen();
       }
@@ -327,7 +329,7 @@ record MutationService(
           touchIfCommitted(leadership);
           yield CompletableFuture.completedFuture(
               reply(outcome, leaseInfo)
-                  .setScarce(isScarce(leadership, outcome))
+                  .setLowSpace(isScarce(leadership, outcome))
                   .setForegroundLoad(request.hasRemoveEntries() && group.foreground().isPresent())
                   .build());
         }

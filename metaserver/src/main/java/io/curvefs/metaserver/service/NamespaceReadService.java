@@ -399,7 +399,7 @@ record NamespaceReadService(
         }
       }
     }
-    return reply.setIdsLookedAt(lookedAt).build();
+    return reply.setIdsProcessed(lookedAt).build();
   }
 
   private static ReadReply usage(MetadataRaftGroup group, int fileSystem, GetUsage request) {

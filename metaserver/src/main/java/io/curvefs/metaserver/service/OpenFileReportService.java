@@ -41,7 +41,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
               int fileSystem = request.getTarget().getFileSystem();
               Map<FileKey, Long> opened = files(fileSystem, request);
               boolean recorded =
-                  request.getWhole()
+                  request.getFullList()
                       ? opens.report(session, opened, request.getUpTo())
                       : opens.open(session, opened);
               if (!recorded) {
@@ -56,12 +56,12 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
                 leases.reported(session);
               }
               // only now that the open files among the recalled inodes are recorded
-              leases.acknowledgeRecall(session, request.getForgotten());
+              leases.acknowledgeRecall(session, request.getAcknowledgedRecall());
               boolean known =
                   opens.isReported(session)
-                      && (request.getWhole() || request.getTerm() == leadership.term());
+                      && (request.getFullList() || request.getTerm() == leadership.term());
               KeepOpenReply.Builder reply =
-                  KeepOpenReply.newBuilder().setTerm(leadership.term()).setSendWhole(!known);
+                  KeepOpenReply.newBuilder().setTerm(leadership.term()).setSendFullList(!known);
               return known && request.getWaitMillis() > 0 && placement.haveLeases()
                   ? lease(group, leadership, session, request, reply)
                   : CompletableFuture.completedFuture(reply.build());
@@ -70,14 +70,14 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
 
   private static void recordKernelNames(
       LeaderState leadership, SessionId session, KeepOpenRequest request) {
-    if (request.getWhole() && !leadership.leases().isSettled()) {
+    if (request.getFullList() && !leadership.leases().isSettled()) {
       leadership.removedNames().addForAllNames(session, request.getRemovedNamesMillis());
     }
     int millis = request.getKernelNamesMillis();
     if (millis == 0) {
       return;
     }
-    if (request.getWhole() && !leadership.leases().isSettled()) {
+    if (request.getFullList() && !leadership.leases().isSettled()) {
       leadership.kernelNames().addForAllInodes(session, millis);
     }
     Set<Long> cached = Set.copyOf(request.getKernelNamesList());
@@ -127,17 +127,17 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
               InodeLeaseTable.PendingRecalls forget = leases.pendingRecalls(session);
               int fileSystem = request.getTarget().getFileSystem();
               for (InodeId inode : forget.inodes()) {
-                reply.addForget(inode.value());
+                reply.addRecalled(inode.value());
                 if (leadership
                     .kernelNames()
                     .isLosingName(new FileKey(fileSystem, inode), session)) {
                   reply.addLosingName(inode.value());
                 }
               }
-              reply.setForgetHasChange(forget.hasChange());
+              reply.setRecallHasChange(forget.hasChange());
               reply.setHasDelayed(leadership.takeHasDelayed(session));
               return CompletableFuture.completedFuture(
-                  reply.setForgetNumber(forget.number()).build());
+                  reply.setRecallNumber(forget.number()).build());
             });
   }
 

@@ -98,9 +98,9 @@ final class SpaceQueryService {
               leadership.discards().done(session, get.getDoneList());
               Discards.Builder discards =
                   Discards.newBuilder()
-                      .addAllHanded(
+                      .addAllAssigned(
                           leadership.discards().handOut(fileSystem, session, get.getRangesMax()));
-              discards.setResting(
+              discards.setHasQuarantined(
                   !group.rows().scan(RowKeys.quarantine(fileSystem), null, 1).isEmpty());
               return ReadReply.newBuilder().setDiscards(discards).build();
             },

@@ -54,6 +54,6 @@ public final class ViewReader {
         after = block.getSlice();
       }
     }
-    return reply.setIdsLookedAt(finished).build();
+    return reply.setIdsProcessed(finished).build();
   }
 }

@@ -41,7 +41,7 @@ public final class RecentRefusals {
   /** Whether the caller takes the error to mean that the request has no effect. */
   private static boolean isFinal(ErrorCode error) {
     return switch (error) {
-      case INLINE_DECLINED, CHANGED, NOT_RESERVED, SPACE_RESTS, SPACE_HELD_OPEN -> true;
+      case INLINE_DECLINED, CHANGED, NOT_RESERVED, SPACE_QUARANTINED, SPACE_HELD_OPEN -> true;
       default -> error.isErrno();
     };
   }

@@ -29,8 +29,8 @@ public final class ChangedInodes {
 
   /** Returns the inodes changed by an entry that is not part of a transaction. */
   public static Collection<InodeId> of(LogEntry entry) {
-    return entry.hasFreeCut() // the file's allocated size shrinks
-        ? List.of(new InodeId(entry.getFreeCut().getInode()))
+    return entry.hasFreeTruncatedChunks() // the file's allocated size shrinks
+        ? List.of(new InodeId(entry.getFreeTruncatedChunks().getInode()))
         : of(entry.getMutation().getEffectsList());
   }
 
@@ -112,8 +112,8 @@ public final class ChangedInodes {
       case PUNCH_HOLE -> Stream.of(effect.getPunchHole().getInode());
       case RESTORE_INODE -> Stream.of(effect.getRestoreInode().getInode());
       case EMPTY_TRASH -> effect.getEmptyTrash().getInodesList().stream();
-      case SET_RIGHTS -> Stream.of(effect.getSetRights().getInode());
-      case PROMISE -> Stream.of(effect.getPromise().getInode());
+      case SET_SECURITY_ATTRIBUTES -> Stream.of(effect.getSetSecurityAttributes().getInode());
+      case PREALLOCATE -> Stream.of(effect.getPreallocate().getInode());
       case SET_QUOTA -> Stream.of(effect.getSetQuota().getDirectory());
       case SET_TREES -> Stream.of(effect.getSetTrees().getInode());
       case INSERT_INODE,

@@ -6,11 +6,11 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.Chunk;
-import io.curvefs.proto.Cut;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.Garbage;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.PendingTruncation;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.slice.VisibleExtents;
@@ -68,7 +68,7 @@ final class ChunkTable {
     if (chunk == null) {
       return Chunk.getDefaultInstance();
     }
-    if (PendingTruncations.isTruncated(inode.getCutsList(), index, chunk)) {
+    if (PendingTruncations.isTruncated(inode.getPendingTruncationsList(), index, chunk)) {
       remove(inode, index, chunk);
       return Chunk.getDefaultInstance();
     }
@@ -127,18 +127,18 @@ final class ChunkTable {
       rows.delete(key);
     } else {
       // Stamp the row so that a pending truncation does not free it.
-      after.setNumber(inode.getCutsCount() == 0 ? 0 : logIndex);
+      after.setNumber(inode.getPendingTruncationsCount() == 0 ? 0 : logIndex);
       rows.put(key, after);
     }
     if (before.getShared() || after.getShared()) {
       areShared = true;
       SharedSliceIndex.update(rows, fileSystem, inode.getId(), before, after);
     }
-    List<FileSpan> promised = inode.getExtras().getPromisedList();
-    if (!promised.isEmpty()) {
+    List<FileSpan> preallocated = inode.getExtras().getPreallocatedList();
+    if (!preallocated.isEmpty()) {
       long written =
-          PreallocatedRanges.backed(promised, index, after.build())
-              - PreallocatedRanges.backed(promised, index, before);
+          PreallocatedRanges.backed(preallocated, index, after.build())
+              - PreallocatedRanges.backed(preallocated, index, before);
       inode.getExtrasBuilder().setUnwritten(inode.getExtras().getUnwritten() - written);
     }
     inodes.setAllocated(inode, inode.getAllocated() - allocated(before) + allocated(after.build()));
@@ -158,20 +158,22 @@ final class ChunkTable {
    */
   void truncateChunks(Inode.Builder inode, int first, int end, int extentsMax)
       throws StalePlanException {
-    boolean hadCuts = inode.getCutsCount() > 0;
-    Cut cut = Cut.newBuilder().setFirst(first).setEnd(end).setNumber(logIndex).build();
-    List<Cut> all = PendingTruncations.with(inode.getCutsList(), cut);
-    inode.clearCuts().addAllCuts(all);
+    boolean hadTruncations = inode.getPendingTruncationsCount() > 0;
+    PendingTruncation truncation =
+        PendingTruncation.newBuilder().setFirst(first).setEnd(end).setNumber(logIndex).build();
+    List<PendingTruncation> all =
+        PendingTruncations.with(inode.getPendingTruncationsList(), truncation);
+    inode.clearPendingTruncations().addAllPendingTruncations(all);
     free(inode, all.size() - 1, extentsMax == 0 ? Long.MAX_VALUE : extentsMax);
-    if (inode.getCutsCount() > PendingTruncations.MAX) {
+    if (inode.getPendingTruncationsCount() > PendingTruncations.MAX) {
       throw StalePlanException.conflict("too much of the file is still to be freed");
     }
-    updateTruncationIndex(inode, hadCuts);
+    updateTruncationIndex(inode, hadTruncations);
   }
 
   /** Frees a batch of a file's truncated chunks. */
   void freeTruncated(Inode.Builder inode, int extentsMax) throws StalePlanException {
-    if (inode.getCutsCount() > 0) {
+    if (inode.getPendingTruncationsCount() > 0) {
       free(inode, 0, extentsMax);
       updateTruncationIndex(inode, true);
     }
@@ -179,25 +181,25 @@ final class ChunkTable {
 
   /** Continues one pending truncation, and removes it once its last chunk is freed. */
   private void free(Inode.Builder inode, int which, long extentsMax) throws StalePlanException {
-    Cut cut = inode.getCuts(which);
-    int next = cut.getFirst();
+    PendingTruncation truncation = inode.getPendingTruncations(which);
+    int next = truncation.getFirst();
     long extents = 0;
-    List<IndexedChunk> some = rowsOf(inode, next, cut.getEnd());
+    List<IndexedChunk> some = rowsOf(inode, next, truncation.getEnd());
     while (!some.isEmpty()) {
       for (IndexedChunk row : some) {
         if (extents >= extentsMax) {
-          inode.setCuts(which, cut.toBuilder().setFirst(next));
+          inode.setPendingTruncations(which, truncation.toBuilder().setFirst(next));
           return;
         }
-        if (PendingTruncations.isTruncated(List.of(cut), row.index(), row.chunk())) {
+        if (PendingTruncations.isTruncated(List.of(truncation), row.index(), row.chunk())) {
           remove(inode, row.index(), row.chunk());
         }
         extents += row.chunk().getExtentsCount() + row.chunk().getBlocksCount();
         next = row.index() + 1;
       }
-      some = rowsOf(inode, next, cut.getEnd());
+      some = rowsOf(inode, next, truncation.getEnd());
     }
-    inode.removeCuts(which);
+    inode.removePendingTruncations(which);
   }
 
   private List<IndexedChunk> rowsOf(Inode.Builder inode, int first, int end) {
@@ -207,11 +209,11 @@ final class ChunkTable {
   }
 
   /** Updates the index of files with pending truncations, which a background task finishes. */
-  private void updateTruncationIndex(Inode.Builder inode, boolean hadCuts) {
-    boolean hasCuts = inode.getCutsCount() > 0;
-    if (hasCuts && !hadCuts) {
+  private void updateTruncationIndex(Inode.Builder inode, boolean hadTruncations) {
+    boolean hasTruncations = inode.getPendingTruncationsCount() > 0;
+    if (hasTruncations && !hadTruncations) {
       rows.put(RowKeys.pendingTruncation(fileSystem, inode.getId()), EMPTY_VALUE);
-    } else if (hadCuts && !hasCuts) {
+    } else if (hadTruncations && !hasTruncations) {
       rows.delete(RowKeys.pendingTruncation(fileSystem, inode.getId()));
     }
   }

@@ -13,8 +13,7 @@ import io.curvefs.proto.DropFileSystem;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.FinishTransaction;
-import io.curvefs.proto.ForgetGarbage;
-import io.curvefs.proto.FreeCut;
+import io.curvefs.proto.FreeTruncatedChunks;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Mutation;
@@ -23,6 +22,7 @@ import io.curvefs.proto.Partition;
 import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.ReclaimOrphans;
+import io.curvefs.proto.RemoveGarbageRows;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TransactionId;
 import java.util.ArrayList;
@@ -45,7 +45,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
   private static final int NO_SESSION = 0;
 
   /** Makes versions grow by one. Used for entries that do not change file data. */
-  private static final int NO_ERA = 0;
+  private static final int NO_VERSION_EPOCH = 0;
 
   @Override
   public Outcome apply(LogEntry entry, long index, WriteSet rows) {
@@ -86,8 +86,9 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
         case CREATE_PARTITION -> createPartition(entry.getCreatePartition(), entry.getTime(), rows);
         case DROP_FILE_SYSTEM -> drop(entry.getDropFileSystem(), rows);
         case RECLAIM_ORPHANS -> reclaim(entry.getReclaimOrphans(), entry.getTime(), index, rows);
-        case FREE_CUT -> freeTruncated(entry.getFreeCut(), entry.getTime(), index, rows);
-        case FORGET_GARBAGE -> removeGarbageRows(entry.getForgetGarbage(), rows);
+        case FREE_TRUNCATED_CHUNKS ->
+            freeTruncated(entry.getFreeTruncatedChunks(), entry.getTime(), index, rows);
+        case REMOVE_GARBAGE_ROWS -> removeGarbageRows(entry.getRemoveGarbageRows(), rows);
         case RETAIN_OBJECTS -> {
           RetainedObjects.add(rows, entry.getRetainObjects());
           yield applied();
@@ -134,7 +135,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
             mutation.getRequest().getSession(),
             time,
             index,
-            mutation.getEra(),
+            mutation.getVersionEpoch(),
             LockCheck.excluding(decided(mutation)));
     applier.apply(mutation.getEffectsList());
     if (mutation.hasDecision()) {
@@ -198,7 +199,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
     int fileSystem = prepare.getFileSystem();
     EffectApplier applier =
         new EffectApplier(
-            rows, fileSystem, NO_SESSION, time, index, NO_ERA, LockCheck.excluding(id));
+            rows, fileSystem, NO_SESSION, time, index, NO_VERSION_EPOCH, LockCheck.excluding(id));
     applier.apply(prepare.getEffectsList());
     rows.rollback();
     for (Effect effect : prepare.getEffectsList()) {
@@ -248,7 +249,13 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
   private static void commitPrepared(PreparedTransaction part, long index, WriteSet rows) {
     EffectApplier applier =
         new EffectApplier(
-            rows, part.getFileSystem(), NO_SESSION, part.getTime(), index, NO_ERA, LockCheck.NONE);
+            rows,
+            part.getFileSystem(),
+            NO_SESSION,
+            part.getTime(),
+            index,
+            NO_VERSION_EPOCH,
+            LockCheck.NONE);
     try {
       applier.apply(part.getEffectsList());
     } catch (StalePlanException e) {
@@ -323,7 +330,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
   private static Outcome reclaim(ReclaimOrphans reclaim, Timestamp time, long index, WriteSet rows)
       throws StalePlanException {
     int fileSystem = reclaim.getFileSystem();
-    InodeRowUpdater table = new InodeRowUpdater(rows, fileSystem, time, index, NO_ERA);
+    InodeRowUpdater table = new InodeRowUpdater(rows, fileSystem, time, index, NO_VERSION_EPOCH);
     InodeEffectApplier inodes =
         new InodeEffectApplier(rows, fileSystem, table, new TrashTable(rows, fileSystem, table));
     for (long inode : reclaim.getInodesList()) {
@@ -336,14 +343,15 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
    * Frees a batch of a file's truncated chunks. Does nothing for a removed file, whose chunks are
    * already garbage.
    */
-  private static Outcome freeTruncated(FreeCut free, Timestamp time, long index, WriteSet rows)
+  private static Outcome freeTruncated(
+      FreeTruncatedChunks free, Timestamp time, long index, WriteSet rows)
       throws StalePlanException {
     int fileSystem = free.getFileSystem();
     Inode found = new NamespaceRows(rows, fileSystem).inode(new InodeId(free.getInode()));
     if (found == null || !NamespaceRows.isFileSystemHere(rows, fileSystem)) {
       return applied();
     }
-    InodeRowUpdater inodes = new InodeRowUpdater(rows, fileSystem, time, index, NO_ERA);
+    InodeRowUpdater inodes = new InodeRowUpdater(rows, fileSystem, time, index, NO_VERSION_EPOCH);
     VolumeSpaceTable space = new VolumeSpaceTable(rows, fileSystem, index);
     ChunkTable chunks = new ChunkTable(rows, fileSystem, inodes, space, index);
     Inode.Builder inode = found.toBuilder();
@@ -351,10 +359,12 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
     chunks.collect(inode.getId());
     // Neither the data nor a timestamp changed, so the versions stay the same.
     rows.put(RowKeys.inode(fileSystem, inode.getId()), inode);
-    return inode.getCutsCount() > 0 ? ReplyCache.outcome(Outcome.Kind.MORE) : applied();
+    return inode.getPendingTruncationsCount() > 0
+        ? ReplyCache.outcome(Outcome.Kind.MORE)
+        : applied();
   }
 
-  private static Outcome removeGarbageRows(ForgetGarbage forget, WriteSet rows) {
+  private static Outcome removeGarbageRows(RemoveGarbageRows forget, WriteSet rows) {
     for (ByteString key : forget.getChunkKeysList()) {
       rows.delete(key.toByteArray());
     }

@@ -35,7 +35,7 @@ final class EffectApplier {
    * Creates the applier for one entry.
    *
    * @param session the requesting session, or 0 if none
-   * @param era see {@code Mutation.era}
+   * @param versionEpoch see {@code Mutation.version_epoch}
    * @param locks determines which transaction locks block the effects
    */
   EffectApplier(
@@ -44,17 +44,17 @@ final class EffectApplier {
       int session,
       Timestamp time,
       long logIndex,
-      int era,
+      int versionEpoch,
       TransactionLocks.LockCheck locks) {
     this.rows = rows;
     this.fileSystem = fileSystem;
     this.locks = locks;
-    InodeRowUpdater table = new InodeRowUpdater(rows, fileSystem, time, logIndex, era);
+    InodeRowUpdater table = new InodeRowUpdater(rows, fileSystem, time, logIndex, versionEpoch);
     this.trash = new TrashTable(rows, fileSystem, table);
     this.session = session;
     this.quotas = new QuotaEffectApplier(rows, fileSystem, table);
     this.directories = new DirectoryEffectApplier(rows, fileSystem, table, trash, quotas, locks);
-    this.entries = new NewEntryEffects(rows, fileSystem, table, directories, era);
+    this.entries = new NewEntryEffects(rows, fileSystem, table, directories, versionEpoch);
     this.inodes = new InodeEffectApplier(rows, fileSystem, table, trash);
     this.space = new VolumeSpaceTable(rows, fileSystem, logIndex);
     ChunkTable chunks = new ChunkTable(rows, fileSystem, table, space, logIndex);
@@ -103,8 +103,9 @@ final class EffectApplier {
       case RESTORE_INODE -> trash.restore(effect.getRestoreInode());
       case EMPTY_TRASH -> trash.empty(effect.getEmptyTrash());
       case SET_LOCK -> FileLockRows.set(rows, fileSystem, session, effect.getSetLock());
-      case SET_RIGHTS -> inodes.setRights(effect.getSetRights());
-      case PROMISE -> data.fallocate(effect.getPromise());
+      case SET_SECURITY_ATTRIBUTES ->
+          inodes.setSecurityAttributes(effect.getSetSecurityAttributes());
+      case PREALLOCATE -> data.fallocate(effect.getPreallocate());
       case SHARE_CHUNKS -> data.share(effect.getShareChunks());
       case SET_QUOTA -> quotas.setQuota(effect.getSetQuota());
       case SET_TREES -> quotas.setTrees(effect.getSetTrees());

@@ -12,7 +12,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Garbage;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.Promise;
+import io.curvefs.proto.Preallocate;
 import io.curvefs.proto.QueuedUpload;
 import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.SetAttributes;
@@ -93,23 +93,23 @@ record FileEffectApplier(
     if (length < inode.getLength()) {
       dropDataAfter(inode, length, extentsMax);
     }
-    if (length <= inode.getLength() && inode.getExtras().getPromisedCount() > 0) {
+    if (length <= inode.getLength() && inode.getExtras().getPreallocatedCount() > 0) {
       PreallocatedRanges.set(inodes.namespace(), inode, length, Long.MAX_VALUE, false);
     }
     inode.setLength(length);
   }
 
-  void fallocate(Promise promise) throws StalePlanException {
-    Inode.Builder inode = inodes.existing(promise.getInode());
-    FileSpan span = promise.getSpan();
+  void fallocate(Preallocate preallocate) throws StalePlanException {
+    Inode.Builder inode = inodes.existing(preallocate.getInode());
+    FileSpan span = preallocate.getSpan();
     long lengthBefore = inode.getLength();
     PreallocatedRanges.set(
         inodes.namespace(),
         inode,
         span.getBegin(),
         span.getEnd(),
-        promise.getKind() != Promise.Kind.TAKE_BACK);
-    if (promise.getKind() == Promise.Kind.LENGTHEN && span.getEnd() > lengthBefore) {
+        preallocate.getKind() != Preallocate.Kind.DEALLOCATE);
+    if (preallocate.getKind() == Preallocate.Kind.EXTEND && span.getEnd() > lengthBefore) {
       inodes.advanceDataVersion(inode.setLength(span.getEnd()));
     }
     InodeRowUpdater.clearCapability(inode);

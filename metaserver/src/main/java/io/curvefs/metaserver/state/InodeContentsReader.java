@@ -96,7 +96,7 @@ public final class InodeContentsReader {
         return null;
       }
     }
-    return reply.setIdsLookedAt(next).build();
+    return reply.setIdsProcessed(next).build();
   }
 
   /**
@@ -127,7 +127,9 @@ public final class InodeContentsReader {
 
   private @Nullable Chunk chunk(Inode inode, int index) {
     byte[] scanned =
-        index == 0 && inode.getCutsCount() == 0 ? firstChunks.get(inode.getId()) : null;
+        index == 0 && inode.getPendingTruncationsCount() == 0
+            ? firstChunks.get(inode.getId())
+            : null;
     return scanned == null ? namespace.chunk(inode, index) : RowView.parse(scanned, Chunk.parser());
   }
 

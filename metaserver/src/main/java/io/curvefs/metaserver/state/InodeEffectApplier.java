@@ -8,7 +8,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.RemoveXattr;
-import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetSecurityAttributes;
 import io.curvefs.proto.SetTrees;
 import io.curvefs.proto.SetXattr;
 import io.curvefs.slice.ImportedFiles;
@@ -80,7 +80,7 @@ record InodeEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater inodes,
     inodes.writeChanged(inode);
   }
 
-  void setRights(SetRights set) throws StalePlanException {
+  void setSecurityAttributes(SetSecurityAttributes set) throws StalePlanException {
     Inode.Builder inode = inodes.existing(set.getInode());
     InodeExtras.Builder extras = inode.getExtrasBuilder();
     if (set.hasAcl()) {

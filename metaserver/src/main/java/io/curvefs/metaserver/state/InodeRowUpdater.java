@@ -29,7 +29,7 @@ final class InodeRowUpdater {
   private final int fileSystem;
   private final Timestamp time;
   private final long logIndex;
-  private final int era;
+  private final int versionEpoch;
   private final NamespaceRows namespace;
 
   /** Whether a table has rows for a range of 256 inodes. An entry that removes inodes adds none. */
@@ -40,14 +40,14 @@ final class InodeRowUpdater {
   /**
    * Creates the table for one entry.
    *
-   * @param era see {@code Mutation.era}
+   * @param versionEpoch see {@code Mutation.version_epoch}
    */
-  InodeRowUpdater(WriteSet rows, int fileSystem, Timestamp time, long logIndex, int era) {
+  InodeRowUpdater(WriteSet rows, int fileSystem, Timestamp time, long logIndex, int versionEpoch) {
     this.rows = rows;
     this.fileSystem = fileSystem;
     this.time = time;
     this.logIndex = logIndex;
-    this.era = era;
+    this.versionEpoch = versionEpoch;
     this.namespace = new NamespaceRows(rows, fileSystem);
   }
 
@@ -90,7 +90,7 @@ final class InodeRowUpdater {
    * row afterwards.
    */
   void advanceDataVersion(Inode.Builder inode) {
-    inode.setDataVersion(InodeVersionCalculator.next(inode.getDataVersion(), era));
+    inode.setDataVersion(InodeVersionCalculator.next(inode.getDataVersion(), versionEpoch));
     if (inode.getExtras().hasImported()) {
       inode.getExtrasBuilder().getImportedBuilder().setModified(true);
     }
@@ -107,7 +107,7 @@ final class InodeRowUpdater {
   }
 
   void writeChanged(Inode.Builder inode, Timestamp ctime) throws StalePlanException {
-    inode.setCtime(ctime).setVersion(InodeVersionCalculator.next(inode.getVersion(), era));
+    inode.setCtime(ctime).setVersion(InodeVersionCalculator.next(inode.getVersion(), versionEpoch));
     if (inode.hasExtras()) {
       countExtras(inode.getId(), inode);
     }
@@ -221,7 +221,7 @@ final class InodeRowUpdater {
     if (mayHaveRows(RowKeys.xattrs(fileSystem, id))) {
       removeXattrs(id);
     }
-    if (inode.getCutsCount() > 0) {
+    if (inode.getPendingTruncationsCount() > 0) {
       rows.delete(RowKeys.pendingTruncation(fileSystem, id));
     }
     if (inode.getType() == FileType.REGULAR && hasData(inode)) {
@@ -237,7 +237,7 @@ final class InodeRowUpdater {
    * pending truncations.
    */
   private boolean hasData(Inode inode) {
-    if (inode.getLength() > 0 || inode.getCutsCount() > 0) {
+    if (inode.getLength() > 0 || inode.getPendingTruncationsCount() > 0) {
       return true;
     }
     if (!mayHaveRows(RowKeys.chunks(fileSystem, inode.getId()))) {

@@ -81,7 +81,8 @@ public record NamespaceRows(RowView view, int fileSystem) {
   /** Returns a file's current chunk, or null if the whole chunk is a hole. */
   public @Nullable Chunk chunk(Inode inode, int index) {
     Chunk chunk = chunkRow(new InodeId(inode.getId()), index);
-    return chunk == null || PendingTruncations.isTruncated(inode.getCutsList(), index, chunk)
+    return chunk == null
+            || PendingTruncations.isTruncated(inode.getPendingTruncationsList(), index, chunk)
         ? null
         : chunk;
   }
@@ -141,7 +142,9 @@ public record NamespaceRows(RowView view, int fileSystem) {
   public List<IndexedChunk> chunksFrom(Inode inode, int first, int limit) {
     return chunkRows(new InodeId(inode.getId()), first, limit).stream()
         .filter(
-            row -> !PendingTruncations.isTruncated(inode.getCutsList(), row.index(), row.chunk()))
+            row ->
+                !PendingTruncations.isTruncated(
+                    inode.getPendingTruncationsList(), row.index(), row.chunk()))
         .toList();
   }
 

@@ -24,7 +24,7 @@ record NewEntryEffects(
     int fileSystem,
     InodeRowUpdater inodes,
     DirectoryEffectApplier directories,
-    int era) {
+    int versionEpoch) {
   private static final int PERMISSION_BITS = 07777;
 
   void insert(InsertEntries insert) throws StalePlanException {
@@ -73,7 +73,7 @@ record NewEntryEffects(
   }
 
   private Inode.Builder inode(Inode given, List<Long> trees, String poolSet) {
-    long version = InodeVersionCalculator.next(0, era);
+    long version = InodeVersionCalculator.next(0, versionEpoch);
     Inode.Builder inode =
         Inode.newBuilder()
             .setType(given.getType())
@@ -85,7 +85,7 @@ record NewEntryEffects(
             .setMtime(given.getMtime())
             .setRdev(given.getRdev())
             .setVersion(version)
-            .setBorn(era);
+            .setGeneration(versionEpoch);
     if (given.getType() == FileType.REGULAR) {
       inode.setLength(given.getLength()).setDataVersion(version).setPoolSet(poolSet);
       for (PendingWrite lost : given.getPendingList()) {

@@ -6,7 +6,6 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
-import io.curvefs.proto.AskShared;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Extent;
@@ -14,6 +13,7 @@ import io.curvefs.proto.FindNames;
 import io.curvefs.proto.FoundName;
 import io.curvefs.proto.Garbage;
 import io.curvefs.proto.GetShared;
+import io.curvefs.proto.GetSharedSlices;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ReadReply;
@@ -171,8 +171,9 @@ public final class PagedRowScanner {
 
   private ScannedChunk.Holder holder(long id, int index, Chunk chunk) {
     Inode inode = rows.get(RowKeys.inode(fileSystem, id), Inode.parser());
-    if (inode == null || PendingTruncations.isTruncated(inode.getCutsList(), index, chunk)) {
-      return ScannedChunk.Holder.NOBODY;
+    if (inode == null
+        || PendingTruncations.isTruncated(inode.getPendingTruncationsList(), index, chunk)) {
+      return ScannedChunk.Holder.DELETED;
     }
     if (inode.hasTrashed()) {
       return ScannedChunk.Holder.TRASHED;
@@ -208,7 +209,7 @@ public final class PagedRowScanner {
     ParticipateReply answer =
         SharedSliceIndex.findReferenced(
             rows,
-            AskShared.newBuilder()
+            GetSharedSlices.newBuilder()
                 .setFileSystem(fileSystem)
                 .addAllSlices(get.getSlicesList())
                 .build(),

@@ -45,28 +45,28 @@ final class PreallocatedRanges {
   static void set(
       NamespaceRows namespace, Inode.Builder inode, long begin, long end, boolean isPreallocated) {
     InodeExtras.Builder extras = inode.getExtrasBuilder();
-    List<FileSpan> before = List.copyOf(extras.getPromisedList());
+    List<FileSpan> before = List.copyOf(extras.getPreallocatedList());
     List<FileSpan> inside = isPreallocated ? List.of(span(begin, end)) : List.of();
     long more =
         unwritten(namespace, inode, inside)
             - unwritten(namespace, inode, within(before, begin, end));
-    extras.setUnwritten(extras.getUnwritten() + more).clearPromised();
+    extras.setUnwritten(extras.getUnwritten() + more).clearPreallocated();
     for (List<FileSpan> part :
         List.of(within(before, 0, begin), inside, within(before, end, Long.MAX_VALUE))) {
       part.forEach(span -> append(extras, span));
     }
-    if (extras.getPromisedCount() > SPANS_MAX) {
-      FileSpan gap = shortestGap(extras.getPromisedList());
+    if (extras.getPreallocatedCount() > SPANS_MAX) {
+      FileSpan gap = shortestGap(extras.getPreallocatedList());
       set(namespace, inode, gap.getBegin(), gap.getEnd(), true);
     }
   }
 
   private static void append(InodeExtras.Builder extras, FileSpan span) {
-    int last = extras.getPromisedCount() - 1;
-    if (last >= 0 && extras.getPromised(last).getEnd() == span.getBegin()) {
-      extras.setPromised(last, span(extras.getPromised(last).getBegin(), span.getEnd()));
+    int last = extras.getPreallocatedCount() - 1;
+    if (last >= 0 && extras.getPreallocated(last).getEnd() == span.getBegin()) {
+      extras.setPreallocated(last, span(extras.getPreallocated(last).getBegin(), span.getEnd()));
     } else {
-      extras.addPromised(span);
+      extras.addPreallocated(span);
     }
   }
 

@@ -3,9 +3,9 @@ package io.curvefs.metaserver.state;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
-import io.curvefs.proto.AskShared;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.ChunkOrBuilder;
+import io.curvefs.proto.GetSharedSlices;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.Slice;
 import io.curvefs.slice.ReferencedObjectSet;
@@ -65,12 +65,14 @@ public final class SharedSliceIndex {
    * Reports which blocks of the given slices are still referenced. Ignores removed files, although
    * their index rows still exist.
    */
-  public static ParticipateReply findReferenced(RowView rows, AskShared request) {
+  public static ParticipateReply findReferenced(RowView rows, GetSharedSlices request) {
     return findReferenced(rows, request, 0);
   }
 
-  /** Like {@link #findReferenced(RowView, AskShared)}, and ignores one more file; 0 for none. */
-  static ParticipateReply findReferenced(RowView rows, AskShared request, long exceptInode) {
+  /**
+   * Like {@link #findReferenced(RowView, GetSharedSlices)}, and ignores one more file; 0 for none.
+   */
+  static ParticipateReply findReferenced(RowView rows, GetSharedSlices request, long exceptInode) {
     int fileSystem = request.getFileSystem();
     // read first, so that later sharing is detected
     byte[] last = rows.get(RowKeys.lastSharing(fileSystem));

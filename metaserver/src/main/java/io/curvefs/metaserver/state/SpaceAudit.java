@@ -270,7 +270,7 @@ public final class SpaceAudit {
     HeldBlockGroup group = tally.group;
     if (group.getUsed() != tally.set.count()
         || group.getReserved() != tally.reserved
-        || group.getAway() != tally.away
+        || group.getUnavailable() != tally.away
         || group.getQuarantined() != tally.quarantined) {
       problem(
           ("block group of %s counts %d set, %d reserved, %d of them elsewhere, %d in quarantine,"
@@ -279,7 +279,7 @@ public final class SpaceAudit {
                   new BlockRange(address, 1),
                   group.getUsed(),
                   group.getReserved(),
-                  group.getAway(),
+                  group.getUnavailable(),
                   group.getQuarantined(),
                   tally.set.count(),
                   tally.reserved,

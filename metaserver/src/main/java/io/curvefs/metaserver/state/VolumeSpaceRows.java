@@ -39,11 +39,11 @@ public record VolumeSpaceRows(RowView view, int fileSystem) {
      * another group.
      */
     public long usableBlocks() {
-      return (long) group.getBlocks() - group.getAway();
+      return (long) group.getBlocks() - group.getUnavailable();
     }
 
     public long sessionBlocks() {
-      return (long) group.getReserved() - group.getAway();
+      return (long) group.getReserved() - group.getUnavailable();
     }
 
     /** Whether the block group belongs to another Raft group, which has lent some of its blocks. */
@@ -53,7 +53,7 @@ public record VolumeSpaceRows(RowView view, int fileSystem) {
 
     /** Number of its blocks that are lent to other Raft groups. */
     public long lent() {
-      return isBorrowed() ? 0 : group.getAway();
+      return isBorrowed() ? 0 : group.getUnavailable();
     }
 
     /** Number of its blocks that another Raft group has lent to this one. */

@@ -83,7 +83,7 @@ final class VolumeSpaceTable {
   private static void countReserved(HeldBlockGroup.Builder group, int session, int blocks) {
     group.setReserved(group.getReserved() + blocks);
     if (VolumeSpaceRows.groupOfHolder(session) != 0) {
-      group.setAway(group.getAway() + blocks);
+      group.setUnavailable(group.getUnavailable() + blocks);
     }
   }
 
@@ -243,7 +243,7 @@ final class VolumeSpaceTable {
             ? HeldBlockGroup.newBuilder().setPoolSet(given.getPoolSet())
             : before.toBuilder();
     group.setBlocks(Math.max(group.getBlocks(), given.getBlocks()));
-    group.setGiven(Math.max(group.getGiven(), given.getGiven()));
+    group.setAssignmentIndex(Math.max(group.getAssignmentIndex(), given.getAssignmentIndex()));
     put(given.getAddress(), group.build());
   }
 
@@ -291,7 +291,7 @@ final class VolumeSpaceTable {
         group.getAddress(),
         before.toBuilder()
             .setBlocks(Math.max(before.getBlocks(), group.getBlocks()))
-            .setGiven(Math.max(before.getGiven(), number))
+            .setAssignmentIndex(Math.max(before.getAssignmentIndex(), number))
             .build());
     int more = group.getBlocks() - before.getBlocks();
     if (more > 0) {
@@ -321,7 +321,7 @@ final class VolumeSpaceTable {
       HeldBlockGroup held = existing(address, part);
       int lender = VolumeSpaceRows.holder(held.getLender());
       reserve(lender, part, 0);
-      if (existing(address, part).getAway() == held.getBlocks()) {
+      if (existing(address, part).getUnavailable() == held.getBlocks()) {
         takeReserved(lender, new BlockRange(address, held.getBlocks()), Long.MAX_VALUE);
         for (BlockRange segment :
             new BlockRange(address, held.getBlocks()).splitAtMultiplesOf(Bitmap.SEGMENT_BITS)) {

@@ -96,7 +96,7 @@ public final class BlockGroupReconciler {
                           .setFileSystem(fileSystem)
                           .setGroup(group.id().value())
                           .setPoolSet(poolSet)
-                          .addAllAgain(addresses)
+                          .addAllReassign(addresses)
                           .build())
                   .thenCompose(
                       again -> BlockGroupAcquirer.hold(group, leadership, fileSystem, again)));
@@ -147,7 +147,8 @@ public final class BlockGroupReconciler {
         (address, held) -> {
           if (rows.heldBlockGroup(address) == null) {
             release.addAddresses(address);
-            release.setGivenMax(Math.max(release.getGivenMax(), held.getGiven()));
+            release.setAssignmentIndexMax(
+                Math.max(release.getAssignmentIndexMax(), held.getAssignmentIndex()));
           }
         });
     if (release.getAddressesCount() == 0) {

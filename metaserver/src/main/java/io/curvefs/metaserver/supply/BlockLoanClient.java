@@ -1,10 +1,10 @@
 package io.curvefs.metaserver.supply;
 
 import io.curvefs.id.RaftGroupId;
-import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.EndLoans;
 import io.curvefs.proto.Loan;
 import io.curvefs.proto.RenewLoans;
+import io.curvefs.proto.RequestLoan;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
@@ -22,7 +22,7 @@ public interface BlockLoanClient {
    */
   List<RaftGroupId> others(int fileSystem, RaftGroupId borrower);
 
-  CompletableFuture<Loan> lend(RaftGroupId lender, AskLoan ask);
+  CompletableFuture<Loan> lend(RaftGroupId lender, RequestLoan ask);
 
   /** Returns all blocks lent to the borrower, under a new loan number. */
   CompletableFuture<Loan> renew(RaftGroupId lender, RenewLoans renew);

@@ -10,7 +10,6 @@ import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.BlockRangeProtoConverter;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.store.RowSnapshot;
-import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.BorrowBlocks;
 import io.curvefs.proto.EndLoans;
 import io.curvefs.proto.HeldBlockGroup;
@@ -18,6 +17,7 @@ import io.curvefs.proto.Loan;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.RenewLoans;
+import io.curvefs.proto.RequestLoan;
 import io.curvefs.proto.ReturnBorrowed;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.time.Scheduler;
@@ -92,17 +92,17 @@ public final class SpaceBorrower {
     HELD_OPEN,
     RESERVED,
     IN_TRASH,
-    RESTS,
-    COMES_BACK,
+    QUARANTINED,
+    RETURNING,
     CAME;
 
-    static LenderResponse of(Loan.Prospect prospect) {
-      return switch (prospect) {
+    static LenderResponse of(Loan.Availability availability) {
+      return switch (availability) {
         case HELD_OPEN -> HELD_OPEN;
         case RESERVED -> RESERVED;
         case IN_TRASH -> IN_TRASH;
-        case RESTS -> RESTS;
-        case COMES_BACK -> COMES_BACK;
+        case QUARANTINED -> QUARANTINED;
+        case RETURNING -> RETURNING;
         case NOTHING, UNRECOGNIZED -> NOTHING;
       };
     }
@@ -269,8 +269,8 @@ public final class SpaceBorrower {
                           ? CompletableFuture.completedFuture(BorrowResult.SOON)
                           : purgeTrash(pool, blocks, best, refusals);
                     }
-                    case RESTS -> CompletableFuture.completedFuture(BorrowResult.SOON);
-                    case COMES_BACK ->
+                    case QUARANTINED -> CompletableFuture.completedFuture(BorrowResult.SOON);
+                    case RETURNING ->
                         round == ROUNDS_MAX
                             ? CompletableFuture.completedFuture(BorrowResult.SOON)
                             : afterPause(() -> requestFromAll(pool, blocks, round + 1));
@@ -279,8 +279,8 @@ public final class SpaceBorrower {
 
     private CompletableFuture<LenderResponse> requestFromAll(
         VolumePool pool, int blocks, boolean fromTrash, List<Loan> refusals) {
-      AskLoan request =
-          AskLoan.newBuilder()
+      RequestLoan request =
+          RequestLoan.newBuilder()
               .setFileSystem(fileSystem)
               .setPoolSet(pool.poolSet())
               .addAllVolumes(pool.volumes().numbers())
@@ -348,7 +348,7 @@ public final class SpaceBorrower {
      * @param lenderFailure the failure of a lender that did not respond; null if all responded
      */
     private CompletableFuture<LenderResponse> requestFromNext(
-        AskLoan request,
+        RequestLoan request,
         List<RaftGroupId> all,
         int next,
         List<Loan> refusals,
@@ -356,7 +356,7 @@ public final class SpaceBorrower {
       if (next == all.size()) {
         LenderResponse best =
             refusals.stream()
-                .map(loan -> LenderResponse.of(loan.getProspect()))
+                .map(loan -> LenderResponse.of(loan.getAvailability()))
                 .max(Comparator.naturalOrder())
                 .orElse(LenderResponse.NOTHING);
         return lenderFailure == null
@@ -440,7 +440,7 @@ public final class SpaceBorrower {
     private long lastNumber(int lender) {
       return rows.heldBlockGroups().stream()
           .filter(held -> held.group().getLender() == lender)
-          .mapToLong(held -> held.group().getGiven())
+          .mapToLong(held -> held.group().getAssignmentIndex())
           .max()
           .orElse(0);
     }

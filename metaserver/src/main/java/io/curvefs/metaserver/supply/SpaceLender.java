@@ -7,7 +7,6 @@ import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.BlockRangeProtoConverter;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.store.RowSnapshot;
-import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.HeldBlockGroup;
 import io.curvefs.proto.LendBlocks;
@@ -15,6 +14,7 @@ import io.curvefs.proto.Loan;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.RenewLoans;
+import io.curvefs.proto.RequestLoan;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeSet;
@@ -42,7 +42,7 @@ public final class SpaceLender {
    * @param readers the executor for large row scans
    */
   public static CompletableFuture<Loan> lend(
-      MetadataRaftGroup group, LeaderState leadership, AskLoan request, Executor readers) {
+      MetadataRaftGroup group, LeaderState leadership, RequestLoan request, Executor readers) {
     VolumePool pool =
         new VolumePool(
             request.getFileSystem(), request.getPoolSet(), VolumeSet.of(request.getVolumesList()));
@@ -80,42 +80,45 @@ public final class SpaceLender {
   }
 
   private static Loan refusal(
-      MetadataRaftGroup group, LeaderState leadership, VolumePool pool, AskLoan request) {
+      MetadataRaftGroup group, LeaderState leadership, VolumePool pool, RequestLoan request) {
     try (RowSnapshot now = group.raft().freezeRows()) {
       ReclaimableSpaceChecker resting = new ReclaimableSpaceChecker(now, leadership.opens(), pool);
       return Loan.newBuilder()
-          .setProspect(prospect(resting, leadership, pool, request))
+          .setAvailability(availability(resting, leadership, pool, request))
           .setBalance(resting.loanBalance())
           .build();
     }
   }
 
-  private static Loan.Prospect prospect(
-      ReclaimableSpaceChecker resting, LeaderState leadership, VolumePool pool, AskLoan request) {
+  private static Loan.Availability availability(
+      ReclaimableSpaceChecker resting,
+      LeaderState leadership,
+      VolumePool pool,
+      RequestLoan request) {
     if (leadership.space().freeBorrowed(pool) > 0) {
       leadership.space().requestReturn(pool);
-      return Loan.Prospect.COMES_BACK;
+      return Loan.Availability.RETURNING;
     }
     if (leadership.space().free(pool) > 0) {
-      return Loan.Prospect.COMES_BACK; // blocks were freed after the allocation attempt
+      return Loan.Availability.RETURNING; // blocks were freed after the allocation attempt
     }
     if (resting.hasFree(1)) {
-      return Loan.Prospect.COMES_BACK;
+      return Loan.Availability.RETURNING;
     }
     if (resting.hasPendingFrees()) {
-      return Loan.Prospect.RESTS;
+      return Loan.Availability.QUARANTINED;
     }
     if (!resting.isInTrash()) {
       if (resting.isReserved()) {
-        return Loan.Prospect.RESERVED;
+        return Loan.Availability.RESERVED;
       }
-      return resting.isHeldOpen() ? Loan.Prospect.HELD_OPEN : Loan.Prospect.NOTHING;
+      return resting.isHeldOpen() ? Loan.Availability.HELD_OPEN : Loan.Availability.NOTHING;
     }
     if (request.getFromTrash()) {
       leadership.space().requestTrashPurge(pool, request.getBlocks());
-      return Loan.Prospect.RESTS;
+      return Loan.Availability.QUARANTINED;
     }
-    return Loan.Prospect.IN_TRASH;
+    return Loan.Availability.IN_TRASH;
   }
 
   private static Loan loan(

@@ -9,8 +9,8 @@ import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.group.PartitionPlacement;
 import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.proto.Dentry;
+import io.curvefs.proto.GetInodeOrDentry;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.LookAt;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
@@ -63,13 +63,17 @@ final class CrossGroupPlanningContext extends LocalPlanningContext {
   }
 
   private ParticipateReply readRemote(InodeId inode, ByteString name) throws ErrorCodeException {
-    LookAt lookAt =
-        LookAt.newBuilder().setFileSystem(fileSystem).setInode(inode.value()).setName(name).build();
+    GetInodeOrDentry lookAt =
+        GetInodeOrDentry.newBuilder()
+            .setFileSystem(fileSystem)
+            .setInode(inode.value())
+            .setName(name)
+            .build();
     return GroupResponseWaiter.awaitRemote(
         scheduler,
         groups.send(
             placement.groupOf(fileSystem, inode.partition()),
-            ParticipateRequest.newBuilder().setLookAt(lookAt).build(),
+            ParticipateRequest.newBuilder().setGetInodeOrDentry(lookAt).build(),
             deadline));
   }
 

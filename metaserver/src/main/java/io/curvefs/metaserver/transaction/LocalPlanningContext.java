@@ -230,8 +230,8 @@ public class LocalPlanningContext implements MutationPlanningContext {
   }
 
   @Override
-  public int era() {
-    return leadership.era(fileSystem);
+  public int versionEpoch() {
+    return leadership.versionEpoch(fileSystem);
   }
 
   @Override

@@ -14,12 +14,12 @@ import io.curvefs.metaserver.state.TransactionLocks;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.supply.SpaceLender;
-import io.curvefs.proto.AskPendingAges;
 import io.curvefs.proto.Dentry;
+import io.curvefs.proto.GetInodeOrDentry;
+import io.curvefs.proto.GetPendingAges;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Loan;
 import io.curvefs.proto.LogEntry;
-import io.curvefs.proto.LookAt;
 import io.curvefs.proto.MoveIntoTrees;
 import io.curvefs.proto.Mutation;
 import io.curvefs.proto.Outcome;
@@ -93,22 +93,27 @@ public final class ParticipantRequestHandler {
           group
               .barrier(leadership)
               .thenApply(passed -> status(group, leadership, request.getStatus()));
-      case LOOK_AT ->
-          group.raft().readBarrier().thenCompose(passed -> readRow(group, request.getLookAt()));
+      case GET_INODE_OR_DENTRY ->
+          group
+              .raft()
+              .readBarrier()
+              .thenCompose(passed -> readRow(group, request.getGetInodeOrDentry()));
       case MOVE_INTO_TREES -> moveIntoTrees(group, leadership, request.getMoveIntoTrees(), entry);
-      case ASK_SHARED ->
+      case GET_SHARED_SLICES ->
           group
               .raft()
               .readBarrier()
               .thenApplyAsync(
-                  passed -> SharedSliceIndex.findReferenced(group.rows(), request.getAskShared()),
+                  passed ->
+                      SharedSliceIndex.findReferenced(group.rows(), request.getGetSharedSlices()),
                   readers);
-      case ASK_PENDING_AGES ->
+      case GET_PENDING_AGES ->
           group
               .raft()
               .readBarrier()
-              .thenApplyAsync(passed -> pendingAges(group, request.getAskPendingAges()), readers);
-      case ASK_LOAN -> loan(SpaceLender.lend(group, leadership, request.getAskLoan(), readers));
+              .thenApplyAsync(passed -> pendingAges(group, request.getGetPendingAges()), readers);
+      case REQUEST_LOAN ->
+          loan(SpaceLender.lend(group, leadership, request.getRequestLoan(), readers));
       case RENEW_LOANS -> loan(SpaceLender.renew(group, leadership, request.getRenewLoans()));
       case END_LOANS -> propose(group, leadership, entry.setEndLoans(request.getEndLoans()));
       case KIND_NOT_SET ->
@@ -117,7 +122,7 @@ public final class ParticipantRequestHandler {
     };
   }
 
-  private static ParticipateReply pendingAges(MetadataRaftGroup group, AskPendingAges ask) {
+  private static ParticipateReply pendingAges(MetadataRaftGroup group, GetPendingAges ask) {
     long ignoredUntil = group.clockBounds().earliestMillis() - ask.getLimitMillis();
     try (RowSnapshot rows = group.raft().freezeRows()) {
       return ParticipateReply.newBuilder()
@@ -185,7 +190,8 @@ public final class ParticipantRequestHandler {
     return ParticipateReply.newBuilder().setStatus(status).build();
   }
 
-  private static CompletableFuture<ParticipateReply> readRow(MetadataRaftGroup group, LookAt look) {
+  private static CompletableFuture<ParticipateReply> readRow(
+      MetadataRaftGroup group, GetInodeOrDentry look) {
     NamespaceRows namespace = new NamespaceRows(group.rows(), look.getFileSystem());
     InodeId id = new InodeId(look.getInode());
     byte[] key =

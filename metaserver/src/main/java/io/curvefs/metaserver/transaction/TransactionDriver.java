@@ -268,8 +268,10 @@ public record TransactionDriver(
 
     private CompletableFuture<ChangeResult> decide(MutationPlan plan, List<Effect> ours) {
       Mutation.Builder mutation = TransactionDriver.mutation(plan, request, requestId, ours);
-      mutation.setEra(
-          placement.haveEras() ? leadership.era(request.getTarget().getFileSystem()) : 0);
+      mutation.setVersionEpoch(
+          placement.haveVersionEpochs()
+              ? leadership.versionEpoch(request.getTarget().getFileSystem())
+              : 0);
       if (!prepared.isEmpty()) {
         Decision.Builder decision = Decision.newBuilder().setId(id);
         prepared.forEach(group -> decision.addParticipants(group.value()));

@@ -9,8 +9,9 @@ import ch.qos.logback.core.read.ListAppender;
 import com.google.protobuf.Message;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.proto.Asker;
+import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.DrainServerRequest;
 import io.curvefs.proto.EmptyTrash;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.HeartbeatRequest;
@@ -34,8 +35,8 @@ import org.slf4j.LoggerFactory;
 
 class AdminRequestLogTest {
   private static final Grant GRANT = Grant.newBuilder().setId(42).build();
-  private static final Asker CALLER =
-      Asker.newBuilder().setGrant(GRANT).setAddress("127.0.0.9").build();
+  private static final CallerIdentity CALLER =
+      CallerIdentity.newBuilder().setGrant(GRANT).setAddress("127.0.0.9").build();
   private static final CoordinateRequest END_GRACE =
       CoordinateRequest.newBuilder().setEndGrace(true).build();
 
@@ -85,6 +86,16 @@ class AdminRequestLogTest {
     assertThat(lines())
         .containsExactly(
             GrantChecks.name(GRANT) + " from 127.0.0.9: set_bucket file_system=two?lines: ok");
+  }
+
+  @Test
+  void a_renamed_request_keeps_its_released_name() {
+    succeed(
+        CoordinateRequest.newBuilder()
+            .setDrainServer(DrainServerRequest.newBuilder().setId(3).setLost(true))
+            .build());
+
+    assertThat(lines()).singleElement().asString().endsWith(": empty_server id=3 lost=true: ok");
   }
 
   @Test

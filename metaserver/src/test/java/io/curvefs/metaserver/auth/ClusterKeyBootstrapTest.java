@@ -42,7 +42,7 @@ class ClusterKeyBootstrapTest {
         servers.client(ClientCredentials.anonymous()),
         1,
         RpcMethod.KEY,
-        KeyRequest.newBuilder().setFounder(founder).build());
+        KeyRequest.newBuilder().setInitialServer(founder).build());
   }
 
   @Test

@@ -6,13 +6,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
+import io.curvefs.proto.AuthState;
 import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.HelloRequest;
-import io.curvefs.proto.KeptKey;
 import io.curvefs.proto.KeyReply;
 import io.curvefs.proto.KeyRequest;
 import io.curvefs.proto.KeyStatus;
@@ -73,8 +73,8 @@ class KeyRotationTest {
     return key.issue(Grant.newBuilder().setId(7 + key.generation()).build(), List.of());
   }
 
-  private KeptKey fetch(RpcClient client) throws Exception {
-    return ((KeyReply) servers.call(client, 1, RpcMethod.KEY, FETCH)).getKept();
+  private AuthState fetch(RpcClient client) throws Exception {
+    return ((KeyReply) servers.call(client, 1, RpcMethod.KEY, FETCH)).getState();
   }
 
   private KeyStatus status(RpcClient client) throws Exception {

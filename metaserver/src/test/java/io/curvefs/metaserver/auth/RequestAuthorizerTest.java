@@ -7,19 +7,19 @@ import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Descriptors.OneofDescriptor;
 import com.google.protobuf.Message;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.proto.Asker;
+import io.curvefs.proto.AuthState;
+import io.curvefs.proto.AuthenticateReply;
+import io.curvefs.proto.AuthenticateRequest;
 import io.curvefs.proto.BackupRequest;
+import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.CloseSessionRequest;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
-import io.curvefs.proto.EnterReply;
-import io.curvefs.proto.EnterRequest;
 import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.KeepOpenRequest;
-import io.curvefs.proto.KeptKey;
 import io.curvefs.proto.KeyReply;
 import io.curvefs.proto.KeyRequest;
 import io.curvefs.proto.ListFsRequest;
@@ -27,11 +27,11 @@ import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.OpenSessionRequest;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.ServerStatsRequest;
 import io.curvefs.proto.Session;
-import io.curvefs.proto.SteerRequest;
 import io.curvefs.proto.Target;
 import io.curvefs.proto.TokenContent;
 import io.curvefs.proto.Volume;
@@ -125,8 +125,8 @@ class RequestAuthorizerTest {
       case HELLO -> HELLO;
       case STATS -> ServerStatsRequest.getDefaultInstance();
       case BACKUP -> BackupRequest.getDefaultInstance();
-      case STEER -> SteerRequest.getDefaultInstance();
-      case ENTER -> EnterRequest.getDefaultInstance();
+      case RECONFIGURE_GROUP -> ReconfigureGroupRequest.getDefaultInstance();
+      case AUTHENTICATE -> AuthenticateRequest.getDefaultInstance();
       case KEY -> KeyRequest.getDefaultInstance();
     };
   }
@@ -143,7 +143,7 @@ class RequestAuthorizerTest {
             Target.newBuilder().setGroup(1).setFileSystem(fileSystem).setSession(session).build());
       }
       if (bare instanceof CoordinateRequest.Builder coordinate) {
-        coordinate.setAsker(Asker.newBuilder().setGrant(Grant.getDefaultInstance()));
+        coordinate.setCaller(CallerIdentity.newBuilder().setGrant(Grant.getDefaultInstance()));
       }
       requests.add(new Request(method.name(), method, bare.build()));
       for (OneofDescriptor kinds : bare.getDescriptorForType().getRealOneofs()) {
@@ -162,12 +162,12 @@ class RequestAuthorizerTest {
     }
     requests.add(
         new Request(
-            "KEY as founder", RpcMethod.KEY, KeyRequest.newBuilder().setFounder(1).build()));
+            "KEY as founder", RpcMethod.KEY, KeyRequest.newBuilder().setInitialServer(1).build()));
     requests.add(
         new Request(
             "KEY put",
             RpcMethod.KEY,
-            KeyRequest.newBuilder().setPut(KeptKey.getDefaultInstance()).build()));
+            KeyRequest.newBuilder().setPut(AuthState.getDefaultInstance()).build()));
     requests.add(
         new Request(
             "HELLO as server",
@@ -261,13 +261,14 @@ class RequestAuthorizerTest {
   void who_goes_on_after_a_token_was_refused_gets_nothing() throws Exception {
     AccessToken expired = servers.create(admin, Grant.newBuilder().setId(++ids).setExpires(1));
     RpcClient raw = servers.client(ClientCredentials.anonymous());
-    EnterRequest enter = EnterRequest.newBuilder().addTokens(expired.content().getSigned()).build();
+    AuthenticateRequest enter =
+        AuthenticateRequest.newBuilder().addTokens(expired.content().getSigned()).build();
     CompletableFuture<?> entered =
         raw.call(
             servers.address(1),
-            RpcMethod.ENTER,
+            RpcMethod.AUTHENTICATE,
             enter,
-            EnterReply.class,
+            AuthenticateReply.class,
             AuthenticatedServers.BOUND);
 
     assertThat(servers.refusal(raw, 1, RpcMethod.HELLO, HELLO)).isEqualTo(ErrorCode.NO_TOKEN);
@@ -305,7 +306,7 @@ class RequestAuthorizerTest {
   void that_of_a_file_system_gets_nothing_of_another_nor_of_the_cluster() throws Exception {
     RpcClient ours = servers.client(token("ours", false));
     List<Request> requests = all(THEIRS, "theirs", session(admin, "theirs", false));
-    requests.removeIf(request -> request.method() == RpcMethod.ENTER);
+    requests.removeIf(request -> request.method() == RpcMethod.AUTHENTICATE);
 
     assertThat(passing(ours, requests, ErrorCode.NOT_GRANTED, ErrorCode.NO_TOKEN))
         .containsExactly("HELLO", "STATS");
@@ -325,7 +326,7 @@ class RequestAuthorizerTest {
     ClusterKey key =
         new ClusterKey(
             ((KeyReply) servers.call(admin, 1, RpcMethod.KEY, KeyRequest.getDefaultInstance()))
-                .getKept()
+                .getState()
                 .getKey());
     AccessToken ofEarlier =
         key.issue(
@@ -386,7 +387,7 @@ class RequestAuthorizerTest {
   void one_that_only_reads_changes_nothing() throws Exception {
     RpcClient reader = servers.client(token("", true));
     List<Request> requests = all(OURS, "ours", session(reader, "ours", true));
-    requests.removeIf(request -> request.method() == RpcMethod.ENTER);
+    requests.removeIf(request -> request.method() == RpcMethod.AUTHENTICATE);
 
     assertThat(
             passing(reader, requests, ErrorCode.NOT_GRANTED, ErrorCode.EROFS, ErrorCode.NO_TOKEN))

@@ -10,11 +10,11 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.BackupDone;
-import io.curvefs.proto.BackupGoOn;
 import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.BackupRead;
 import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;
+import io.curvefs.proto.BackupResume;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ListDirectory;
 import io.curvefs.proto.LogEntry;
@@ -102,7 +102,7 @@ class BackupServiceTest {
     assertThat(after).isNotDone();
     assertThat(isFrozen(1)).isTrue();
 
-    ask(request(7).setGoOn(BackupGoOn.getDefaultInstance()));
+    ask(request(7).setResume(BackupResume.getDefaultInstance()));
     after.get(SECONDS_MAX, TimeUnit.SECONDS);
     assertThat(isFrozen(2)).isFalse();
     ask(request(7).setDone(BackupDone.getDefaultInstance()));
@@ -111,7 +111,7 @@ class BackupServiceTest {
 
   private void take(long number, BackupHold.Purpose purpose) throws Exception {
     ask(request(number).setHold(BackupHold.newBuilder().setPurpose(purpose)));
-    ask(request(number).setGoOn(BackupGoOn.getDefaultInstance()));
+    ask(request(number).setResume(BackupResume.getDefaultInstance()));
   }
 
   private ReadReply listRoot(int fileSystem) {
@@ -134,7 +134,7 @@ class BackupServiceTest {
 
     clock.addAndGet(TimeUnit.MILLISECONDS.toNanos(100));
     waiting.get(SECONDS_MAX, TimeUnit.SECONDS);
-    assertThatThrownBy(() -> ask(request(6).setGoOn(BackupGoOn.getDefaultInstance())))
+    assertThatThrownBy(() -> ask(request(6).setResume(BackupResume.getDefaultInstance())))
         .hasMessageContaining("timed out");
   }
 
@@ -198,7 +198,7 @@ class BackupServiceTest {
     CompletableFuture<Outcome> waiting = admit(1);
     clock.addAndGet(BackupService.HELD_MAX.toNanos() + 1);
     waiting.get(SECONDS_MAX, TimeUnit.SECONDS);
-    assertThatThrownBy(() -> ask(request(7).setGoOn(BackupGoOn.getDefaultInstance())))
+    assertThatThrownBy(() -> ask(request(7).setResume(BackupResume.getDefaultInstance())))
         .hasMessageContaining("timed out waiting");
   }
 }

@@ -175,8 +175,8 @@ class BlockMovesTest extends SpaceFixture {
       giveBack(List.of(range(first + i * 200L, 100))); // free: five pieces of 100
     }
     long index = index();
-    assertRefused(ErrorCode.SPACE_RESTS, () -> reserveToMove(file, 150, 1));
-    assertRefused(ErrorCode.SPACE_RESTS, () -> reserveToMove(file, 250, 2));
+    assertRefused(ErrorCode.SPACE_QUARANTINED, () -> reserveToMove(file, 150, 1));
+    assertRefused(ErrorCode.SPACE_QUARANTINED, () -> reserveToMove(file, 250, 2));
     assertThat(index()).isEqualTo(index);
     assertThat(free()).isEqualTo(500);
     assertThat(reserveToMove(file, 150, 2).getReservedList()).hasSize(2);

@@ -91,7 +91,7 @@ class CloneReferenceCheckTest {
     }
     meanwhile = () -> null;
     List<Slice> used =
-        request.getAskShared().getSlicesList().stream()
+        request.getGetSharedSlices().getSlicesList().stream()
             .filter(slice -> usedThere.contains(slice.getId()))
             .toList();
     return CompletableFuture.completedFuture(

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.proto.ForgetGarbage;
+import io.curvefs.proto.RemoveGarbageRows;
 import org.junit.jupiter.api.Test;
 
 class GarbageEntryPartsTest {
@@ -13,8 +13,8 @@ class GarbageEntryPartsTest {
 
   @Test
   void no_entry_separates_a_chunk_from_its_shared_slices() {
-    ForgetGarbage.Builder all =
-        ForgetGarbage.newBuilder().addKeys(ByteString.copyFrom(RowKeys.garbage(1, 10, 1)));
+    RemoveGarbageRows.Builder all =
+        RemoveGarbageRows.newBuilder().addKeys(ByteString.copyFrom(RowKeys.garbage(1, 10, 1)));
     for (int chunk = 0; chunk < CHUNKS; chunk++) {
       all.addChunkKeys(ByteString.copyFrom(RowKeys.chunk(1, 10, chunk)));
       for (int slice = 0; slice < SLICES_PER_CHUNK; slice++) {
@@ -24,9 +24,10 @@ class GarbageEntryPartsTest {
     GarbageEntryParts parts = new GarbageEntryParts(all.build());
 
     for (int size = 1; size <= parts.count(); size++) {
-      ForgetGarbage.Builder removed = ForgetGarbage.newBuilder();
+      RemoveGarbageRows.Builder removed = RemoveGarbageRows.newBuilder();
       for (int from = 0; from < parts.count(); from += size) {
-        removed.mergeFrom(parts.of(from, Math.min(parts.count(), from + size)).getForgetGarbage());
+        removed.mergeFrom(
+            parts.of(from, Math.min(parts.count(), from + size)).getRemoveGarbageRows());
         assertThat(removed.getChunkKeysCount() % (1 + SLICES_PER_CHUNK)).isZero();
         if (removed.getKeysCount() > 0) {
           assertThat(removed.getChunkKeysList()).isEqualTo(all.getChunkKeysList());

@@ -25,8 +25,7 @@ import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
-import io.curvefs.proto.ForgetGarbage;
-import io.curvefs.proto.FreeCut;
+import io.curvefs.proto.FreeTruncatedChunks;
 import io.curvefs.proto.GetShared;
 import io.curvefs.proto.HoldChange;
 import io.curvefs.proto.HoldsReply;
@@ -36,6 +35,7 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.ObjectHold.Kind;
 import io.curvefs.proto.PlaceHold;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.RemoveGarbageRows;
 import io.curvefs.proto.RetainObjects;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.SetAttributes;
@@ -122,8 +122,8 @@ class HeldGarbageTest {
     // the clone's garbage would otherwise be in the same round
     local.apply(
         LogEntry.newBuilder()
-            .setForgetGarbage(
-                ForgetGarbage.newBuilder()
+            .setRemoveGarbageRows(
+                RemoveGarbageRows.newBuilder()
                     .addKeys(
                         ByteString.copyFrom(
                             local
@@ -203,7 +203,8 @@ class HeldGarbageTest {
     collect();
     local.apply(
         LogEntry.newBuilder()
-            .setFreeCut(FreeCut.newBuilder().setFileSystem(ID).setInode(2).setExtentsMax(1)));
+            .setFreeTruncatedChunks(
+                FreeTruncatedChunks.newBuilder().setFileSystem(ID).setInode(2).setExtentsMax(1)));
     collect();
     assertThat(bucket.keys()).containsExactly(key(2));
   }

@@ -127,7 +127,8 @@ class InlineBlockUploaderTest {
             tasks::add);
     service
         .keepOpen(
-            local.group(), KeepOpenRequest.newBuilder().setTarget(target()).setWhole(true).build())
+            local.group(),
+            KeepOpenRequest.newBuilder().setTarget(target()).setFullList(true).build())
         .get();
   }
 

@@ -16,7 +16,6 @@ import io.curvefs.metaserver.supply.BlockGroupReconciler;
 import io.curvefs.metaserver.supply.SpaceLender;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.testing.MemoryBlockGroups;
-import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.AssignBlockGroups;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.BlockRange;
@@ -28,6 +27,7 @@ import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.RequestLoan;
 import io.curvefs.proto.Reserve;
 import io.curvefs.proto.SpaceCheck;
 import io.curvefs.proto.SpaceUsage;
@@ -136,8 +136,8 @@ class SpaceLifeTest extends SpaceFixture {
     local.restart();
     assertThat(before.space().free(POOL)).isZero();
 
-    AskLoan ask =
-        AskLoan.newBuilder().setFileSystem(LocalGroup.FILE_SYSTEM).setPoolSet(POOL_SET).build();
+    RequestLoan ask =
+        RequestLoan.newBuilder().setFileSystem(LocalGroup.FILE_SYSTEM).setPoolSet(POOL_SET).build();
     assertThat(SpaceLender.lend(local.group(), before, ask, threads))
         .failsWithin(Duration.ofSeconds(60))
         .withThrowableThat()
@@ -203,14 +203,14 @@ class SpaceLifeTest extends SpaceFixture {
       all.addAll(more.getReservedList());
     }
     // Who has reserved them may give some back.
-    assertRefused(ErrorCode.SPACE_RESTS, () -> reserve(file, 1, 1));
+    assertRefused(ErrorCode.SPACE_QUARANTINED, () -> reserve(file, 1, 1));
     commit(file, all);
     assertRefused(ErrorCode.ENOSPC, () -> reserve(file, 1, 1));
     unlink("f");
     long other = create("g");
-    assertRefused(ErrorCode.SPACE_RESTS, () -> reserve(other, 1, 1));
+    assertRefused(ErrorCode.SPACE_QUARANTINED, () -> reserve(other, 1, 1));
     freeDeleted();
-    assertRefused(ErrorCode.SPACE_RESTS, () -> reserve(other, 1, 1));
+    assertRefused(ErrorCode.SPACE_QUARANTINED, () -> reserve(other, 1, 1));
     releaseRested();
     pass(60);
     releaseRested();
@@ -225,7 +225,7 @@ class SpaceLifeTest extends SpaceFixture {
     // Free in the rows, and not here yet.
     assertThat(local.leadership().space().allocate(POOL, new AllocationRequest(1, 1, 0, 1, false)))
         .hasSize(1);
-    assertRefused(ErrorCode.SPACE_RESTS, () -> reserve(file, 1, 1));
+    assertRefused(ErrorCode.SPACE_QUARANTINED, () -> reserve(file, 1, 1));
     pass(1); // the borrower reuses its last result for half a second
     assertRefused(ErrorCode.ENOSPC, () -> reserve(file, 2, 2));
   }
@@ -243,7 +243,7 @@ class SpaceLifeTest extends SpaceFixture {
     unlink("f");
     assertRefused(ErrorCode.SPACE_HELD_OPEN, () -> reserve(other, 1, 1));
     local.leadership().opens().close(opened, new SessionId(SESSION), 1);
-    assertRefused(ErrorCode.SPACE_RESTS, () -> reserve(other, 1, 1));
+    assertRefused(ErrorCode.SPACE_QUARANTINED, () -> reserve(other, 1, 1));
   }
 
   /** The group holds some blocks of the second volume. */
@@ -279,7 +279,7 @@ class SpaceLifeTest extends SpaceFixture {
     assertRefused(ErrorCode.ENOSPC, () -> reserve(file, 1, 1)); // it is garbage
     reserve.setInode(file);
     assertRefused(
-        ErrorCode.SPACE_RESTS, () -> mutate(MutateRequest.newBuilder().setReserve(reserve)));
+        ErrorCode.SPACE_QUARANTINED, () -> mutate(MutateRequest.newBuilder().setReserve(reserve)));
     freeDeleted();
     assertRefused(ErrorCode.ENOSPC, () -> reserve(file, 1, 1)); // its blocks rest
   }
@@ -312,7 +312,7 @@ class SpaceLifeTest extends SpaceFixture {
     commit(other, first);
     unlink("f");
     assertRefused(ErrorCode.ENOSPC, () -> reserveOn(other, 1, 1, 1));
-    assertRefused(ErrorCode.SPACE_RESTS, () -> reserveOn(other, 1, 1, 1, 2));
+    assertRefused(ErrorCode.SPACE_QUARANTINED, () -> reserveOn(other, 1, 1, 1, 2));
   }
 
   @Test
@@ -325,7 +325,7 @@ class SpaceLifeTest extends SpaceFixture {
     MutateReply reply = reserve(file, 2000, 10);
 
     assertThat(count(reply.getReservedList())).isEqualTo(10);
-    assertThat(reply.getScarce()).isTrue();
+    assertThat(reply.getLowSpace()).isTrue();
   }
 
   @Test
@@ -370,14 +370,14 @@ class SpaceLifeTest extends SpaceFixture {
     BlockGroupReconciler keeper = new BlockGroupReconciler(coordinator);
     coordinator.assign(AssignBlockGroups.newBuilder().setPoolSet(POOL_SET).setCount(1).build());
     long lost = coordinator.given.lastKey();
-    long number = coordinator.given.get(lost).getGiven();
+    long number = coordinator.given.get(lost).getAssignmentIndex();
     local.restart();
     keeper
         .reconcile(local.group(), local.leadership(), LocalGroup.FILE_SYSTEM)
         .get(60, TimeUnit.SECONDS);
 
     VolumeSpaceRows rows = new VolumeSpaceRows(local.group().rows(), LocalGroup.FILE_SYSTEM);
-    assertThat(rows.heldBlockGroup(lost).getGiven()).isGreaterThan(number);
+    assertThat(rows.heldBlockGroup(lost).getAssignmentIndex()).isGreaterThan(number);
     assertThat(free()).isEqualTo(coordinator.given.size() * (long) GROUP_BLOCKS - 10);
   }
 

@@ -3,7 +3,7 @@ package io.curvefs.metaserver.group;
 import static io.curvefs.proto.FileLock.Type.EXCLUSIVE;
 import static io.curvefs.proto.FileLock.Type.NONE;
 import static io.curvefs.proto.FileLock.Type.SHARED;
-import static io.curvefs.proto.LockTurn.ASK_AGAIN;
+import static io.curvefs.proto.LockTurn.POLL_AGAIN;
 import static io.curvefs.proto.LockTurn.YOUR_TURN;
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -108,11 +108,11 @@ class FileLockQueuesTest {
     var live = await(3);
     queues.cancel(FILE, lock(4, EXCLUSIVE));
     apply(1, NONE);
-    assertThat(cancelled).isCompletedWithValue(ASK_AGAIN);
+    assertThat(cancelled).isCompletedWithValue(POLL_AGAIN);
     assertThat(dead).isCompletedWithValue(YOUR_TURN);
     assertThat(live).isNotDone();
     elapse(FileLockQueues.TURN);
-    assertThat(alsoDead).isCompletedWithValue(ASK_AGAIN);
+    assertThat(alsoDead).isCompletedWithValue(POLL_AGAIN);
     assertThat(live).isCompletedWithValue(YOUR_TURN);
   }
 
@@ -120,7 +120,7 @@ class FileLockQueuesTest {
   void only_waiters_that_renew_keep_their_places() {
     var turns = List.of(await(2), await(3), await(4));
     elapse(LockList.WAIT_RENEWAL_PERIOD);
-    turns.forEach(turn -> assertThat(turn).isCompletedWithValue(ASK_AGAIN));
+    turns.forEach(turn -> assertThat(turn).isCompletedWithValue(POLL_AGAIN));
     var last = await(4);
     var first = await(3);
     elapse(FileLockQueues.RENEWAL);
@@ -133,7 +133,7 @@ class FileLockQueuesTest {
   void the_end_of_the_term_releases_present_and_late_requests() {
     var present = await(2);
     queues.close();
-    assertThat(present).isCompletedWithValue(ASK_AGAIN);
-    assertThat(await(3)).isCompletedWithValue(ASK_AGAIN);
+    assertThat(present).isCompletedWithValue(POLL_AGAIN);
+    assertThat(await(3)).isCompletedWithValue(POLL_AGAIN);
   }
 }

@@ -14,8 +14,8 @@ import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.ChangeMembers;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.proto.SteerRequest;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import io.curvefs.runtime.time.Scheduler;
 import java.nio.file.Path;
@@ -107,9 +107,10 @@ class LeadershipTransferTest {
                           .setServer(second)
                           .addReplicas(HostedGroups.replica(follower))
                           .build()));
-      SteerRequest lead = SteerRequest.newBuilder().setGroup(GROUP.value()).setLead(second).build();
-      SteerRequest leave =
-          SteerRequest.newBuilder()
+      ReconfigureGroupRequest lead =
+          ReconfigureGroupRequest.newBuilder().setGroup(GROUP.value()).setLead(second).build();
+      ReconfigureGroupRequest leave =
+          ReconfigureGroupRequest.newBuilder()
               .setGroup(GROUP.value())
               .setChangeMembers(ChangeMembers.newBuilder().setRemoved(first))
               .build();

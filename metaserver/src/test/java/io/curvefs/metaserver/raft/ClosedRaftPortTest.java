@@ -9,7 +9,7 @@ import com.alipay.sofa.jraft.rpc.RpcRequests;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
-import io.curvefs.proto.Closure;
+import io.curvefs.proto.AuthStage;
 import io.curvefs.runtime.auth.ClusterKey;
 import io.curvefs.runtime.auth.TlsContext;
 import io.curvefs.runtime.rpc.HostPort;
@@ -37,7 +37,8 @@ class ClosedRaftPortTest {
 
   @TempDir Path directory;
   private final HostPort address = new HostPort("127.0.0.1", FreePorts.pair());
-  private final AtomicReference<Closure> closure = new AtomicReference<>(Closure.CLOSURE_CLOSED);
+  private final AtomicReference<AuthStage> closure =
+      new AtomicReference<>(AuthStage.AUTH_STAGE_ENFORCED);
   private final SharedRocksDbMemory resources = new SharedRocksDbMemory(8 << 20, 8 << 20);
   private final List<RpcClient> clients = new ArrayList<>();
   private final AtomicReference<TlsContext> serverTls = new AtomicReference<>(TlsContext.of(KEY));
@@ -89,7 +90,7 @@ class ClosedRaftPortTest {
     return message.build();
   }
 
-  private RpcClient client(Closure own, TlsContext tls) {
+  private RpcClient client(AuthStage own, TlsContext tls) {
     RpcClient client = new AddressedRpcFactory().createRpcClient(null);
     client.init(
         new AddressedRpcFactory.AddressedNodeOptions(
@@ -115,17 +116,18 @@ class ClosedRaftPortTest {
   @Test
   @Tag("extended")
   void only_who_has_the_key_is_answered() throws Exception {
-    RpcClient member = client(Closure.CLOSURE_CLOSED, TlsContext.of(KEY));
+    RpcClient member = client(AuthStage.AUTH_STAGE_ENFORCED, TlsContext.of(KEY));
     Map<String, RpcClient> strangers =
         Map.of(
-            "without TLS", client(Closure.CLOSURE_OPEN, TlsContext.withoutKey()),
-            "without a certificate", client(Closure.CLOSURE_CLOSED, TlsContext.withoutKey()),
+            "without TLS", client(AuthStage.AUTH_STAGE_DISABLED, TlsContext.withoutKey()),
+            "without a certificate", client(AuthStage.AUTH_STAGE_ENFORCED, TlsContext.withoutKey()),
             "of another cluster",
                 client(
-                    Closure.CLOSURE_CLOSED, TlsContext.of(ClusterKey.generate(new SecureRandom()))),
+                    AuthStage.AUTH_STAGE_ENFORCED,
+                    TlsContext.of(ClusterKey.generate(new SecureRandom()))),
             "with the certificate, but not its key",
                 client(
-                    Closure.CLOSURE_CLOSED,
+                    AuthStage.AUTH_STAGE_ENFORCED,
                     TlsContext.of(
                         new ClusterKey(
                             ClusterKey.generate(new SecureRandom()).material().toBuilder()
@@ -145,13 +147,13 @@ class ClosedRaftPortTest {
   @Test
   void both_ways_work_until_it_is_closed_and_then_an_earlier_connection_gets_nothing_more()
       throws Exception {
-    closure.set(Closure.CLOSURE_KEYED);
-    RpcClient plain = client(Closure.CLOSURE_KEYED, TlsContext.of(KEY));
-    RpcClient secure = client(Closure.CLOSURE_CLOSING, TlsContext.of(KEY));
+    closure.set(AuthStage.AUTH_STAGE_KEY_INSTALLED);
+    RpcClient plain = client(AuthStage.AUTH_STAGE_KEY_INSTALLED, TlsContext.of(KEY));
+    RpcClient secure = client(AuthStage.AUTH_STAGE_ENABLING, TlsContext.of(KEY));
     assertThat(isAnswered(plain, ping())).isTrue();
     assertThat(isAnswered(secure, ping())).isTrue();
 
-    closure.set(Closure.CLOSURE_CLOSED);
+    closure.set(AuthStage.AUTH_STAGE_ENFORCED);
 
     assertThat(isAnswered(plain, ping())).isFalse();
     assertThat(isAnswered(secure, ping())).isTrue();
@@ -160,8 +162,8 @@ class ClosedRaftPortTest {
   @Test
   void a_replaced_key_is_rejected_on_open_connections_too() throws Exception {
     ClusterKey next = KEY.successor(new SecureRandom());
-    RpcClient old = client(Closure.CLOSURE_CLOSED, TlsContext.of(KEY));
-    RpcClient switched = client(Closure.CLOSURE_CLOSED, TlsContext.of(next));
+    RpcClient old = client(AuthStage.AUTH_STAGE_ENFORCED, TlsContext.of(KEY));
+    RpcClient switched = client(AuthStage.AUTH_STAGE_ENFORCED, TlsContext.of(next));
     serverTls.set(TlsContext.of(KEY, next));
     assertThat(isAnswered(old, ping())).isTrue();
     assertThat(isAnswered(switched, ping())).isTrue();

@@ -6,8 +6,8 @@ import com.google.protobuf.ByteString;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.testing.RaftHosts;
-import io.curvefs.proto.ForgetGarbage;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.RemoveGarbageRows;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import java.nio.file.Path;
@@ -24,10 +24,10 @@ class SnapshotThresholdTest {
 
   /** Proposes an entry of a size, and returns whether JRaft then agrees to take a snapshot. */
   private static boolean isDueAfter(RaftGroupReplica<Long> group, int bytes) throws Exception {
-    ForgetGarbage.Builder padding =
-        ForgetGarbage.newBuilder().addKeys(ByteString.copyFrom(new byte[bytes]));
+    RemoveGarbageRows.Builder padding =
+        RemoveGarbageRows.newBuilder().addKeys(ByteString.copyFrom(new byte[bytes]));
     group
-        .propose(LogEntry.newBuilder().setForgetGarbage(padding).build(), group.leaderTerm())
+        .propose(LogEntry.newBuilder().setRemoveGarbageRows(padding).build(), group.leaderTerm())
         .get();
     while (group.position().appliedIndex() < group.position().lastIndex()) {
       Thread.sleep(1);

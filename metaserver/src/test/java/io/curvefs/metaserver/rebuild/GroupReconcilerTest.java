@@ -18,7 +18,6 @@ import io.curvefs.metaserver.testing.MemoryRows;
 import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.objectstore.BackupKeys;
 import io.curvefs.proto.AdmitSession;
-import io.curvefs.proto.AskShared;
 import io.curvefs.proto.BackupReferences;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.ChunkExtents;
@@ -32,6 +31,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.FinishTransaction;
 import io.curvefs.proto.ForgetTransactions;
+import io.curvefs.proto.GetSharedSlices;
 import io.curvefs.proto.GroupIndex;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertDentry;
@@ -207,8 +207,8 @@ class GroupReconcilerTest {
     commit(source, false);
     commit(clone, true);
     survive(history.size(), history.size(), history.size());
-    AskShared question =
-        AskShared.newBuilder()
+    GetSharedSlices question =
+        GetSharedSlices.newBuilder()
             .setFileSystem(FS)
             .addSlices(Slice.newBuilder().setId(7).setLength(10).setBlocks(1))
             .build();

@@ -9,8 +9,8 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
+import io.curvefs.proto.ErrorReply;
 import io.curvefs.proto.ReadReply;
-import io.curvefs.proto.RefusalMessage;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.io.IOException;
@@ -53,7 +53,7 @@ class RequestDispatcherTest {
     return ReadReply.getDefaultInstance();
   }
 
-  private static CompletableFuture<RefusalMessage> refusal(
+  private static CompletableFuture<ErrorReply> refusal(
       Supplier<CompletableFuture<ReadReply>> work) {
     return RequestDispatcher.withLeaderHint(new RaftGroupId(1), group -> Optional.of(LEADER), work)
         .handle((reply, failure) -> RpcErrors.toMessage(failure));

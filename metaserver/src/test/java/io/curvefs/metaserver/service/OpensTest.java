@@ -177,7 +177,7 @@ class OpensTest {
             .addOpened(OpenInode.newBuilder().setInode(7).setNumber(1));
     opens.tryBlockOpens(file);
     for (boolean whole : new boolean[] {false, true}) {
-      assertThatThrownBy(() -> keepOpen(held.setWhole(whole)))
+      assertThatThrownBy(() -> keepOpen(held.setFullList(whole)))
           .satisfies(
               failure ->
                   assertThat(((ErrorCodeException) failure.getCause()).errorCode())

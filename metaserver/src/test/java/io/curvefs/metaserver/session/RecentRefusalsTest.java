@@ -32,7 +32,7 @@ class RecentRefusalsTest {
         "INLINE_DECLINED",
         "CHANGED",
         "NOT_RESERVED",
-        "SPACE_RESTS",
+        "SPACE_QUARANTINED",
         "SPACE_HELD_OPEN"
       })
   void a_final_refusal_is_repeated(ErrorCode error) {

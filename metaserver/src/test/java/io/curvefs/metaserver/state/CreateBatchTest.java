@@ -8,13 +8,13 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.testing.Invariants;
-import io.curvefs.proto.AskShared;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.GetContents;
+import io.curvefs.proto.GetSharedSlices;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertDentry;
@@ -102,7 +102,7 @@ class CreateBatchTest {
     ParticipateReply used =
         SharedSliceIndex.findReferenced(
             machine.rows,
-            AskShared.newBuilder()
+            GetSharedSlices.newBuilder()
                 .setFileSystem(Machine.FILE_SYSTEM)
                 .addSlices(Slice.newBuilder().setId(8).setLength(10).setBlocks(1))
                 .build());

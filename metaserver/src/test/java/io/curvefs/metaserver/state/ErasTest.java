@@ -69,7 +69,7 @@ class ErasTest {
     Inode old = commit(machine, bytes(create(machine)));
     machine.era = 1_000;
     Inode first = commit(machine, bytes(old));
-    assertThat(first.getDataVersion()).isGreaterThan(InodeVersionCalculator.baseOfEra(1_000));
+    assertThat(first.getDataVersion()).isGreaterThan(InodeVersionCalculator.baseOfEpoch(1_000));
     assertThat(commit(machine, bytes(old)).getDataVersion()).isEqualTo(first.getDataVersion() + 1);
   }
 
@@ -77,12 +77,15 @@ class ErasTest {
   void what_is_meant_for_a_forgotten_file_does_not_reach_the_one_with_its_id() throws Exception {
     Inode meant = create(forgotten);
     create(restored);
-    assertThatThrownBy(() -> commit(restored, bytes(meant).setBorn(meant.getBorn())))
+    assertThatThrownBy(() -> commit(restored, bytes(meant).setGeneration(meant.getGeneration())))
         .hasMessageContaining("restored from a backup")
         .isInstanceOfSatisfying(
             ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.ENOENT));
     SetAttributes.Builder empty =
-        SetAttributes.newBuilder().setInode(meant.getId()).setLength(0).setBorn(meant.getBorn());
+        SetAttributes.newBuilder()
+            .setInode(meant.getId())
+            .setLength(0)
+            .setGeneration(meant.getGeneration());
     assertThatThrownBy(() -> restored.execute(MutateRequest.newBuilder().setSetAttributes(empty)))
         .hasMessageContaining("restored from a backup");
   }

@@ -14,7 +14,6 @@ import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.posix.Acl;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.AdmitSession;
-import io.curvefs.proto.AskShared;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.ExpireSession;
@@ -22,6 +21,7 @@ import io.curvefs.proto.FileLock;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Garbage;
 import io.curvefs.proto.GetQuotas;
+import io.curvefs.proto.GetSharedSlices;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Link;
 import io.curvefs.proto.LogEntry;
@@ -35,7 +35,7 @@ import io.curvefs.proto.Rename;
 import io.curvefs.proto.Restore;
 import io.curvefs.proto.SetLock;
 import io.curvefs.proto.SetQuota;
-import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetSecurityAttributes;
 import io.curvefs.proto.Slice;
 import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.testing.TestSeed;
@@ -134,7 +134,7 @@ class ExtrasModelTest {
       case 9, 10 -> recount();
       case 11, 12, 13, 14, 15 -> pick(files).file.change(random);
       case 16 -> pick(files).file.takeFrom(pick(files).file);
-      case 17 -> setRights(pick(nodes(node -> true)));
+      case 17 -> setSecurityAttributes(pick(nodes(node -> true)));
       case 18, 19, 20 -> lock(files.get(random.nextInt(Math.min(2, files.size()))));
       default -> changeSessions();
     }
@@ -315,11 +315,11 @@ class ExtrasModelTest {
     }
   }
 
-  private void setRights(Node node) throws ErrorCodeException {
+  private void setSecurityAttributes(Node node) throws ErrorCodeException {
     int mode = random.nextInt(01000);
     Acl acl = random.nextInt(4) == 0 ? null : pick(ACLS).withMode(mode);
     ByteString bytes = acl == null ? ByteString.EMPTY : acl.bytes();
-    SetRights.Builder set = SetRights.newBuilder().setInode(node.id);
+    SetSecurityAttributes.Builder set = SetSecurityAttributes.newBuilder().setInode(node.id);
     if (node.file == null && random.nextInt(4) > 0) {
       set.setDefaultAcl(bytes);
       node.defaultAcl = acl;
@@ -328,7 +328,7 @@ class ExtrasModelTest {
       node.acl = acl == null || acl.isMinimal() ? null : acl;
       node.mode = acl == null ? node.mode : mode;
     }
-    apply(machine.plan(MutateRequest.newBuilder().setSetRights(set)));
+    apply(machine.plan(MutateRequest.newBuilder().setSetSecurityAttributes(set)));
   }
 
   private void lock(Node file) throws ErrorCodeException {
@@ -399,8 +399,8 @@ class ExtrasModelTest {
       ReferencedObjectSet deleted = new ReferencedObjectSet();
       garbage.getSlicesList().forEach(deleted::add);
       if (garbage.getShared()) {
-        AskShared ask =
-            AskShared.newBuilder()
+        GetSharedSlices ask =
+            GetSharedSlices.newBuilder()
                 .setFileSystem(FILE_SYSTEM)
                 .addAllSlices(garbage.getSlicesList())
                 .build();

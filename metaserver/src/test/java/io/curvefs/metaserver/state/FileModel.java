@@ -8,12 +8,12 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileSpan;
-import io.curvefs.proto.FreeCut;
+import io.curvefs.proto.FreeTruncatedChunks;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Outcome;
-import io.curvefs.proto.Promise;
+import io.curvefs.proto.Preallocate;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.ShareChunks;
 import io.curvefs.slice.ChunkLayout;
@@ -75,13 +75,13 @@ final class FileModel {
           promise(
               first,
               first + 1 + random.nextInt(CELLS - first),
-              Promise.Kind.forNumber(random.nextInt(3)));
+              Preallocate.Kind.forNumber(random.nextInt(3)));
       case 6 -> truncate(first);
       default ->
           machine.apply(
               LogEntry.newBuilder()
-                  .setFreeCut(
-                      FreeCut.newBuilder()
+                  .setFreeTruncatedChunks(
+                      FreeTruncatedChunks.newBuilder()
                           .setFileSystem(FILE_SYSTEM)
                           .setInode(id)
                           .setExtentsMax(1)));
@@ -106,13 +106,13 @@ final class FileModel {
     length = Math.max(length, end);
   }
 
-  private void promise(int first, int end, Promise.Kind kind) throws ErrorCodeException {
+  private void promise(int first, int end, Preallocate.Kind kind) throws ErrorCodeException {
     FileSpan.Builder span = FileSpan.newBuilder().setBegin(bytes(first)).setEnd(bytes(end));
     execute(
         MutateRequest.newBuilder()
-            .setPromise(Promise.newBuilder().setInode(id).setSpan(span).setKind(kind)));
-    promised.set(first, end, kind != Promise.Kind.TAKE_BACK);
-    if (kind == Promise.Kind.LENGTHEN) {
+            .setPreallocate(Preallocate.newBuilder().setInode(id).setSpan(span).setKind(kind)));
+    promised.set(first, end, kind != Preallocate.Kind.DEALLOCATE);
+    if (kind == Preallocate.Kind.EXTEND) {
       length = Math.max(length, end);
     }
   }
@@ -170,7 +170,7 @@ final class FileModel {
     BitSet spans = new BitSet();
     inode
         .getExtras()
-        .getPromisedList()
+        .getPreallocatedList()
         .forEach(
             span ->
                 spans.set(
@@ -178,7 +178,7 @@ final class FileModel {
     assertThat(shown).as("slices of %d", id).isEqualTo(slices);
     assertThat(spans).as("promises of %d", id).isEqualTo(promised);
     assertThat(inode.getLength()).isEqualTo(bytes(length));
-    if (inode.getCutsCount() == 0) {
+    if (inode.getPendingTruncationsCount() == 0) {
       long taken =
           IntStream.range(0, CELLS).filter(cell -> slices[cell] != 0 || promised.get(cell)).count();
       assertThat(inode.getAllocated() + inode.getExtras().getUnwritten())

@@ -68,7 +68,7 @@ final class Machine {
   /** The session that requests come from. */
   int session = SESSION;
 
-  /** See {@code Mutation.era}. */
+  /** See {@code Mutation.version_epoch}. */
   int era;
 
   /** Where file data is; null: in an object store. */
@@ -172,7 +172,7 @@ final class Machine {
     Mutation.Builder mutation =
         Mutation.newBuilder()
             .setFileSystem(FILE_SYSTEM)
-            .setEra(era)
+            .setVersionEpoch(era)
             .setRequest(RequestId.newBuilder().setSession(session).setSequence(number));
     for (MutationPlan.PartitionEffect step : plan.steps()) {
       Effect.Builder effect = step.effect().toBuilder();
@@ -312,7 +312,7 @@ final class Machine {
     }
 
     @Override
-    public int era() {
+    public int versionEpoch() {
       return era;
     }
 

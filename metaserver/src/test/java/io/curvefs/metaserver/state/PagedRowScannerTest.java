@@ -8,13 +8,13 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.MemoryRows;
 import io.curvefs.proto.Chunk;
-import io.curvefs.proto.Cut;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FindNames;
 import io.curvefs.proto.Garbage;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Partition;
+import io.curvefs.proto.PendingTruncation;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
@@ -96,7 +96,9 @@ class PagedRowScannerTest {
           set.put(RowKeys.inode(OURS, 3), Inode.newBuilder().setId(3));
           set.put(
               RowKeys.inode(OURS, 4),
-              Inode.newBuilder().setNlink(1).addCuts(Cut.newBuilder().setEnd(1).setNumber(7)));
+              Inode.newBuilder()
+                  .setNlink(1)
+                  .addPendingTruncations(PendingTruncation.newBuilder().setEnd(1).setNumber(7)));
           for (int inode = 1; inode <= 5; inode++) {
             set.put(RowKeys.chunk(OURS, inode, 0), chunk(1));
           }
@@ -105,7 +107,7 @@ class PagedRowScannerTest {
 
     assertThat(pages(ScanChunks.newBuilder()).get(0).getScannedList())
         .extracting(chunk -> chunk.getHolder().name())
-        .containsExactly("NAMED", "TRASHED", "ORPHAN", "NOBODY", "NOBODY");
+        .containsExactly("NAMED", "TRASHED", "ORPHAN", "DELETED", "DELETED");
     assertThat(pages(ScanChunks.newBuilder().setGarbage(true)).get(0).getSlicesList())
         .containsExactly(announced);
   }

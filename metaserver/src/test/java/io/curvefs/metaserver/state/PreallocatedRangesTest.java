@@ -12,7 +12,7 @@ import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.MutateRequest;
-import io.curvefs.proto.Promise;
+import io.curvefs.proto.Preallocate;
 import io.curvefs.slice.ChunkLayout;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
@@ -40,19 +40,23 @@ class PreallocatedRangesTest {
   }
 
   private InodeExtras promise(long begin, long end) throws ErrorCodeException {
-    Promise.Builder promise = Promise.newBuilder().setInode(file).setKind(Promise.Kind.KEEP_LENGTH);
+    Preallocate.Builder promise =
+        Preallocate.newBuilder().setInode(file).setKind(Preallocate.Kind.KEEP_LENGTH);
     promise.getSpanBuilder().setBegin(begin).setEnd(end);
-    return machine.execute(MutateRequest.newBuilder().setPromise(promise)).getInode().getExtras();
+    return machine
+        .execute(MutateRequest.newBuilder().setPreallocate(promise))
+        .getInode()
+        .getExtras();
   }
 
   @Test
   void with_one_span_too_many_the_shortest_gap_is_promised_too() throws Exception {
     for (int i = 0; i < 32; i++) {
-      assertThat(promise(100L * i, 100L * i + 10).getPromisedCount()).isEqualTo(i + 1);
+      assertThat(promise(100L * i, 100L * i + 10).getPreallocatedCount()).isEqualTo(i + 1);
     }
     InodeExtras extras = promise(513, 520);
 
-    assertThat(extras.getPromisedList())
+    assertThat(extras.getPreallocatedList())
         .hasSize(32)
         .contains(FileSpan.newBuilder().setBegin(500).setEnd(520).build());
     assertThat(extras.getUnwritten()).isEqualTo(33 * 10);

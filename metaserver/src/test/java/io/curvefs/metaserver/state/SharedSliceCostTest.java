@@ -6,7 +6,7 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.MemoryRows;
-import io.curvefs.proto.AskShared;
+import io.curvefs.proto.GetSharedSlices;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Slice;
 import java.util.List;
@@ -49,7 +49,8 @@ class SharedSliceCostTest {
             return rows.lower(prefix, key);
           }
         };
-    AskShared request = AskShared.newBuilder().setFileSystem(FILE_SYSTEM).addSlices(SLICE).build();
+    GetSharedSlices request =
+        GetSharedSlices.newBuilder().setFileSystem(FILE_SYSTEM).addSlices(SLICE).build();
     return SharedSliceIndex.findReferenced(counted, request).getUsedList();
   }
 

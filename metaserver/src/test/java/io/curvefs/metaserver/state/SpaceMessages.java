@@ -6,7 +6,7 @@ import io.curvefs.proto.BlockRange;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitBlocks;
 import io.curvefs.proto.Effect;
-import io.curvefs.proto.FreeCut;
+import io.curvefs.proto.FreeTruncatedChunks;
 import io.curvefs.proto.HoldBlockGroups;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.PunchHole;
@@ -82,8 +82,8 @@ final class SpaceMessages {
 
   static LogEntry.Builder freeCut(long inode, int extentsMax) {
     return LogEntry.newBuilder()
-        .setFreeCut(
-            FreeCut.newBuilder()
+        .setFreeTruncatedChunks(
+            FreeTruncatedChunks.newBuilder()
                 .setFileSystem(Machine.FILE_SYSTEM)
                 .setInode(inode)
                 .setExtentsMax(extentsMax));

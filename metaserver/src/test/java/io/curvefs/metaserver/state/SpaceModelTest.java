@@ -230,7 +230,7 @@ class SpaceModelTest extends SpaceModel {
     if (outcome.getKind() == Outcome.Kind.APPLIED) {
       return true;
     }
-    assertThat(machine.namespace().inode(new InodeId(inode)).getCutsCount())
+    assertThat(machine.namespace().inode(new InodeId(inode)).getPendingTruncationsCount())
         .isEqualTo(PendingTruncations.MAX);
     return false;
   }

@@ -18,7 +18,7 @@ import io.curvefs.proto.EmptyTrash;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.FinishTransaction;
-import io.curvefs.proto.FreeCut;
+import io.curvefs.proto.FreeTruncatedChunks;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertDentry;
 import io.curvefs.proto.ListTrash;
@@ -227,8 +227,8 @@ class TrashTableTest {
 
     machine.apply(
         LogEntry.newBuilder()
-            .setFreeCut(
-                FreeCut.newBuilder()
+            .setFreeTruncatedChunks(
+                FreeTruncatedChunks.newBuilder()
                     .setFileSystem(Machine.FILE_SYSTEM)
                     .setInode(file)
                     .setExtentsMax(1)));

@@ -9,10 +9,10 @@ import io.curvefs.metaserver.state.BlockRangeProtoConverter;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
-import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.EndLoans;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.RequestLoan;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.space.BlockRange;
@@ -35,8 +35,8 @@ class LostLoansTest extends SpaceBorrowerFixture {
             lender.group(),
             ParticipateRequest.newBuilder()
                 .setTime(WallClock.SYSTEM.now())
-                .setAskLoan(
-                    AskLoan.newBuilder()
+                .setRequestLoan(
+                    RequestLoan.newBuilder()
                         .setFileSystem(LocalGroup.FILE_SYSTEM)
                         .setBorrower(1)
                         .setBlocks(blocks))

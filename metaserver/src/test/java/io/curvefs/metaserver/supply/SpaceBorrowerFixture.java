@@ -16,7 +16,6 @@ import io.curvefs.metaserver.testing.Invariants;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.testing.MemoryBlockGroups;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
-import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.EndLoans;
@@ -28,6 +27,7 @@ import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.RenewLoans;
+import io.curvefs.proto.RequestLoan;
 import io.curvefs.proto.ReserveBlocks;
 import io.curvefs.proto.ReturnBlocks;
 import io.curvefs.runtime.time.Scheduler;
@@ -133,8 +133,8 @@ abstract class SpaceBorrowerFixture {
     }
 
     @Override
-    public CompletableFuture<Loan> lend(RaftGroupId lender, AskLoan ask) {
-      return this.ask(lender, ParticipateRequest.newBuilder().setAskLoan(ask))
+    public CompletableFuture<Loan> lend(RaftGroupId lender, RequestLoan ask) {
+      return this.ask(lender, ParticipateRequest.newBuilder().setRequestLoan(ask))
           .thenApply(ParticipateReply::getLoan);
     }
 

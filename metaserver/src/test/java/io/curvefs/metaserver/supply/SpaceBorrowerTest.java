@@ -11,7 +11,6 @@ import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.supply.SpaceBorrower.BorrowResult;
 import io.curvefs.metaserver.testing.LocalGroup;
-import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.ChunkBlocks;
@@ -23,6 +22,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.PunchHole;
+import io.curvefs.proto.RequestLoan;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeSet;
 import java.nio.ByteBuffer;
@@ -162,8 +162,8 @@ class SpaceBorrowerTest extends SpaceBorrowerFixture {
       reserve(id, BLOCKS);
       commitAll(id);
     }
-    AskLoan all =
-        AskLoan.newBuilder()
+    RequestLoan all =
+        RequestLoan.newBuilder()
             .setFileSystem(LocalGroup.FILE_SYSTEM)
             .setBorrower(2)
             .setBlocks(BLOCKS)

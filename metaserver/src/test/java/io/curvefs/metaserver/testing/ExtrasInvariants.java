@@ -36,7 +36,7 @@ record ExtrasInvariants(int fileSystem, RowView view) {
   static long charge(Inode inode) {
     return inode.getType() != FileType.REGULAR || inode.getExtras().hasSnapshot()
         ? 0
-        : inode.getExtras().getPromisedList().stream()
+        : inode.getExtras().getPreallocatedList().stream()
             .mapToLong(FileSpan::getEnd)
             .reduce(inode.getLength(), Math::max);
   }
@@ -106,7 +106,7 @@ record ExtrasInvariants(int fileSystem, RowView view) {
   private void checkPromises(Inode inode) {
     long unwritten = 0;
     long end = -1;
-    for (FileSpan span : inode.getExtras().getPromisedList()) {
+    for (FileSpan span : inode.getExtras().getPreallocatedList()) {
       assertThat(span.getBegin())
           .as("promises of %d", inode.getId())
           .isGreaterThan(end)
@@ -114,7 +114,7 @@ record ExtrasInvariants(int fileSystem, RowView view) {
       end = span.getEnd();
       unwritten += end - span.getBegin() - backed(inode, span);
     }
-    assertThat(inode.getExtras().getPromisedCount()).isLessThanOrEqualTo(32);
+    assertThat(inode.getExtras().getPreallocatedCount()).isLessThanOrEqualTo(32);
     assertThat(inode.getExtras().getUnwritten())
         .as("unwritten of %d", inode.getId())
         .isEqualTo(unwritten);

@@ -184,7 +184,7 @@ public final class Invariants {
       assertThat(group.getReserved())
           .as("reserved")
           .isEqualTo(reserved.getOrDefault(address >> 15, 0));
-      assertThat(group.getAway())
+      assertThat(group.getUnavailable())
           .as("another raft group's")
           .isEqualTo(away.getOrDefault(address >> 15, 0));
       assertThat(group.getQuarantined())

@@ -58,7 +58,7 @@ public final class MemoryBlockGroups implements BlockGroupSource {
       return noAnswer();
     }
     List<BlockGroup> answer = new ArrayList<>();
-    for (long again : assign.getAgainList()) {
+    for (long again : assign.getReassignList()) {
       if (given.containsKey(again)) {
         answer.add(give(again, assign.getPoolSet()));
       }
@@ -82,7 +82,7 @@ public final class MemoryBlockGroups implements BlockGroupSource {
             .setAddress(address)
             .setBlocks(blocks)
             .setPoolSet(poolSet)
-            .setGiven(++number)
+            .setAssignmentIndex(++number)
             .build();
     given.put(address, group);
     return group;
@@ -95,7 +95,7 @@ public final class MemoryBlockGroups implements BlockGroupSource {
     }
     for (long address : release.getAddressesList()) {
       BlockGroup group = given.get(address);
-      if (group != null && group.getGiven() <= release.getGivenMax()) {
+      if (group != null && group.getAssignmentIndex() <= release.getAssignmentIndexMax()) {
         given.remove(address);
       }
     }

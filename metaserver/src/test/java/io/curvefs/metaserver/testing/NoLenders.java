@@ -2,10 +2,10 @@ package io.curvefs.metaserver.testing;
 
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.supply.BlockLoanClient;
-import io.curvefs.proto.AskLoan;
 import io.curvefs.proto.EndLoans;
 import io.curvefs.proto.Loan;
 import io.curvefs.proto.RenewLoans;
+import io.curvefs.proto.RequestLoan;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -17,7 +17,7 @@ public final class NoLenders implements BlockLoanClient {
   }
 
   @Override
-  public CompletableFuture<Loan> lend(RaftGroupId lender, AskLoan ask) {
+  public CompletableFuture<Loan> lend(RaftGroupId lender, RequestLoan ask) {
     throw new AssertionError("there is no other raft group");
   }
 

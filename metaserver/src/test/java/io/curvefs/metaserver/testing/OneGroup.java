@@ -37,7 +37,7 @@ public record OneGroup(@Nullable VolumeStorage volumes) implements PartitionPlac
   }
 
   @Override
-  public boolean haveEras() {
+  public boolean haveVersionEpochs() {
     return true;
   }
 

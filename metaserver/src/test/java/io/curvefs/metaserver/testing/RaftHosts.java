@@ -5,7 +5,7 @@ import io.curvefs.metaserver.raft.RaftAddresses;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
-import io.curvefs.proto.Closure;
+import io.curvefs.proto.AuthStage;
 import io.curvefs.runtime.auth.TlsContext;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RaftPeerAuthenticator;
@@ -18,7 +18,7 @@ public final class RaftHosts {
   /** For a cluster that never enables authentication. */
   public static final RaftPeerAuthenticator NO_AUTH =
       new RaftPeerAuthenticator(
-          () -> Closure.CLOSURE_OPEN, TlsContext::withoutKey, TlsContext::withoutKey);
+          () -> AuthStage.AUTH_STAGE_DISABLED, TlsContext::withoutKey, TlsContext::withoutKey);
 
   private RaftHosts() {}
 

@@ -3,7 +3,7 @@ package io.curvefs.runtime.rpc;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.proto.EnterRequest;
+import io.curvefs.proto.AuthenticateRequest;
 import io.curvefs.proto.Grant;
 import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.runtime.auth.TokenSource;
@@ -219,7 +219,7 @@ public final class ClientCredentials {
    *
    * @throws ErrorCodeException if this client has no token for the server's cluster
    */
-  @Nullable EnterRequest authRequestFor(HostPort server, ByteString fingerprint)
+  @Nullable AuthenticateRequest authRequestFor(HostPort server, ByteString fingerprint)
       throws ErrorCodeException {
     if (source == null) {
       return null;
@@ -241,7 +241,7 @@ public final class ClientCredentials {
                   + " --data-dir mounted? If the cluster key was rotated, put a new token into %s")
               .formatted(server, tokenLocation()));
     }
-    EnterRequest.Builder request = EnterRequest.newBuilder();
+    AuthenticateRequest.Builder request = AuthenticateRequest.newBuilder();
     tokens().stream()
         .filter(token -> token.cluster().equals(fingerprint))
         .sorted(

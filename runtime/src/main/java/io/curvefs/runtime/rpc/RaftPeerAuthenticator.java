@@ -1,7 +1,7 @@
 package io.curvefs.runtime.rpc;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.proto.Closure;
+import io.curvefs.proto.AuthStage;
 import io.curvefs.runtime.auth.TlsContext;
 import io.netty.channel.ChannelDuplexHandler;
 import io.netty.channel.ChannelHandler;
@@ -24,16 +24,16 @@ import org.jspecify.annotations.Nullable;
  * cluster. Both sides prove possession of the cluster key through mutual TLS, which then carries
  * all traffic. Thread-safe.
  *
- * @param closure supplies this server's current stage of authentication enforcement
+ * @param authStage supplies this server's current stage of authentication enforcement
  * @param inbound supplies the TLS context of inbound connections, which has two keys while the
  *     servers switch to a new one
  * @param outbound supplies the TLS context with the cluster key
  */
 public record RaftPeerAuthenticator(
-    Supplier<Closure> closure, Supplier<TlsContext> inbound, Supplier<TlsContext> outbound) {
+    Supplier<AuthStage> authStage, Supplier<TlsContext> inbound, Supplier<TlsContext> outbound) {
   /** Returns the first pipeline handlers of an inbound connection. */
   public List<ChannelHandler> inboundHandlers() {
-    TlsEnforcer enforcer = new TlsEnforcer(Closure.CLOSURE_CLOSED, inbound);
+    TlsEnforcer enforcer = new TlsEnforcer(AuthStage.AUTH_STAGE_ENFORCED, inbound);
     return List.of(
         new OptionalTlsHandler(() -> inbound.get().server(true), isTls -> enforcer.hasTls = isTls),
         enforcer);
@@ -41,7 +41,7 @@ public record RaftPeerAuthenticator(
 
   /** Returns the first pipeline handlers of an outbound connection. */
   public List<ChannelHandler> outboundHandlers() {
-    TlsEnforcer enforcer = new TlsEnforcer(Closure.CLOSURE_CLOSING, outbound);
+    TlsEnforcer enforcer = new TlsEnforcer(AuthStage.AUTH_STAGE_ENABLING, outbound);
     enforcer.hasTls = enforcer.isTlsRequired();
     return enforcer.hasTls
         ? List.of(OptionalTlsHandler.handler(outbound.get().client()), enforcer)
@@ -53,14 +53,14 @@ public record RaftPeerAuthenticator(
    * been replaced, and any connection on which TLS fails.
    */
   private final class TlsEnforcer extends ChannelDuplexHandler {
-    private final Closure requiredFrom;
+    private final AuthStage requiredFrom;
     private final Supplier<TlsContext> tls;
     private boolean hasTls;
 
     /** The fingerprint of the peer's key; null until the handshake has succeeded. */
     private @Nullable ByteString peer;
 
-    TlsEnforcer(Closure requiredFrom, Supplier<TlsContext> tls) {
+    TlsEnforcer(AuthStage requiredFrom, Supplier<TlsContext> tls) {
       this.requiredFrom = requiredFrom;
       this.tls = tls;
     }
@@ -105,7 +105,7 @@ public record RaftPeerAuthenticator(
     }
 
     boolean isTlsRequired() {
-      return closure.get().getNumber() >= requiredFrom.getNumber();
+      return authStage.get().getNumber() >= requiredFrom.getNumber();
     }
 
     @Override

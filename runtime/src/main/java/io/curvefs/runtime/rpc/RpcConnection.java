@@ -5,9 +5,9 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.proto.EnterRequest;
+import io.curvefs.proto.AuthenticateRequest;
+import io.curvefs.proto.ErrorReply;
 import io.curvefs.proto.HelloRequest;
-import io.curvefs.proto.RefusalMessage;
 import io.curvefs.runtime.auth.TlsContext;
 import io.netty.bootstrap.Bootstrap;
 import io.netty.channel.Channel;
@@ -257,11 +257,11 @@ final class RpcConnection {
       ClientChannel channel, SSLEngine handshake) {
     try {
       ByteString cluster = TlsContext.peer(handshake);
-      EnterRequest authRequest = credentials.authRequestFor(address, cluster);
+      AuthenticateRequest authRequest = credentials.authRequestFor(address, cluster);
       if (authRequest == null) {
         return CompletableFuture.completedFuture(channel);
       }
-      return sendSetupRequest(channel, RpcMethod.ENTER, authRequest)
+      return sendSetupRequest(channel, RpcMethod.AUTHENTICATE, authRequest)
           .thenApply(
               reply -> {
                 credentials.onAuthenticated(cluster);
@@ -406,7 +406,7 @@ final class RpcConnection {
       if (pending == null) {
         return; // the request has already timed out
       }
-      if (frame.body() instanceof RefusalMessage refusal) {
+      if (frame.body() instanceof ErrorReply refusal) {
         pending.reply.completeExceptionally(RpcErrors.wrap(toException(refusal)));
       } else {
         pending.reply.complete(frame.body());
@@ -417,7 +417,7 @@ final class RpcConnection {
      * Converts an error reply. After an authentication failure, the next call reconnects with
      * reloaded tokens.
      */
-    private Exception toException(RefusalMessage message) {
+    private Exception toException(ErrorReply message) {
       Exception refusal = RpcErrors.toException(message);
       if (!isSetupComplete || !RpcErrors.isAuthFailure(refusal)) {
         return refusal;

@@ -2,7 +2,7 @@ package io.curvefs.runtime.rpc;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.proto.RefusalMessage;
+import io.curvefs.proto.ErrorReply;
 import io.curvefs.runtime.time.QueueFullException;
 import java.io.Serial;
 import java.util.concurrent.CompletableFuture;
@@ -32,11 +32,11 @@ public final class RpcErrors {
    * Converts a failure to its wire form. Expected errors keep their code; any other failure becomes
    * an internal error.
    */
-  public static RefusalMessage toMessage(Throwable failure) {
+  public static ErrorReply toMessage(Throwable failure) {
     Throwable cause = unwrap(failure);
     if (cause instanceof NotLeaderException notLeader) {
-      RefusalMessage.Builder message =
-          RefusalMessage.newBuilder()
+      ErrorReply.Builder message =
+          ErrorReply.newBuilder()
               .setCode(ErrorCode.NOT_LEADER.code())
               .setDetail(ErrorCode.NOT_LEADER.text());
       notLeader.leader().ifPresent(message::setLeader);
@@ -58,12 +58,12 @@ public final class RpcErrors {
         .build();
   }
 
-  private static RefusalMessage.Builder message(ErrorCode refusal, String detail) {
-    return RefusalMessage.newBuilder().setCode(refusal.code()).setDetail(detail);
+  private static ErrorReply.Builder message(ErrorCode refusal, String detail) {
+    return ErrorReply.newBuilder().setCode(refusal.code()).setDetail(detail);
   }
 
   /** Converts an error from its wire form. */
-  public static Exception toException(RefusalMessage message) {
+  public static Exception toException(ErrorReply message) {
     ErrorCode refusal = ErrorCode.ofCode(message.getCode());
     if (refusal == ErrorCode.NOT_LEADER) {
       return new NotLeaderException(message.hasLeader() ? message.getLeader() : null);

@@ -6,7 +6,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.MessageLite;
 import com.google.protobuf.Parser;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.proto.RefusalMessage;
+import io.curvefs.proto.ErrorReply;
 import io.netty.buffer.ByteBuf;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -94,7 +94,7 @@ record RpcFrame(long id, Kind kind, RpcMethod method, int timeoutMillis, Message
         switch (kind) {
           case REQUEST -> method.requestParser();
           case REPLY -> method.replyParser();
-          case REFUSAL -> RefusalMessage.parser();
+          case REFUSAL -> ErrorReply.parser();
         };
     MessageLite body = parser.parseFrom(CodedInputStream.newInstance(in.nioBuffer()));
     return new RpcFrame(id, kind, method, timeoutMillis, body);

@@ -2,12 +2,12 @@ package io.curvefs.runtime.rpc;
 
 import com.google.protobuf.MessageLite;
 import com.google.protobuf.Parser;
+import io.curvefs.proto.AuthenticateReply;
+import io.curvefs.proto.AuthenticateRequest;
 import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
-import io.curvefs.proto.EnterReply;
-import io.curvefs.proto.EnterRequest;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.KeepOpenReply;
@@ -20,10 +20,10 @@ import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.ReconfigureGroupReply;
+import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.ServerStatsReply;
 import io.curvefs.proto.ServerStatsRequest;
-import io.curvefs.proto.SteerReply;
-import io.curvefs.proto.SteerRequest;
 
 /** The RPC methods. Their numbers are part of the wire format and must never change. */
 public enum RpcMethod {
@@ -35,8 +35,8 @@ public enum RpcMethod {
   HELLO(5, HelloRequest.parser(), HelloReply.parser()),
   STATS(6, ServerStatsRequest.parser(), ServerStatsReply.parser()),
   BACKUP(7, BackupRequest.parser(), BackupReply.parser()),
-  STEER(8, SteerRequest.parser(), SteerReply.parser()),
-  ENTER(9, EnterRequest.parser(), EnterReply.parser()),
+  RECONFIGURE_GROUP(8, ReconfigureGroupRequest.parser(), ReconfigureGroupReply.parser()),
+  AUTHENTICATE(9, AuthenticateRequest.parser(), AuthenticateReply.parser()),
   KEY(10, KeyRequest.parser(), KeyReply.parser());
 
   private static final RpcMethod[] VALUES = values();

@@ -2,7 +2,7 @@ package io.curvefs.runtime.rpc;
 
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.proto.RefusalMessage;
+import io.curvefs.proto.ErrorReply;
 import io.curvefs.runtime.rpc.ConnectionAcceptor.ConnectionHandler;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.channel.Channel;
@@ -245,7 +245,7 @@ public final class RpcServer implements RpcListener {
     }
 
     private void sendError(ChannelHandlerContext context, RpcFrame request, Throwable cause) {
-      RefusalMessage error = RpcErrors.toMessage(cause);
+      ErrorReply error = RpcErrors.toMessage(cause);
       if (error.getRetryAfterMillis() > 0) {
         onOverload.run();
       } else if (!(cause instanceof ErrorCodeException) && !(cause instanceof NotLeaderException)) {

@@ -3,7 +3,7 @@ package io.curvefs.runtime.simulation;
 import com.google.protobuf.MessageLite;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.proto.RefusalMessage;
+import io.curvefs.proto.ErrorReply;
 import io.curvefs.runtime.rpc.ConnectionAcceptor;
 import io.curvefs.runtime.rpc.ConnectionAcceptor.ConnectionHandler;
 import io.curvefs.runtime.rpc.Deadline;
@@ -51,7 +51,7 @@ final class SimulatedListener implements RpcListener {
     return isOpen;
   }
 
-  /** Handles a request, and responds with its reply or with a {@link RefusalMessage}. */
+  /** Handles a request, and responds with its reply or with an {@link ErrorReply}. */
   @SuppressWarnings("FutureReturnValueIgnored") // responding does not throw
   void receive(
       SimulatedTransport from,
@@ -81,8 +81,8 @@ final class SimulatedListener implements RpcListener {
         });
   }
 
-  private RefusalMessage refusal(RpcMethod method, Throwable failure) {
-    RefusalMessage refusal = RpcErrors.toMessage(failure);
+  private ErrorReply refusal(RpcMethod method, Throwable failure) {
+    ErrorReply refusal = RpcErrors.toMessage(failure);
     if (refusal.getRetryAfterMillis() > 0) {
       onOverload.run();
     } else if (refusal.getCode() == ErrorCode.INTERNAL.code()) {

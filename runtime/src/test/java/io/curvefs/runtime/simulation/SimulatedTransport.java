@@ -6,7 +6,7 @@ import com.google.protobuf.MessageOrBuilder;
 import com.google.protobuf.TextFormat;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.proto.RefusalMessage;
+import io.curvefs.proto.ErrorReply;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcMethod;
@@ -143,7 +143,7 @@ final class SimulatedTransport implements RpcTransport {
     private void respond(MessageLite response) {
       MessageLite sent = overWire(response);
       simulation.trace(
-          () -> this + (sent instanceof RefusalMessage ? " refused " : " reply ") + describe(sent));
+          () -> this + (sent instanceof ErrorReply ? " refused " : " reply ") + describe(sent));
       network.send(server.process, process, () -> receive(sent));
     }
 
@@ -151,7 +151,7 @@ final class SimulatedTransport implements RpcTransport {
       if (!end()) {
         return;
       }
-      if (response instanceof RefusalMessage refusal) {
+      if (response instanceof ErrorReply refusal) {
         fail(reply, RpcErrors.toException(refusal));
       } else {
         reply.complete(response);

@@ -210,7 +210,7 @@ public final class Defragmenter {
   /** Returns whether the file's remaining chunks are worth trying. */
   private static boolean shouldContinue(ChunkMoveResult moved) {
     return switch (moved) {
-      case DONE, WHOLE, NO_ROOM, ROOM_RESTS -> true;
+      case DONE, WHOLE, NO_ROOM, SPACE_QUARANTINED -> true;
       case OPEN, CHANGED, GONE -> false;
     };
   }
@@ -222,7 +222,8 @@ public final class Defragmenter {
       case OPEN -> "it is open, or was a moment ago";
       case CHANGED -> "changed meanwhile, again and again";
       case NO_ROOM -> "no contiguous space";
-      case ROOM_RESTS -> "no contiguous space now; freed or reserved blocks may come free soon";
+      case SPACE_QUARANTINED ->
+          "no contiguous space now; freed or reserved blocks may come free soon";
       case GONE -> "removed meanwhile";
     };
   }

@@ -46,9 +46,9 @@ public final class FileExtentCache {
   @GuardedBy("this")
   private long versionLearnedAt;
 
-  /** The file's {@code Inode.born}; negative if not known yet. */
+  /** The file's {@code Inode.generation}; negative if not known yet. */
   @GuardedBy("this")
-  private int born = -1;
+  private int generation = -1;
 
   /** The extents by chunk index. An empty list is a hole; an absent entry is not cached. */
   @GuardedBy("this")
@@ -81,7 +81,7 @@ public final class FileExtentCache {
       ReadReply reply = namespace.chunks(inode, index, CHUNKS_PER_REQUEST);
       Inode now = reply.getInodes(0);
       synchronized (this) {
-        if (born >= 0 && born != now.getBorn()) {
+        if (generation >= 0 && generation != now.getGeneration()) {
           throw new ErrorCodeException(
               ErrorCode.ESTALE,
               "inode "
@@ -126,24 +126,24 @@ public final class FileExtentCache {
     versionLearnedAt = clock.bootNanos();
   }
 
-  /** Returns the file's {@code Inode.born}; negative if not known yet. */
-  public synchronized int born() {
-    return born;
+  /** Returns the file's {@code Inode.generation}; negative if not known yet. */
+  public synchronized int generation() {
+    return generation;
   }
 
   /**
-   * Adds the file's {@code Inode.born} to a request, if known, to identify which file with this
-   * inode ID is meant.
+   * Adds the file's {@code Inode.generation} to a request, if known, to identify which file with
+   * this inode ID is meant.
    */
-  public synchronized void passBornTo(IntConsumer request) {
-    if (born >= 0) {
-      request.accept(born);
+  public synchronized void passGenerationTo(IntConsumer request) {
+    if (generation >= 0) {
+      request.accept(generation);
     }
   }
 
-  /** Records the file's {@code Inode.born}. */
-  public synchronized void setBorn(int when) {
-    born = when;
+  /** Records the file's {@code Inode.generation}. */
+  public synchronized void setGeneration(int generation) {
+    this.generation = generation;
   }
 
   /**

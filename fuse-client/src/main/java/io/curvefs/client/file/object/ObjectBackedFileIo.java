@@ -79,18 +79,18 @@ public final class ObjectBackedFileIo implements FileIo {
 
   @Override
   public void opened(OpenedInode opened) {
-    int born = opened.attributes().generation();
-    if (chunks.born() >= 0 && chunks.born() < born) {
+    int generation = opened.attributes().generation();
+    if (chunks.generation() >= 0 && chunks.generation() < generation) {
       // the metadata was restored from a backup, and the inode ID was reused for a new file
       uploader.onFileDeleted();
     }
-    chunks.setBorn(Math.max(chunks.born(), born));
+    chunks.setGeneration(Math.max(chunks.generation(), generation));
     chunks.opened(opened.attributes(), opened.chunks(), opened.requestedAt());
   }
 
   @Override
   public void inherited(int generation) {
-    chunks.setBorn(Math.max(chunks.born(), generation));
+    chunks.setGeneration(Math.max(chunks.generation(), generation));
   }
 
   @Override
@@ -188,7 +188,7 @@ public final class ObjectBackedFileIo implements FileIo {
 
   @Override
   public boolean attachToCommit(SetAttributes.Builder set) {
-    chunks.passBornTo(set::setBorn);
+    chunks.passGenerationTo(set::setGeneration);
     return written.attachToCommit(set.build());
   }
 
@@ -213,7 +213,7 @@ public final class ObjectBackedFileIo implements FileIo {
 
   private Attributes sendSetAttributes(SetAttributes.Builder set, AttributeSource action)
       throws ErrorCodeException {
-    chunks.passBornTo(set::setBorn);
+    chunks.passGenerationTo(set::setGeneration);
     return action.get();
   }
 
@@ -228,7 +228,7 @@ public final class ObjectBackedFileIo implements FileIo {
     }
     for (long at = offset; at < end; ) {
       CommitExtents.Builder holes = CommitExtents.newBuilder().setInode(inode.value());
-      chunks.passBornTo(holes::setBorn);
+      chunks.passGenerationTo(holes::setGeneration);
       for (int i = 0; i < HOLES_PER_REQUEST && at < end; i++) {
         int from = ChunkLayout.chunkOffset(at);
         int count = (int) Math.min(ChunkLayout.CHUNK_BYTES - from, end - at);

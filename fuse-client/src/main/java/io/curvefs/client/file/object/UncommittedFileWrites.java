@@ -501,7 +501,7 @@ public final class UncommittedFileWrites {
     }
     blocks.forEach(PendingBlock::commitSent);
     PendingCommit commit = PendingCommit.of(inode, blocks, attributes.get(), changed);
-    chunks.passBornTo(commit.request()::setBorn);
+    chunks.passGenerationTo(commit.request()::setGeneration);
     return commit;
   }
 

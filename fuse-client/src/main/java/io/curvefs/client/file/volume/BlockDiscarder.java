@@ -153,17 +153,17 @@ final class BlockDiscarder implements AutoCloseable {
       group.done.clear(); // a new leader may not know these keys
       return false;
     }
-    group.hasQuarantinedBlocks = response.getResting();
+    group.hasQuarantinedBlocks = response.getHasQuarantined();
     group.done = new ArrayList<>();
-    if (discard(response.getHandedList(), requestedAt)) {
-      response.getHandedList().forEach(one -> group.done.add(one.getKey()));
+    if (discard(response.getAssignedList(), requestedAt)) {
+      response.getAssignedList().forEach(one -> group.done.add(one.getKey()));
     }
     if (nanoTime.getAsLong() - requestedAt > BATCH_TARGET_NANOS) {
       rangesAtOnce = Math.max(RANGES_MIN, ranges / 2);
-    } else if (response.getHandedCount() == ranges) {
+    } else if (response.getAssignedCount() == ranges) {
       rangesAtOnce = Math.min(RANGES_MAX, ranges * 2);
     }
-    return response.getHandedCount() > 0;
+    return response.getAssignedCount() > 0;
   }
 
   /**

@@ -48,7 +48,7 @@ public final class FileDefragmenter {
     /** Free space is too fragmented for an improvement. */
     NO_ROOM,
     /** Like NO_ROOM, but quarantined or reserved blocks may be freed soon. */
-    ROOM_RESTS,
+    SPACE_QUARANTINED,
     /** The file was removed. */
     GONE
   }
@@ -88,7 +88,7 @@ public final class FileDefragmenter {
       case EBUSY -> ChunkMoveResult.OPEN;
       case CHANGED -> ChunkMoveResult.CHANGED;
       case ENOSPC, SPACE_HELD_OPEN -> ChunkMoveResult.NO_ROOM;
-      case SPACE_RESTS -> ChunkMoveResult.ROOM_RESTS;
+      case SPACE_QUARANTINED -> ChunkMoveResult.SPACE_QUARANTINED;
       case ENOENT, ESTALE -> ChunkMoveResult.GONE;
       default -> throw refusal;
     };

@@ -263,7 +263,7 @@ final class ReservedBlockPool {
 
     /** Whether a retry may succeed after this error. */
     boolean shouldRetry(ErrorCode refusal) {
-      if (refusal == ErrorCode.SPACE_RESTS) {
+      if (refusal == ErrorCode.SPACE_QUARANTINED) {
         return nanoTime.getAsLong() - end <= 0;
       }
       if (refusal != ErrorCode.SPACE_HELD_OPEN) {
@@ -287,7 +287,7 @@ final class ReservedBlockPool {
      */
     long failureCutoff(ErrorCode last, long requestedAt) {
       return switch (last) {
-        case SPACE_RESTS -> requestedAt - reclaimWaitMax.toNanos();
+        case SPACE_QUARANTINED -> requestedAt - reclaimWaitMax.toNanos();
         case SPACE_HELD_OPEN -> closesReportedAt;
         default -> requestedAt;
       };
@@ -361,7 +361,7 @@ final class ReservedBlockPool {
   /** Whether the error means that fewer blocks are available than were requested. */
   static boolean isOutOfSpace(ErrorCode refusal) {
     return refusal == ErrorCode.ENOSPC
-        || refusal == ErrorCode.SPACE_RESTS
+        || refusal == ErrorCode.SPACE_QUARANTINED
         || refusal == ErrorCode.SPACE_HELD_OPEN;
   }
 

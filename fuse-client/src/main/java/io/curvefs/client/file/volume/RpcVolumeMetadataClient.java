@@ -152,7 +152,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
         .setInode(inode.value())
         .setBlocks(blocks)
         .setBlocksMin(blocksMin)
-        .setBehind(afterAddress)
+        .setAfterAddress(afterAddress)
         .setRangesMax(RANGES_MAX)
         .setPoolSet(poolSet);
   }
@@ -310,7 +310,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   public Discards discards(int group, List<ByteString> done, int rangesMax)
       throws ErrorCodeException {
     Discards discards = space.discards(new RaftGroupId(group), done, rangesMax);
-    if (discards.getHandedCount() > 0) {
+    if (discards.getAssignedCount() > 0) {
       CrashPoint.DISCARDS_HANDED.reached();
     }
     return discards;

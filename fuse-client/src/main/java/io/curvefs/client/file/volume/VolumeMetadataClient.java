@@ -61,8 +61,8 @@ interface VolumeMetadataClient {
    * @param blocksMin the minimum acceptable number of blocks
    * @param afterAddress the address after which the blocks should preferably be placed; 0 for
    *     anywhere
-   * @throws ErrorCodeException ENOSPC; SPACE_RESTS if a retry within the quarantine period may
-   *     succeed; SPACE_HELD_OPEN, see {@link #reportClosedFiles}
+   * @throws ErrorCodeException ENOSPC; SPACE_QUARANTINED if a retry within the quarantine period
+   *     may succeed; SPACE_HELD_OPEN, see {@link #reportClosedFiles}
    */
   BlockGrant reserve(InodeId inode, String poolSet, int blocks, int blocksMin, long afterAddress)
       throws ErrorCodeException;
@@ -87,8 +87,8 @@ interface VolumeMetadataClient {
    *
    * @param afterAddress the address after which the blocks should preferably be placed; 0 for
    *     anywhere
-   * @throws ErrorCodeException EBUSY if a client may have the file open; ENOSPC, SPACE_RESTS and
-   *     SPACE_HELD_OPEN also if free space is too fragmented
+   * @throws ErrorCodeException EBUSY if a client may have the file open; ENOSPC, SPACE_QUARANTINED
+   *     and SPACE_HELD_OPEN also if free space is too fragmented
    */
   BlockGrant reserveToMove(InodeId inode, int blocks, int rangesMax, long afterAddress)
       throws ErrorCodeException;

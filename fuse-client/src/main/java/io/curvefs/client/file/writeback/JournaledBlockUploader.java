@@ -100,7 +100,7 @@ final class JournaledBlockUploader
                 block.extents(),
                 block.fileEnd(),
                 block.mtime(),
-                chunks.born()),
+                chunks.generation()),
             content,
             failure -> journaled(block, failure));
     return sequence.isPresent()
@@ -362,7 +362,7 @@ final class JournaledBlockUploader
    */
   void recover(List<StagedBlock> blocks) {
     unchecked = blocks;
-    blocks.forEach(block -> chunks.setBorn(block.generation()));
+    blocks.forEach(block -> chunks.setGeneration(block.generation()));
     state.recover(blocks.stream().map(JournaledBlockUploader::recovered).toList());
   }
 

@@ -59,7 +59,7 @@ record PendingMarkSender(
                     .setWriter(last.position().writer())
                     .setSequence(last.position().sequence())
                     .setLength(state.lengthWith(last)));
-    chunks.passBornTo(mark::setBorn);
+    chunks.passGenerationTo(mark::setGeneration);
     Attributes after = namespace.markPending(mark);
     if (after != null) {
       state.marked(last, after);

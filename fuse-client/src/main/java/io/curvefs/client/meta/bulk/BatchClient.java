@@ -212,13 +212,13 @@ public final class BatchClient implements TreeReader {
         List<Long> some = left.subList(0, Math.min(left.size(), IDS_PER_REQUEST));
         GetContents.Builder get = GetContents.newBuilder().addAllIds(some).setXattrs(xattrs);
         ReadReply reply = call.send(group.getKey(), get);
-        if (reply.getIdsLookedAt() < 1 || reply.getIdsLookedAt() > some.size()) {
+        if (reply.getIdsProcessed() < 1 || reply.getIdsProcessed() > some.size()) {
           throw new ErrorCodeException(
               ErrorCode.EIO,
-              reply.getIdsLookedAt() + " of " + some.size() + " inodes in the response");
+              reply.getIdsProcessed() + " of " + some.size() + " inodes in the response");
         }
         found.addAll(reply.getContentsList());
-        left = left.subList(reply.getIdsLookedAt(), left.size());
+        left = left.subList(reply.getIdsProcessed(), left.size());
       }
     }
     return found;

@@ -204,8 +204,9 @@ public final class TreeView implements TreeReader, AutoCloseable {
             ViewInlineBlocks.newBuilder().addAllInodes(some).setAfterSlice(after);
         ReadReply reply = read(group, ViewRead.newBuilder().setInlineBlocks(get));
         blocks.addAll(reply.getInlineBlocksList());
-        after = reply.getIdsLookedAt() < some.size() ? blocks.get(blocks.size() - 1).getSlice() : 0;
-        left = left.subList(reply.getIdsLookedAt(), left.size());
+        after =
+            reply.getIdsProcessed() < some.size() ? blocks.get(blocks.size() - 1).getSlice() : 0;
+        left = left.subList(reply.getIdsProcessed(), left.size());
       }
     }
     if (!blocks.stream().allMatch(InlineBlocks::isIntact)) {

@@ -407,7 +407,7 @@ public final class DelegatingLockClient implements HandoverParticipant {
         .awaitRecall(file.inode, claim.holder().value(), delegation.id)
         .whenComplete(
             (turn, failure) -> {
-              if (turn == LockTurn.ASK_AGAIN && delegation.wasUsed) {
+              if (turn == LockTurn.POLL_AGAIN && delegation.wasUsed) {
                 poll(file, delegation);
               } else {
                 returnInBackground(file, delegation);

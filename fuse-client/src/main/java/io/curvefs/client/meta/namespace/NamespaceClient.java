@@ -37,13 +37,13 @@ import io.curvefs.proto.DiscardPending;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.MarkPending;
 import io.curvefs.proto.MutateRequest;
-import io.curvefs.proto.Promise;
+import io.curvefs.proto.Preallocate;
 import io.curvefs.proto.PunchHole;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.RemoveXattr;
 import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.SetAttributes;
-import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetSecurityAttributes;
 import io.curvefs.proto.SetXattr;
 import io.curvefs.proto.ShareChunks;
 import io.curvefs.proto.Timestamp;
@@ -550,14 +550,14 @@ public final class NamespaceClient implements FileAttributeCache {
    * Sets ACLs and capabilities. Like the next two methods, requires {@link
    * MetaClient#supportsExtendedFeatures}.
    */
-  public void setAcl(SetRights.Builder set) throws ErrorCodeException {
+  public void setAcl(SetSecurityAttributes.Builder set) throws ErrorCodeException {
     inodeCache.putMutated(
-        changes.changeOnce(new InodeId(set.getInode()), mutation().setSetRights(set)));
+        changes.changeOnce(new InodeId(set.getInode()), mutation().setSetSecurityAttributes(set)));
   }
 
-  public Attributes preallocate(Promise.Builder promise) throws ErrorCodeException {
+  public Attributes preallocate(Preallocate.Builder request) throws ErrorCodeException {
     return inodeCache.putMutated(
-        changes.change(new InodeId(promise.getInode()), mutation().setPromise(promise)));
+        changes.change(new InodeId(request.getInode()), mutation().setPreallocate(request)));
   }
 
   public void share(ShareChunks.Builder share) throws ErrorCodeException {

@@ -83,9 +83,9 @@ public final class BlockReservationClient {
   /**
    * Reserves blocks.
    *
-   * @throws ErrorCodeException ENOSPC if there is no space; SPACE_RESTS if space is quarantined and
-   *     a retry may succeed; SPACE_HELD_OPEN if a retry may succeed after a file is closed, see
-   *     {@link #reportCloses}
+   * @throws ErrorCodeException ENOSPC if there is no space; SPACE_QUARANTINED if space is
+   *     quarantined and a retry may succeed; SPACE_HELD_OPEN if a retry may succeed after a file is
+   *     closed, see {@link #reportCloses}
    */
   public ReserveResult reserve(Reserve.Builder reserve) throws ErrorCodeException {
     RaftGroupId group = meta.groupOf(new InodeId(reserve.getInode()));
@@ -95,7 +95,7 @@ public final class BlockReservationClient {
           MutateRequest.Builder request = MutateRequest.newBuilder().setReserve(reserve);
           MutateReply reply = changes.mutate(group, session, request, changes.deadline());
           return new ReserveResult(
-              session.id, reply.getNumber(), reply.getReservedList(), reply.getScarce());
+              session.id, reply.getNumber(), reply.getReservedList(), reply.getLowSpace());
         });
   }
 

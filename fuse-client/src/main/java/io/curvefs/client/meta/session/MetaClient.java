@@ -358,7 +358,7 @@ public final class MetaClient implements AutoCloseable {
 
   /** Whether all metaservers support locks, ACLs, quotas, preallocation and shared objects. */
   public boolean supportsExtendedFeatures() {
-    return routes.current().getOneHost();
+    return routes.current().getPosixFeatures();
   }
 
   /** Whether all metaservers understand the requests of {@code BatchClient}. */

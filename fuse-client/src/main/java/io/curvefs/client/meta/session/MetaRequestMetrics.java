@@ -2,6 +2,7 @@ package io.curvefs.client.meta.session;
 
 import io.curvefs.runtime.metrics.LatencyTimers;
 import io.curvefs.runtime.metrics.TierTrace;
+import io.curvefs.runtime.rpc.OperationNames;
 import io.curvefs.runtime.time.HostClock;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -39,9 +40,10 @@ final class MetaRequestMetrics {
   }
 
   private OperationMeters meters(Enum<?> operation) {
+    String label = OperationNames.of(operation);
     return new OperationMeters(
-        registry.counter("curvefs.meta.requests", "operation", operation.name()),
-        LatencyTimers.timer(registry, "curvefs.meta.answers", "operation", operation.name()));
+        registry.counter("curvefs.meta.requests", "operation", label),
+        LatencyTimers.timer(registry, "curvefs.meta.answers", "operation", label));
   }
 
   /** Operation labels for messages that have no kind field. */

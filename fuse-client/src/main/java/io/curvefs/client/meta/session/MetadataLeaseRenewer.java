@@ -159,7 +159,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
             (reply, failure) -> {
               if (failure != null) {
                 failed(group, session, failure);
-              } else if (reply.getSendWhole()) {
+              } else if (reply.getSendFullList()) {
                 reporter
                     .sendFullReport(
                         session, group, reply.getTerm(), Deadline.in(scheduler, POLL_TIMEOUT))
@@ -168,9 +168,11 @@ final class MetadataLeaseRenewer implements AutoCloseable {
                             pollLater(group, NO_RECALL, untold == null ? 0 : FAILED_PAUSE_MILLIS));
               } else {
                 reporter.onRecall(reply);
-                reply.getForgetList().forEach(inode -> leases.invalidate(new InodeId(inode)));
-                if (reply.getForgetHasChange()) {
-                  reply.getForgetList().forEach(inode -> leases.announceChange(new InodeId(inode)));
+                reply.getRecalledList().forEach(inode -> leases.invalidate(new InodeId(inode)));
+                if (reply.getRecallHasChange()) {
+                  reply
+                      .getRecalledList()
+                      .forEach(inode -> leases.announceChange(new InodeId(inode)));
                 }
                 if (reply.getLeaseMillis() > 0) {
                   awaitingLease.remove(group);
@@ -201,7 +203,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
     endAttempt(group);
     if (reply.getLease() == 0) {
       pollLater(group, reply, NO_LEASE_PAUSE_MILLIS);
-    } else if (reply.getForgetCount() > 0) {
+    } else if (reply.getRecalledCount() > 0) {
       acknowledgeRecall(group, session, reply);
     } else if (nanos < TimeUnit.MILLISECONDS.toNanos(PAUSE_MILLIS)) {
       pollLater(group, reply, PAUSE_MILLIS);

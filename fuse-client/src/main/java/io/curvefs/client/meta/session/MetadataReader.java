@@ -272,12 +272,12 @@ public final class MetadataReader {
         for (FileChunks file : reply.getFilesList()) {
           found.add(new FetchedFile(file, response.leased(new InodeId(file.getInode().getId()))));
         }
-        if (reply.getIdsLookedAt() < 1 || reply.getIdsLookedAt() > some.size()) {
+        if (reply.getIdsProcessed() < 1 || reply.getIdsProcessed() > some.size()) {
           throw new ErrorCodeException(
               ErrorCode.EIO,
-              reply.getIdsLookedAt() + " of " + some.size() + " files in the response");
+              reply.getIdsProcessed() + " of " + some.size() + " files in the response");
         }
-        left = left.subList(reply.getIdsLookedAt(), left.size());
+        left = left.subList(reply.getIdsProcessed(), left.size());
       }
     }
     return found;

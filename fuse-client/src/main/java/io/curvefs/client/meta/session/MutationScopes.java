@@ -33,8 +33,8 @@ public final class MutationScopes {
           KindCase.SET_XATTR,
           KindCase.REMOVE_XATTR,
           KindCase.PUNCH_HOLE,
-          KindCase.SET_RIGHTS,
-          KindCase.PROMISE,
+          KindCase.SET_SECURITY_ATTRIBUTES,
+          KindCase.PREALLOCATE,
           KindCase.COMPACT);
 
   private static final Set<KindCase> NO_INODE =

@@ -153,7 +153,7 @@ final class OpenFileReporter {
         (group, answer) -> {
           try {
             KeepOpenReply reply = RpcFutures.await(scheduler, answer);
-            if (reply.getSendWhole()) {
+            if (reply.getSendFullList()) {
               RpcFutures.await(
                   scheduler, sendFullReport(session, group, reply.getTerm(), deadline));
             }
@@ -250,8 +250,8 @@ final class OpenFileReporter {
   KeepOpenRequest.Builder acknowledgement(
       SessionKeeper.ClientSession session, RaftGroupId group, KeepOpenReply recall) {
     KeepOpenRequest.Builder request =
-        request(session, group).setForgotten(recall.getForgetNumber());
-    for (long inode : recall.getForgetList()) {
+        request(session, group).setAcknowledgedRecall(recall.getRecallNumber());
+    for (long inode : recall.getRecalledList()) {
       int millis = kernelNames.millisLeft(new InodeId(inode));
       if (millis > 0) {
         request
@@ -292,7 +292,7 @@ final class OpenFileReporter {
     OpenFileTracker.FullReport whole = files.fullReport();
     return request(session, group)
         .addAllOpened(byGroup(whole.opened()).getOrDefault(group, List.of()))
-        .setWhole(true)
+        .setFullList(true)
         .setUpTo(whole.upTo());
   }
 

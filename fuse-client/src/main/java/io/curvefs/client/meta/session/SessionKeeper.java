@@ -515,13 +515,13 @@ public final class SessionKeeper implements AutoCloseable {
         fatalError = null;
         changes.signalAll();
       }
-      if (reply.getClosing()) {
+      if (reply.getEnablingAuth()) {
         token.acquire(fileSystem, description, HEARTBEAT_TIMEOUT);
       }
       if (reply.getOldToken()) {
         token.credentials().reload();
       }
-      if (reply.getClosing() || reply.getRoutingEpoch() != routes.epoch()) {
+      if (reply.getEnablingAuth() || reply.getRoutingEpoch() != routes.epoch()) {
         refreshRouting(Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
       }
       onHeartbeat.accept(session);

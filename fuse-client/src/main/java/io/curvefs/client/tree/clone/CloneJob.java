@@ -89,7 +89,7 @@ public final class CloneJob implements TreeJob {
     ByteString marker =
         ByteString.copyFromUtf8(
             "source %s born %s user %s"
-                .formatted(source.value(), top.getInode().getBorn(), job.caller().uid()));
+                .formatted(source.value(), top.getInode().getGeneration(), job.caller().uid()));
     CloneDirectory copy;
     try {
       InodeId made = mode.makeDirectory(job.directory(), name, top.getInode());

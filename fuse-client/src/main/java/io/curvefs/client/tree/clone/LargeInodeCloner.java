@@ -8,7 +8,7 @@ import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.SetAttributes;
-import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetSecurityAttributes;
 import io.curvefs.proto.SetXattr;
 import java.io.IOException;
 
@@ -45,7 +45,8 @@ record LargeInodeCloner(CloneMode mode) {
     ByteString capability = inode.getExtras().getCapability();
     if (!capability.isEmpty()) {
       mode.destination()
-          .setAcl(SetRights.newBuilder().setInode(copy.value()).setCapability(capability));
+          .setAcl(
+              SetSecurityAttributes.newBuilder().setInode(copy.value()).setCapability(capability));
     }
     mode.destination()
         .setAttributes(

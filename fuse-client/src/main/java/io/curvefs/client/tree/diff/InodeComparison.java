@@ -29,13 +29,13 @@ public record InodeComparison(MetadataReader reads, TreeJobContext job) {
   private static final int CHUNKS_PER_REQUEST = 64;
 
   /** Names one state of a file's data. Compaction does not change it. */
-  private record DataVersion(long inode, int born, long version) {
+  private record DataVersion(long inode, int generation, long version) {
     static DataVersion of(Inode file) {
       if (!file.getExtras().hasSnapshot()) {
-        return new DataVersion(file.getId(), file.getBorn(), file.getDataVersion());
+        return new DataVersion(file.getId(), file.getGeneration(), file.getDataVersion());
       }
       SnapshotMark mark = file.getExtras().getSnapshot();
-      return new DataVersion(mark.getSource(), mark.getBorn(), mark.getDataVersion());
+      return new DataVersion(mark.getSource(), mark.getGeneration(), mark.getDataVersion());
     }
   }
 

@@ -22,7 +22,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.RemoveTree;
 import io.curvefs.proto.SetAttributes;
-import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetSecurityAttributes;
 import io.curvefs.proto.SetXattr;
 import io.curvefs.proto.SnapshotInfo;
 import java.io.IOException;
@@ -160,7 +160,10 @@ public final class SnapshotDirectory {
       }
       // Replaces what the directory has inherited from its parent.
       namespace.setAcl(
-          SetRights.newBuilder().setInode(made).setAcl(acl).setDefaultAcl(ByteString.EMPTY));
+          SetSecurityAttributes.newBuilder()
+              .setInode(made)
+              .setAcl(acl)
+              .setDefaultAcl(ByteString.EMPTY));
       namespace.setAttributes(
           SetAttributes.newBuilder().setInode(made).setMode(mode).setGid(tree.gid()));
     } catch (ErrorCodeException e) {

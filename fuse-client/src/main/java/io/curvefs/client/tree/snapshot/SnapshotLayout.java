@@ -86,7 +86,7 @@ public final class SnapshotLayout {
   public static SnapshotMark markOf(Inode source) {
     return SnapshotMark.newBuilder()
         .setSource(source.getId())
-        .setBorn(source.getBorn())
+        .setGeneration(source.getGeneration())
         .setDataVersion(source.getDataVersion())
         .build();
   }

@@ -237,7 +237,9 @@ final class FakeVolumeMeta implements VolumeMetadataClient {
     int count = (int) Math.min(scarce ? wantedMin : wanted, last - next + 1);
     if (count < wantedMin) {
       throw new ErrorCodeException(
-          rests ? ErrorCode.SPACE_RESTS : closes ? ErrorCode.SPACE_HELD_OPEN : ErrorCode.ENOSPC);
+          rests
+              ? ErrorCode.SPACE_QUARANTINED
+              : closes ? ErrorCode.SPACE_HELD_OPEN : ErrorCode.ENOSPC);
     }
     if (count == 0) {
       return new BlockGrant(session, ++grants, List.of(), true);
@@ -400,7 +402,7 @@ final class FakeVolumeMeta implements VolumeMetadataClient {
     done.addAll(finished);
     List<Discard> handed = offered.subList(0, Math.min(rangesMax, offered.size()));
     Discards answer =
-        Discards.newBuilder().addAllHanded(handed).setResting(!offered.isEmpty()).build();
+        Discards.newBuilder().addAllAssigned(handed).setHasQuarantined(!offered.isEmpty()).build();
     handed.clear();
     return answer;
   }

@@ -65,7 +65,7 @@ class MetadataCacheSizeTest {
         .setCtime(time())
         .setVersion(((long) ERA << 20) + 3)
         .setDataVersion(((long) ERA << 20) + 2)
-        .setBorn(ERA)
+        .setGeneration(ERA)
         .build();
   }
 

@@ -128,7 +128,7 @@ class MetadataCacheTest {
               .setDataVersion(any.getAsLong())
               .setAllocated(any.getAsLong())
               .setPoolSet(random.nextBoolean() ? "" : "ssd")
-              .setBorn((int) any.getAsLong());
+              .setGeneration((int) any.getAsLong());
       if (random.nextBoolean()) {
         inode.getExtrasBuilder().addTrees(id).setAcl(name(id));
       }

@@ -13,7 +13,7 @@ import io.curvefs.objectstore.testing.S3ErrorResponse;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.CoordinateRequest;
-import io.curvefs.proto.EmptyServerRequest;
+import io.curvefs.proto.DrainServerRequest;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.MoveReplicaRequest;
@@ -161,7 +161,8 @@ class ReplicaMoveTest {
         cluster.join(new ServerId(3));
         BalanceReply balance = balance(cluster, BalanceRequest.Kind.RUN);
         // Like 'curvefs balance run': a new coordinator leader does not know about the run.
-        while (balance.getRunning() || balance.getPlannedCount() + balance.getUnderWayCount() > 0) {
+        while (balance.getRunning()
+            || balance.getPlannedCount() + balance.getInProgressCount() > 0) {
           assertThat(balance.getFailedList()).isEmpty();
           LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(20));
           balance =
@@ -175,8 +176,8 @@ class ReplicaMoveTest {
 
         cluster.join(new ServerId(4));
         CoordinateRequest.Builder empty =
-            CoordinateRequest.newBuilder().setEmptyServer(EmptyServerRequest.newBuilder().setId(1));
-        while (!cluster.coordinate(empty).getEmptied().getRemoved()) {
+            CoordinateRequest.newBuilder().setDrainServer(DrainServerRequest.newBuilder().setId(1));
+        while (!cluster.coordinate(empty).getDrain().getRemoved()) {
           LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(20));
         }
         cluster.stop(new ServerId(1));

@@ -179,7 +179,7 @@ class CloneJobTest {
         .clearId()
         .clearParent()
         .clearCtime()
-        .clearBorn()
+        .clearGeneration()
         .clearVersion()
         .clearDataVersion()
         .setExtras(inode.getExtras());

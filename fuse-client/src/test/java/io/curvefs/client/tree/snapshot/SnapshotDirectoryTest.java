@@ -37,14 +37,14 @@ import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.KeepOpenReply;
 import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.NewEntry;
-import io.curvefs.proto.Promise;
+import io.curvefs.proto.Preallocate;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.RemoveTree;
 import io.curvefs.proto.SetAttributes;
-import io.curvefs.proto.SetRights;
+import io.curvefs.proto.SetSecurityAttributes;
 import io.curvefs.proto.SetXattr;
 import io.curvefs.proto.SnapshotInfo;
 import io.curvefs.proto.SnapshotMark;
@@ -75,7 +75,7 @@ class SnapshotDirectoryTest {
   private static final int CREATOR = 6;
   private static final int FILES = 600;
   private static final SnapshotMark MARK =
-      SnapshotMark.newBuilder().setSource(9).setBorn(8).setDataVersion(7).build();
+      SnapshotMark.newBuilder().setSource(9).setGeneration(8).setDataVersion(7).build();
   private static final ByteString V1 = name("v1");
   private static final ByteString NEW = name("new");
 
@@ -292,10 +292,12 @@ class SnapshotDirectoryTest {
                     .setSnapshotInfo(SnapshotInfo.getDefaultInstance())),
         () -> namespace.setXattr(SetXattr.newBuilder().setInode(id).setName(name("user.a"))),
         () -> namespace.removeXattr(file, name("user.a")),
-        () -> namespace.setAcl(SetRights.newBuilder().setInode(id).setAcl(ByteString.EMPTY)),
+        () ->
+            namespace.setAcl(
+                SetSecurityAttributes.newBuilder().setInode(id).setAcl(ByteString.EMPTY)),
         () ->
             namespace.preallocate(
-                Promise.newBuilder().setInode(id).setSpan(FileSpan.newBuilder().setEnd(99))));
+                Preallocate.newBuilder().setInode(id).setSpan(FileSpan.newBuilder().setEnd(99))));
 
     assertThat(namespace.remover().inodes(List.of(top, file))).isEqualTo(before);
     NamespaceMutator ofJob = namespace.forSnapshotJob().mutator();
@@ -345,7 +347,7 @@ class SnapshotDirectoryTest {
             ErrorCodeException.class,
             e -> assertThat(e.errorCode()).isNotEqualTo(ErrorCode.ESTALE));
     KeepOpenRequest report =
-        KeepOpenRequest.newBuilder().setTarget(open.getTarget()).setWhole(true).build();
+        KeepOpenRequest.newBuilder().setTarget(open.getTarget()).setFullList(true).build();
     long term =
         cluster
             .call(

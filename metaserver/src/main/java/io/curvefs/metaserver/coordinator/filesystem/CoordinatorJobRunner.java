@@ -15,11 +15,11 @@ import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.DropFileSystem;
 import io.curvefs.proto.FileSystem;
-import io.curvefs.proto.ForgetFileSystem;
 import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.PurgeFileSystem;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.time.Duration;
@@ -182,7 +182,7 @@ public final class CoordinatorJobRunner extends PeriodicCoordinatorJob {
     }
     CoordinatorChange.Builder forget =
         CoordinatorChange.newBuilder()
-            .setForgetFileSystem(ForgetFileSystem.newBuilder().setId(fileSystem.getId()));
+            .setPurgeFileSystem(PurgeFileSystem.newBuilder().setId(fileSystem.getId()));
     for (int drops = 0;
         steps.propose(leaderTerm, forget).getKind() == CoordinatorOutcome.Kind.MORE;
         drops++) {

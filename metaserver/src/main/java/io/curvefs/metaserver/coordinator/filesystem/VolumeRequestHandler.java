@@ -165,7 +165,7 @@ public record VolumeRequestHandler(Coordinator coordinator) {
                             ? assigned.getBlocks()
                             : VolumeRules.groupBlocks(volume, VolumeRules.groupOf(address)))
                     .setPoolSet(volume == null ? "" : volume.getPoolSet())
-                    .setGiven(assigned.getGiven()));
+                    .setAssignmentIndex(assigned.getAssignmentIndex()));
       }
     }
     CoordinateReply.Builder reply = CoordinateReply.newBuilder();

@@ -11,7 +11,7 @@ import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.GroupLoad;
-import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import java.time.Duration;
 import java.util.Collection;
@@ -61,7 +61,7 @@ public final class ServerReports {
    */
   private record Report(
       long at,
-      ServerBeatRequest heartbeat,
+      ServerHeartbeatRequest heartbeat,
       Map<Integer, GroupLoad> groups,
       Map<Integer, GroupLoad> before) {}
 
@@ -70,7 +70,7 @@ public final class ServerReports {
     this.begun = nanoTime.getAsLong();
   }
 
-  public synchronized void add(ServerBeatRequest heartbeat) {
+  public synchronized void add(ServerHeartbeatRequest heartbeat) {
     long now = nanoTime.getAsLong();
     int server = heartbeat.getServer().getId();
     Report last = reports.get(server);
@@ -163,7 +163,7 @@ public final class ServerReports {
   /** All servers of the cluster. */
   public synchronized List<ServerView> servers(CoordinatorTables tables) {
     long now = nanoTime.getAsLong();
-    List<Integer> leaving = tables.cluster().getLeavingServersList();
+    List<Integer> leaving = tables.cluster().getDrainingServersList();
     return tables.servers().stream()
         .map(server -> server(server, leaving.contains(server.getId()), now))
         .toList();
@@ -171,8 +171,8 @@ public final class ServerReports {
 
   private synchronized ServerView server(ServerInfo server, boolean leaving, long now) {
     Report last = reports.get(server.getId());
-    ServerBeatRequest heartbeat =
-        last == null ? ServerBeatRequest.getDefaultInstance() : last.heartbeat;
+    ServerHeartbeatRequest heartbeat =
+        last == null ? ServerHeartbeatRequest.getDefaultInstance() : last.heartbeat;
     return new ServerView(
         new ServerId(server.getId()),
         server.getHost(),

@@ -118,7 +118,7 @@ public final class SessionLeases {
   public synchronized Client.Builder describe(SessionId session) {
     long now = nanoTime.getAsLong();
     return reportedStatus.getOrDefault(session, Client.getDefaultInstance()).toBuilder()
-        .setSilentMillis(
+        .setHeartbeatAgeMillis(
             Duration.ofNanos(now - lastHeartbeat.getOrDefault(session, now)).toMillis());
   }
 

@@ -42,7 +42,7 @@ final class BalanceReportBuilder {
         BalanceReply.newBuilder()
             .addAllPlanned(
                 planned.stream().map(step -> BalanceStepTracker.describe(step).build()).toList())
-            .addAllUnderWay(inFlight(progress, tables))
+            .addAllInProgress(inFlight(progress, tables))
             .addAllHistory(history(progress, tables))
             .setSpread(forecast.before().ratio())
             .setSpreadPlanned(forecast.after().ratio())
@@ -73,9 +73,9 @@ final class BalanceReportBuilder {
               .setZone(server.zone())
               .setInodes(has.stream().mapToLong(group -> group.load().inodes()).sum())
               .setUpMillis(server.upFor().toMillis())
-              .setSilentMillis(server.silentFor().toMillis())
-              .setUnheard(!reign.reports().hasReported(id))
-              .setLeaving(server.leaving()));
+              .setHeartbeatAgeMillis(server.silentFor().toMillis())
+              .setAwaitingHeartbeat(!reign.reports().hasReported(id))
+              .setDraining(server.leaving()));
     }
     // Report the actual placement, without the planner's adjustments.
     for (GroupView group : reign.reports().picture(tables, List.of()).groups()) {

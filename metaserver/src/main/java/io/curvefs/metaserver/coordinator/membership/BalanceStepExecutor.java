@@ -21,9 +21,9 @@ import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SetBalancing;
-import io.curvefs.proto.SteerRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.time.WallClock;
@@ -96,7 +96,7 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
     boolean automatic =
         !tables.cluster().hasBalancingPaused()
             && reign.reports().collectionTime().compareTo(OBSERVATION_PERIOD) >= 0;
-    boolean isDraining = tables.cluster().getLeavingServersCount() > 0;
+    boolean isDraining = tables.cluster().getDrainingServersCount() > 0;
     if (!onCommand && !automatic && !isDraining) {
       return;
     }
@@ -204,8 +204,8 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
   private CompletableFuture<?> execute(
       LeaderTerm reign, CoordinatorTables tables, RebalanceStep step) {
     if (step instanceof MoveLeader move) {
-      SteerRequest request =
-          SteerRequest.newBuilder()
+      ReconfigureGroupRequest request =
+          ReconfigureGroupRequest.newBuilder()
               .setGroup(move.group().value())
               .setLead(server(tables, move.to()))
               .build();

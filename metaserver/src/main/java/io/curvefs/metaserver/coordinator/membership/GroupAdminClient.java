@@ -1,8 +1,8 @@
 package io.curvefs.metaserver.coordinator.membership;
 
 import io.curvefs.id.RaftGroupId;
-import io.curvefs.proto.SteerReply;
-import io.curvefs.proto.SteerRequest;
+import io.curvefs.proto.ReconfigureGroupReply;
+import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import java.util.concurrent.CompletableFuture;
 
@@ -18,5 +18,6 @@ public interface GroupAdminClient {
    * @return a future that fails with a {@link io.curvefs.error.ErrorCodeException} stating why the
    *     command was not executed, or that its outcome is unknown
    */
-  CompletableFuture<SteerReply> send(RaftGroupId group, SteerRequest request, Deadline deadline);
+  CompletableFuture<ReconfigureGroupReply> send(
+      RaftGroupId group, ReconfigureGroupRequest request, Deadline deadline);
 }

@@ -22,10 +22,10 @@ import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.EndMove;
 import io.curvefs.proto.MoveReplicaRequest;
+import io.curvefs.proto.ReconfigureGroupReply;
+import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.ReplicaMove;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.proto.SteerReply;
-import io.curvefs.proto.SteerRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import java.io.IOException;
 import java.time.Duration;
@@ -72,7 +72,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
   /** A move's progress as observed by this leader. */
   private static final class MoveProgress {
     private long lastProgressAt;
-    private @Nullable CompletableFuture<SteerReply> response;
+    private @Nullable CompletableFuture<ReconfigureGroupReply> response;
     private volatile String problem = "";
 
     MoveProgress(long lastProgressAt) {
@@ -242,7 +242,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
       return; // otherwise Raft would back off for longer than creating the replica takes
     }
     CoordinatorTables tables = coordinator.tables();
-    ChangeMembers.Builder change = ChangeMembers.newBuilder().setLook(isStalled);
+    ChangeMembers.Builder change = ChangeMembers.newBuilder().setQueryOnly(isStalled);
     ServerInfo added = tables.server(move.getAdd());
     if (added != null) {
       String problem = isStalled ? null : portProbe.problem(added);
@@ -260,7 +260,10 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
     progress.response =
         groupAdmin.send(
             new RaftGroupId(move.getGroup()),
-            SteerRequest.newBuilder().setGroup(move.getGroup()).setChangeMembers(change).build(),
+            ReconfigureGroupRequest.newBuilder()
+                .setGroup(move.getGroup())
+                .setChangeMembers(change)
+                .build(),
             Deadline.in(coordinator.scheduler(), RESPONSE_TIMEOUT));
     progress.response.thenRun(this::wake);
   }
@@ -273,7 +276,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
   private boolean handleResponse(
       LeaderTerm reign, ReplicaMove move, MoveProgress progress, boolean isStalled)
       throws IOException {
-    SteerReply reply;
+    ReconfigureGroupReply reply;
     try {
       reply = coordinator.await(Objects.requireNonNull(progress.response), RESPONSE_TIMEOUT);
     } catch (ErrorCodeException e) {
@@ -293,7 +296,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
     // the new replica has been added, so the old one must be removed too
     if (isIn && move.getAdd() != 0) {
       progress.lastProgressAt = nanoTime.getAsLong();
-    } else if (isStalled && reply.getLooked()) {
+    } else if (isStalled && reply.getQueriedOnly()) {
       end(
           reign,
           move,

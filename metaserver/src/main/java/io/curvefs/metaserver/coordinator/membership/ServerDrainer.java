@@ -17,11 +17,11 @@ import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
-import io.curvefs.proto.EmptyServerReply;
-import io.curvefs.proto.EmptyServerRequest;
+import io.curvefs.proto.DrainServerReply;
+import io.curvefs.proto.DrainServerRequest;
 import io.curvefs.proto.RemoveServer;
 import io.curvefs.proto.ReplicaMove;
-import io.curvefs.proto.SetLeaving;
+import io.curvefs.proto.SetDraining;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.io.IOException;
 import java.time.Duration;
@@ -66,7 +66,7 @@ public final class ServerDrainer {
 
   /** Removes the leaving servers that have no replicas left. */
   void removeDrained(LeaderTerm leaderTerm, CoordinatorTables tables) throws IOException {
-    for (int server : tables.cluster().getLeavingServersList()) {
+    for (int server : tables.cluster().getDrainingServersList()) {
       if (replicas(tables, server) == 0) {
         coordinator.await(
             membership.remove(leaderTerm, RemoveServer.newBuilder().setId(server).build()),
@@ -85,7 +85,7 @@ public final class ServerDrainer {
   }
 
   public CompletableFuture<CoordinateReply> handle(
-      LeaderTerm leaderTerm, EmptyServerRequest request) {
+      LeaderTerm leaderTerm, DrainServerRequest request) {
     return coordinator.read(
         tables -> {
           if (!BalanceStepExecutor.hasAllReports(leaderTerm, tables)) {
@@ -93,10 +93,10 @@ public final class ServerDrainer {
                 ErrorCode.BUSY, "the coordinator's leader has just changed: try again");
           }
           int id = request.getId();
-          boolean isLeaving = tables.cluster().getLeavingServersList().contains(id);
+          boolean isLeaving = tables.cluster().getDrainingServersList().contains(id);
           if (request.getKeep()) {
             return isLeaving
-                ? setLeaving(leaderTerm, id, false)
+                ? setDraining(leaderTerm, id, false)
                 : drainStatus(leaderTerm, tables, id);
           }
           if (request.getLost() && isResponsive(leaderTerm, tables, id)) {
@@ -108,7 +108,7 @@ public final class ServerDrainer {
           if (tables.server(id) == null || replicas(tables, id) == 0) {
             return membership
                 .remove(leaderTerm, RemoveServer.newBuilder().setId(id).build())
-                .thenApply(removed -> reply(EmptyServerReply.newBuilder().setRemoved(true)));
+                .thenApply(removed -> reply(DrainServerReply.newBuilder().setRemoved(true)));
           }
           return isLeaving ? drainStatus(leaderTerm, tables, id) : begin(leaderTerm, tables, id);
         });
@@ -138,7 +138,7 @@ public final class ServerDrainer {
     BalanceThresholds limits = BalanceStepExecutor.limits(tables);
     String problem = placementProblem(picture, limits, id);
     return problem.isEmpty()
-        ? setLeaving(leaderTerm, id, true)
+        ? setDraining(leaderTerm, id, true)
         : RpcErrors.failedWith(
             ErrorCode.WRONG_STATE, problem + ": start another metaserver with --join first");
   }
@@ -154,13 +154,13 @@ public final class ServerDrainer {
                 id, groups.stream().map(RaftGroupId::toString).collect(Collectors.joining(", ")));
   }
 
-  private CompletableFuture<CoordinateReply> setLeaving(
+  private CompletableFuture<CoordinateReply> setDraining(
       LeaderTerm leaderTerm, int id, boolean leaving) {
     return coordinator
         .propose(
             leaderTerm,
             CoordinatorChange.newBuilder()
-                .setSetLeaving(SetLeaving.newBuilder().setId(id).setLeaving(leaving)))
+                .setSetDraining(SetDraining.newBuilder().setId(id).setDraining(leaving)))
         .thenCompose(
             outcome ->
                 outcome.getKind() == CoordinatorOutcome.Kind.DONE
@@ -173,7 +173,7 @@ public final class ServerDrainer {
       LeaderTerm leaderTerm, CoordinatorTables tables, int id) {
     return CompletableFuture.completedFuture(
         reply(
-            EmptyServerReply.newBuilder()
+            DrainServerReply.newBuilder()
                 .setReplicas((int) replicas(tables, id))
                 .setProblem(obstacle(leaderTerm, tables, id))));
   }
@@ -241,7 +241,7 @@ public final class ServerDrainer {
         .orElse(heartbeats);
   }
 
-  private static CoordinateReply reply(EmptyServerReply.Builder reply) {
-    return CoordinateReply.newBuilder().setEmptied(reply).build();
+  private static CoordinateReply reply(DrainServerReply.Builder reply) {
+    return CoordinateReply.newBuilder().setDrain(reply).build();
   }
 }

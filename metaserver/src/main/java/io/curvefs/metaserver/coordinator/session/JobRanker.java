@@ -52,13 +52,13 @@ final class JobRanker {
       if (!client.getSession().getMountPoint().startsWith("/")) {
         continue; // a command, such as gc
       }
-      if (client.getSilentMillis() > SILENCE_MAX.toMillis()) {
-        ranking.setMountsSilent(ranking.getMountsSilent() + 1);
+      if (client.getHeartbeatAgeMillis() > SILENCE_MAX.toMillis()) {
+        ranking.setMountsUnresponsive(ranking.getMountsUnresponsive() + 1);
       } else if (client.hasJobLoads()) {
         ranking.setMountsReporting(ranking.getMountsReporting() + 1);
         add(client, request.getByUser(), jobs, ranking);
       } else if (client.getRoutingEpoch() == 0) {
-        ranking.setMountsUnheard(ranking.getMountsUnheard() + 1);
+        ranking.setMountsAwaitingHeartbeat(ranking.getMountsAwaitingHeartbeat() + 1);
       } else {
         ranking.setMountsOutdated(ranking.getMountsOutdated() + 1);
       }

@@ -11,9 +11,9 @@ import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.metaserver.transaction.GroupLeaderClient;
 import io.curvefs.proto.CloseSession;
 import io.curvefs.proto.CoordinatorChange;
-import io.curvefs.proto.ForgetSession;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.PurgeSession;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.WallClock;
@@ -154,7 +154,7 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
               .map(
                   session ->
                       CoordinatorChange.newBuilder()
-                          .setForgetSession(ForgetSession.newBuilder().setId(session)))
+                          .setPurgeSession(PurgeSession.newBuilder().setId(session)))
               .toList());
     }
   }

@@ -13,7 +13,7 @@ import io.curvefs.metaserver.coordinator.table.IdFloors;
 import io.curvefs.metaserver.coordinator.token.KeyRotationHandler;
 import io.curvefs.metaserver.coordinator.token.TokenService;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
-import io.curvefs.proto.Asker;
+import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.Client;
 import io.curvefs.proto.CloseSession;
 import io.curvefs.proto.CloseSessionRequest;
@@ -38,7 +38,10 @@ public record SessionRequestHandler(
     WriteBackEnabler writeBack,
     TokenService tokens) {
   public CompletableFuture<CoordinateReply> open(
-      LeaderTerm leaderTerm, CoordinatorTables tables, OpenSessionRequest request, Asker caller)
+      LeaderTerm leaderTerm,
+      CoordinatorTables tables,
+      OpenSessionRequest request,
+      CallerIdentity caller)
       throws ErrorCodeException {
     String name = request.getFileSystem();
     FileSystem fileSystem = tables.requireFileSystem(name);
@@ -77,7 +80,7 @@ public record SessionRequestHandler(
             case DONE -> {
               SessionId id = new SessionId(outcome.getId());
               leaderTerm.leases().begin(id);
-              Client.Builder status = Client.newBuilder().setAsker(caller);
+              Client.Builder status = Client.newBuilder().setCaller(caller);
               if (request.hasJournal()) {
                 status.setJournal(request.getJournal());
               }
@@ -101,7 +104,7 @@ public record SessionRequestHandler(
   }
 
   public CompletableFuture<CoordinateReply> heartbeat(
-      LeaderTerm leaderTerm, HeartbeatRequest heartbeat, Asker caller) {
+      LeaderTerm leaderTerm, HeartbeatRequest heartbeat, CallerIdentity caller) {
     // also before the read barrier, which can be slow or fail on an overloaded server
     int session = heartbeat.getSession();
     if (session > 0) {
@@ -117,7 +120,10 @@ public record SessionRequestHandler(
   }
 
   private CoordinateReply renew(
-      LeaderTerm leaderTerm, CoordinatorTables tables, HeartbeatRequest heartbeat, Asker caller)
+      LeaderTerm leaderTerm,
+      CoordinatorTables tables,
+      HeartbeatRequest heartbeat,
+      CallerIdentity caller)
       throws ErrorCodeException, NotLeaderException {
     boolean live = tables.isLive(heartbeat.getSession());
     // another leader may have opened the session
@@ -130,7 +136,7 @@ public record SessionRequestHandler(
     }
     Client.Builder status =
         Client.newBuilder()
-            .setAsker(caller)
+            .setCaller(caller)
             .setRoutingEpoch(heartbeat.getRoutingEpoch())
             .setStagedBytes(heartbeat.getStagedBytes());
     if (heartbeat.hasWorker()) {
@@ -148,7 +154,7 @@ public record SessionRequestHandler(
     leaderTerm.leases().recordStatus(new SessionId(heartbeat.getSession()), status.build());
     SiteRequestHandler.count(leaderTerm, tables, heartbeat.getSession(), heartbeat.getSiteReads());
     return lease(tables)
-        .setClosing(tokens.needsToken(caller))
+        .setEnablingAuth(tokens.needsToken(caller))
         .setOldToken(caller.getGrant().getOldKey())
         .build();
   }

@@ -116,12 +116,13 @@ public record SettingsRequestHandler(Coordinator coordinator) {
       Client.Builder status = term.leases().describe(id);
       Session session = term.leases().withCurrentWorker(stored);
       String name = "mount " + session.getHost() + ":" + session.getMountPoint();
-      if (revoked.contains(status.getAsker().getGrant().getId())) {
+      if (revoked.contains(status.getCaller().getGrant().getId())) {
         hosts.add(
             new Host(name, "its token is revoked; its cached metadata expires within 10 s", false));
       } else if (status.getWorker().getWatchesSettings() || status.getRoutingEpoch() < epoch) {
         // A mount of release 0.5 confirms only with the routing epoch in its heartbeats.
-        hosts.add(Host.of(name, Duration.ofMillis(status.getSilentMillis()), "still switching"));
+        hosts.add(
+            Host.of(name, Duration.ofMillis(status.getHeartbeatAgeMillis()), "still switching"));
       }
     }
     return hosts;

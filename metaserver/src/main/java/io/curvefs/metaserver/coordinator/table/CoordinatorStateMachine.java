@@ -65,12 +65,11 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
             ? transition(id, State.ACTIVE, State.DELETING, tables, rows)
             : outcome(CoordinatorOutcome.Kind.MOUNTED);
       }
-      case FORGET_FILE_SYSTEM ->
-          removeFileSystem(change.getForgetFileSystem().getId(), tables, rows);
+      case PURGE_FILE_SYSTEM -> removeFileSystem(change.getPurgeFileSystem().getId(), tables, rows);
       case OPEN_SESSION -> open(change.getOpenSession(), entry::getTime, tables, rows);
       case CLOSE_SESSION -> close(change.getCloseSession().getId(), rows);
-      case FORGET_SESSION -> {
-        rows.delete(RowKeys.endedSession(change.getForgetSession().getId()));
+      case PURGE_SESSION -> {
+        rows.delete(RowKeys.endedSession(change.getPurgeSession().getId()));
         yield done(0);
       }
       case PUT_CACHE_CLUSTER -> CacheClusterChanges.put(change.getPutCacheCluster(), tables, rows);
@@ -99,7 +98,7 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       case SET_READ_ONLY_KEYS -> ReadOnlyKeyChanges.set(change.getSetReadOnlyKeys(), tables, rows);
       case JOIN_SERVER -> ServerTableApplier.join(change.getJoinServer(), tables, rows);
       case REMOVE_SERVER -> ServerTableApplier.remove(change.getRemoveServer(), tables, rows);
-      case SET_LEAVING -> ServerTableApplier.setLeaving(change.getSetLeaving(), tables, rows);
+      case SET_DRAINING -> ServerTableApplier.setDraining(change.getSetDraining(), tables, rows);
       case SET_BALANCING ->
           setBalancing(change.getSetBalancing(), entry.getTime(), tables.cluster(), rows);
       case BEGIN_MOVE ->

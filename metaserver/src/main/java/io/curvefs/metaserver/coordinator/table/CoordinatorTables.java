@@ -61,10 +61,11 @@ public record CoordinatorTables(RowView view) {
   }
 
   /**
-   * Whether all metaservers support {@code Mutation.era}. Always true in a single-server cluster.
+   * Whether all metaservers support {@code Mutation.version_epoch}. Always true in a single-server
+   * cluster.
    */
-  public boolean haveEras() {
-    return serversWithout(ServerFeatures.ERAS).isEmpty();
+  public boolean haveVersionEpochs() {
+    return serversWithout(ServerFeatures.VERSION_EPOCHS).isEmpty();
   }
 
   /**
@@ -252,7 +253,7 @@ public record CoordinatorTables(RowView view) {
         .setImports(serversWithout(ServerFeatures.IMPORTS).isEmpty())
         .setBucketOptions(serversWithout(ServerFeatures.FORMAT_6).isEmpty())
         .setBatches(serversWithout(ServerFeatures.BATCHES).isEmpty())
-        .setOneHost(serversWithout(ServerFeatures.LOCKS_ACLS_QUOTAS).isEmpty())
+        .setPosixFeatures(serversWithout(ServerFeatures.LOCKS_ACLS_QUOTAS).isEmpty())
         .setAttributesWithCommits(serversWithout(ServerFeatures.ATTRIBUTES_WITH_COMMITS).isEmpty());
   }
 

@@ -35,7 +35,7 @@ public final class IdFloors {
               + " on would leave too few ids");
     }
     int byClock = Math.min(now + tables.cluster().getSessionIdOffset(), SESSION_FLOOR_MAX);
-    return tables.haveEras() ? Math.max(requested, byClock) : 0;
+    return tables.haveVersionEpochs() ? Math.max(requested, byClock) : 0;
   }
 
   /**

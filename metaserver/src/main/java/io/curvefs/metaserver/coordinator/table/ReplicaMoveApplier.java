@@ -131,7 +131,7 @@ final class ReplicaMoveApplier {
     rows.put(
         RowKeys.replicaMove(group),
         move.toBuilder()
-            .setState(isDone ? ReplicaMove.State.DONE : ReplicaMove.State.UNDONE)
+            .setState(isDone ? ReplicaMove.State.DONE : ReplicaMove.State.ROLLED_BACK)
             .setEnded(time)
             .setProblem(end.getProblem()));
     CoordinatorStateMachine.nextEpoch(tables, rows);

@@ -5,8 +5,8 @@ package io.curvefs.metaserver.coordinator.table;
  * lower ones.
  */
 public final class ServerFeatures {
-  /** Replicas understand {@code Mutation.era} and {@code OpenSession.id_min}. */
-  public static final int ERAS = 1;
+  /** Replicas understand {@code Mutation.version_epoch} and {@code OpenSession.id_min}. */
+  public static final int VERSION_EPOCHS = 1;
 
   /** Raft identifies servers by name, so servers can join, be removed and change address. */
   public static final int RAFT_PEER_NAMES = 1;

@@ -7,7 +7,7 @@ import io.curvefs.proto.JoinServer;
 import io.curvefs.proto.RemoveServer;
 import io.curvefs.proto.ReplicaMove;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.proto.SetLeaving;
+import io.curvefs.proto.SetDraining;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
@@ -60,21 +60,21 @@ public final class ServerTableApplier {
     return CoordinatorStateMachine.done(id);
   }
 
-  static CoordinatorOutcome setLeaving(SetLeaving set, CoordinatorTables tables, WriteSet rows) {
+  static CoordinatorOutcome setDraining(SetDraining set, CoordinatorTables tables, WriteSet rows) {
     if (tables.server(set.getId()) == null) {
       return CoordinatorStateMachine.outcome(CoordinatorOutcome.Kind.NOT_FOUND);
     }
-    putLeaving(set.getId(), set.getLeaving(), tables, rows);
+    putLeaving(set.getId(), set.getDraining(), tables, rows);
     return CoordinatorStateMachine.done(set.getId());
   }
 
   private static void putLeaving(
       int server, boolean leaving, CoordinatorTables tables, WriteSet rows) {
-    Set<Integer> servers = new TreeSet<>(tables.cluster().getLeavingServersList());
+    Set<Integer> servers = new TreeSet<>(tables.cluster().getDrainingServersList());
     if (leaving ? servers.add(server) : servers.remove(server)) {
       rows.put(
           RowKeys.cluster(),
-          tables.cluster().toBuilder().clearLeavingServers().addAllLeavingServers(servers));
+          tables.cluster().toBuilder().clearDrainingServers().addAllDrainingServers(servers));
     }
   }
 }

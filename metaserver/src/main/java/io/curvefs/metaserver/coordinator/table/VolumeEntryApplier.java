@@ -15,7 +15,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.PutVolumes;
 import io.curvefs.proto.ReleaseBlockGroups;
 import io.curvefs.proto.Volume;
-import io.curvefs.proto.VolumeAllotment;
+import io.curvefs.proto.VolumeAllocation;
 import io.curvefs.proto.VolumeStorage;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeNumber;
@@ -28,7 +28,7 @@ import org.jspecify.annotations.Nullable;
  * block group has a single row, so it belongs to at most one Raft group.
  *
  * <p>The rows are an {@code AssignedBlockGroup} for each assigned address, an empty marker for each
- * block group that has grown since its Raft group was told its size, and a {@code VolumeAllotment}
+ * block group that has grown since its Raft group was told its size, and a {@code VolumeAllocation}
  * for each volume.
  */
 public final class VolumeEntryApplier {
@@ -141,7 +141,7 @@ public final class VolumeEntryApplier {
     }
 
     CoordinatorOutcome run() {
-      request.getAgainList().stream().limit(BLOCK_GROUPS_MAX).forEach(this::reassign);
+      request.getReassignList().stream().limit(BLOCK_GROUPS_MAX).forEach(this::reassign);
       int most = assigned.getBlockGroupsCount() + countMax;
       for (RowView.Row mark :
           rows.scan(RowKeys.grownBlockGroups(fileSystem.getId()), null, GROWN_MAX)) {
@@ -219,7 +219,7 @@ public final class VolumeEntryApplier {
           AssignedBlockGroup.newBuilder()
               .setGroup(request.getGroup())
               .setBlocks(blocks)
-              .setGiven(index));
+              .setAssignmentIndex(index));
       byte[] mark = RowKeys.grownBlockGroup(fileSystem.getId(), address);
       if (rows.get(mark) != null) {
         rows.delete(mark);
@@ -229,7 +229,7 @@ public final class VolumeEntryApplier {
               .setAddress(address)
               .setBlocks(blocks)
               .setPoolSet(volume.getPoolSet())
-              .setGiven(index));
+              .setAssignmentIndex(index));
     }
   }
 
@@ -239,8 +239,9 @@ public final class VolumeEntryApplier {
       AssignedBlockGroup row = assigned(rows, fileSystem, address);
       if (row == null
           || row.getGroup() != release.getGroup()
-          || (release.getGivenMax() != 0
-              && Long.compareUnsigned(row.getGiven(), release.getGivenMax()) > 0)) {
+          || (release.getAssignmentIndexMax() != 0
+              && Long.compareUnsigned(row.getAssignmentIndex(), release.getAssignmentIndexMax())
+                  > 0)) {
         continue;
       }
       rows.delete(RowKeys.assignedBlockGroup(fileSystem, address));
@@ -273,10 +274,10 @@ public final class VolumeEntryApplier {
 
   private static long freeFrom(RowView rows, byte[] key) {
     byte[] value = rows.get(key);
-    return value == null ? 0 : RowView.parse(value, VolumeAllotment.parser()).getFreeFrom();
+    return value == null ? 0 : RowView.parse(value, VolumeAllocation.parser()).getFreeFrom();
   }
 
   private static void putFreeFrom(WriteSet rows, byte[] key, long group) {
-    rows.put(key, VolumeAllotment.newBuilder().setFreeFrom(group));
+    rows.put(key, VolumeAllocation.newBuilder().setFreeFrom(group));
   }
 }

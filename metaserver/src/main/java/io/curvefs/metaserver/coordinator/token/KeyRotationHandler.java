@@ -6,7 +6,7 @@ import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
 import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
-import io.curvefs.proto.Asker;
+import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.KeyStatus;
@@ -38,7 +38,7 @@ public record KeyRotationHandler(Coordinator coordinator, TokenService tokens) {
   }
 
   /** Records this server's key, and lists the caller's token, which the command signed itself. */
-  public CompletableFuture<CoordinateReply> recordKey(LeaderTerm term, Asker caller)
+  public CompletableFuture<CoordinateReply> recordKey(LeaderTerm term, CallerIdentity caller)
       throws ErrorCodeException {
     ClusterKey key = tokens.requireKey();
     if (key.awaitsGracePeriod() || caller.getGrant().getKeyGeneration() != key.generation()) {

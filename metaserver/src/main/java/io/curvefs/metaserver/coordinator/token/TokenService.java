@@ -7,7 +7,7 @@ import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
-import io.curvefs.proto.Asker;
+import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
@@ -15,7 +15,7 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.IssuedToken;
 import io.curvefs.proto.PutToken;
-import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.runtime.auth.ClusterKey;
 import io.curvefs.runtime.rpc.LeaderClient;
@@ -35,7 +35,7 @@ public record TokenService(Coordinator coordinator, Supplier<@Nullable ClusterKe
   private static final int NOTE_CHARS_MAX = 300;
 
   /** Returns whether the caller will be locked out unless it obtains a token. */
-  public boolean needsToken(Asker caller) {
+  public boolean needsToken(CallerIdentity caller) {
     return key.get() != null && !caller.hasGrant();
   }
 
@@ -43,7 +43,8 @@ public record TokenService(Coordinator coordinator, Supplier<@Nullable ClusterKe
    * See {@code Routing.cache_key}. Until a grace period ends, all mounts keep the cache key of the
    * previous cluster key, so that old tokens never obtain the next one.
    */
-  public ByteString cacheKey(CoordinatorTables tables, FileSystem fileSystem, Asker caller) {
+  public ByteString cacheKey(
+      CoordinatorTables tables, FileSystem fileSystem, CallerIdentity caller) {
     ClusterKey recorded = tables.clusterKey();
     ClusterKey known = recorded == null ? key.get() : recorded;
     if (known == null || !caller.hasGrant()) {
@@ -68,7 +69,7 @@ public record TokenService(Coordinator coordinator, Supplier<@Nullable ClusterKe
   }
 
   public CompletableFuture<CoordinateReply> create(
-      LeaderTerm reign, IssuedToken wanted, Asker caller) throws ErrorCodeException {
+      LeaderTerm reign, IssuedToken wanted, CallerIdentity caller) throws ErrorCodeException {
     ClusterKey signer = requireKey();
     if (caller.getGrant().getKeyGeneration() != signer.generation()) {
       throw KeyRotationHandler.unfinishedError();
@@ -104,7 +105,7 @@ public record TokenService(Coordinator coordinator, Supplier<@Nullable ClusterKe
 
   /** Registers the token that a metaserver keeps for its host, unless it is already registered. */
   public CompletableFuture<?> registerServerToken(
-      LeaderTerm reign, CoordinatorTables tables, ServerBeatRequest heartbeat) {
+      LeaderTerm reign, CoordinatorTables tables, ServerHeartbeatRequest heartbeat) {
     ClusterKey signer = key.get();
     if (signer == null
         || !heartbeat.hasOwnToken()
@@ -149,7 +150,7 @@ public record TokenService(Coordinator coordinator, Supplier<@Nullable ClusterKe
                                   reign
                                       .leases()
                                       .describe(new SessionId(session.getId()))
-                                      .getAsker()
+                                      .getCaller()
                                       .getGrant())
                           .filter(grant -> id != 0 && grant.getId() == id)
                           .map(grant -> IssuedToken.newBuilder().setGrant(grant).build()))

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.metaserver.coordinator.CoordinatorFixture;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
-import io.curvefs.proto.Asker;
+import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.Grant;
@@ -16,7 +16,7 @@ import io.curvefs.proto.MoveSourcesRequest;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PutSourceRequest;
 import io.curvefs.proto.RemoveSourceRequest;
-import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.proto.SourceUsers;
@@ -70,7 +70,8 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
   private void heartbeat(int id, int features) throws Exception {
     ask(
         CoordinateRequest.newBuilder()
-            .setServerBeat(ServerBeatRequest.newBuilder().setServer(server(id, features))));
+            .setServerHeartbeat(
+                ServerHeartbeatRequest.newBuilder().setServer(server(id, features))));
   }
 
   private List<ImportSource> sources() throws Exception {
@@ -212,8 +213,9 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
     ImportSource source = ask(putting("a", source(UUID + "/", "one"))).getSource();
     assertThatThrownBy(() -> ask(moving(source, "copy"))).hasMessageContaining("upgrade 2 at");
     heartbeat(2, ServerFeatures.FORMAT_8);
-    Asker.Builder reader = Asker.newBuilder().setGrant(Grant.newBuilder().setReadOnly(true));
-    assertThatThrownBy(() -> ask(moving(source, "copy").setAsker(reader)))
+    CallerIdentity.Builder reader =
+        CallerIdentity.newBuilder().setGrant(Grant.newBuilder().setReadOnly(true));
+    assertThatThrownBy(() -> ask(moving(source, "copy").setCaller(reader)))
         .hasMessageContaining("permission denied");
     assertThatThrownBy(() -> ask(moving(source, "own"))).hasMessageContaining("holds the blocks");
     assertThatThrownBy(() -> ask(moving(source, "x"))).hasMessageContaining("not a valid bucket");
@@ -234,22 +236,23 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
             .setFileSystem(routing("a").getFileSystem().getId())
             .setFileSystemName("a")
             .build();
-    Asker.Builder reader = Asker.newBuilder().setGrant(writer.toBuilder().setReadOnly(true));
-    Asker.Builder user = Asker.newBuilder().setGrant(writer);
+    CallerIdentity.Builder reader =
+        CallerIdentity.newBuilder().setGrant(writer.toBuilder().setReadOnly(true));
+    CallerIdentity.Builder user = CallerIdentity.newBuilder().setGrant(writer);
 
-    ImportSource source = ask(putting("a", source("set/", "one")).setAsker(user)).getSource();
+    ImportSource source = ask(putting("a", source("set/", "one")).setCaller(user)).getSource();
 
-    assertThatThrownBy(() -> ask(putting("b", source("set/", "one")).setAsker(user)))
+    assertThatThrownBy(() -> ask(putting("b", source("set/", "one")).setCaller(user)))
         .hasMessageContaining("permission denied");
-    assertThatThrownBy(() -> ask(putting("a", source("set/", "two")).setAsker(reader)))
+    assertThatThrownBy(() -> ask(putting("a", source("set/", "two")).setCaller(reader)))
         .hasMessageContaining("permission denied");
-    assertThatThrownBy(() -> ask(removing(source).setAsker(reader)))
+    assertThatThrownBy(() -> ask(removing(source).setCaller(reader)))
         .hasMessageContaining("permission denied");
     assertThat(sources()).containsExactly(source);
   }
 
-  private Asker.Builder writer(long token) throws Exception {
-    return Asker.newBuilder()
+  private CallerIdentity.Builder writer(long token) throws Exception {
+    return CallerIdentity.newBuilder()
         .setGrant(
             Grant.newBuilder()
                 .setId(token)
@@ -265,20 +268,20 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
     source.getStoreBuilder().clearAccessKey();
     ImportSource trusted = ask(putting("a", source)).getSource();
     assertThat(trusted.getToken()).isZero();
-    assertThat(ask(putting("a", source).setAsker(writer(7))).getSource()).isEqualTo(trusted);
+    assertThat(ask(putting("a", source).setCaller(writer(7))).getSource()).isEqualTo(trusted);
 
     CoordinateRequest.Builder old = putting("a", source.clone().setProfile("admin"));
     old.getPutSourceBuilder().clearKnowsMovedSources();
-    assertThat(ask(old.setAsker(writer(7))).getSource().getToken()).isEqualTo(7);
+    assertThat(ask(old.setCaller(writer(7))).getSource().getToken()).isEqualTo(7);
     assertThat(
-            ask(putting("a", source.clone().setToken(9)).setAsker(writer(8)))
+            ask(putting("a", source.clone().setToken(9)).setCaller(writer(8)))
                 .getSource()
                 .getToken())
         .isEqualTo(8);
-    assertThat(ask(putting("a", source).setAsker(writer(9))).getSource().getToken()).isEqualTo(9);
+    assertThat(ask(putting("a", source).setCaller(writer(9))).getSource().getToken()).isEqualTo(9);
     assertThat(ask(putting("a", source)).getSource()).isEqualTo(trusted);
 
-    ask(moving(trusted, "copy").setAsker(writer(7)));
+    ask(moving(trusted, "copy").setCaller(writer(7)));
     assertThat(sources()).extracting(ImportSource::getToken).containsExactly(7L);
   }
 
@@ -289,12 +292,12 @@ class ImportSourceRequestHandlerTest extends CoordinatorFixture {
     SourceUsers others = SourceUsers.newBuilder().addUids(11).build();
     CoordinateRequest.Builder opening = putting("a", source("set/", "one"));
     opening.getPutSourceBuilder().setUsers(users);
-    assertThatThrownBy(() -> ask(opening.clone().setAsker(writer(7))))
+    assertThatThrownBy(() -> ask(opening.clone().setCaller(writer(7))))
         .hasMessageContaining("permission denied");
     ImportSource open = ask(opening).getSource();
 
-    ask(putting("a", source("set/", "two").setUsers(others)).setAsker(writer(7)));
-    ask(moving(open.toBuilder().setUsers(others).build(), "copy").setAsker(writer(7)));
+    ask(putting("a", source("set/", "two").setUsers(others)).setCaller(writer(7)));
+    ask(moving(open.toBuilder().setUsers(others).build(), "copy").setCaller(writer(7)));
 
     assertThat(sources()).extracting(ImportSource::getUsers).containsExactly(users);
     assertThat(ask(putting("a", source("new/", "one").setUsers(others))).getSource().hasUsers())

@@ -5,10 +5,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.metaserver.coordinator.CoordinatorFixture;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
-import io.curvefs.proto.Asker;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CacheServer;
+import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.CloseSessionRequest;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
@@ -22,7 +22,7 @@ import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PutCacheClusterRequest;
 import io.curvefs.proto.PutSiteRequest;
 import io.curvefs.proto.RemoveSiteRequest;
-import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.proto.Site;
@@ -88,7 +88,7 @@ class SiteRequestHandlerTest extends CoordinatorFixture {
         ServerInfo.newBuilder().setId(2).setHost("127.0.0.1").setPort(4).setFeatures(features);
     ask(
         CoordinateRequest.newBuilder()
-            .setServerBeat(ServerBeatRequest.newBuilder().setServer(server)));
+            .setServerHeartbeat(ServerHeartbeatRequest.newBuilder().setServer(server)));
   }
 
   private static SiteReads reads(long bytes) {
@@ -162,8 +162,9 @@ class SiteRequestHandlerTest extends CoordinatorFixture {
     assertThatThrownBy(
             () -> put(oslo().setEndpoint(NEARBY).setReplica(store("own", "k").setEndpoint(NEARBY))))
         .hasMessageContaining("own bucket");
-    Asker.Builder user = Asker.newBuilder().setGrant(Grant.newBuilder().setReadOnly(true));
-    assertThatThrownBy(() -> ask(putting("a", oslo(), false).setAsker(user)))
+    CallerIdentity.Builder user =
+        CallerIdentity.newBuilder().setGrant(Grant.newBuilder().setReadOnly(true));
+    assertThatThrownBy(() -> ask(putting("a", oslo(), false).setCaller(user)))
         .hasMessageContaining("permission denied");
     serverHeartbeat(ServerFeatures.FORMAT_7);
     assertThatThrownBy(() -> put(oslo())).hasMessageContaining("upgrade 2 at");

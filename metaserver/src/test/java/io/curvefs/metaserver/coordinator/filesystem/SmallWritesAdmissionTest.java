@@ -22,7 +22,7 @@ import io.curvefs.proto.OpenSession;
 import io.curvefs.proto.OpenSessionRequest;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
-import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SetBucketRequest;
@@ -96,7 +96,7 @@ class SmallWritesAdmissionTest extends CoordinatorFixture {
             .setFeatures(features);
     ask(
         CoordinateRequest.newBuilder()
-            .setServerBeat(ServerBeatRequest.newBuilder().setServer(server)));
+            .setServerHeartbeat(ServerHeartbeatRequest.newBuilder().setServer(server)));
   }
 
   private void set(boolean enabled) throws Exception {

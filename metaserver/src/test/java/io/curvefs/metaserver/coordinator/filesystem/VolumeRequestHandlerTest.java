@@ -112,7 +112,7 @@ class VolumeRequestHandlerTest extends CoordinatorFixture {
                     .setFileSystem(id)
                     .setGroup(2)
                     .addAddresses(first)
-                    .setGivenMax(second.getBlockGroups(0).getGiven())));
+                    .setAssignmentIndexMax(second.getBlockGroups(0).getAssignmentIndex())));
     assertThat(assign(id, 1, 9).getBlockGroups(0).getBlockGroupsList())
         .extracting(BlockGroup::getAddress)
         .containsExactly(first);

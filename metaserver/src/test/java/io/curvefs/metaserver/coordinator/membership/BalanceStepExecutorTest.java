@@ -24,12 +24,12 @@ import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.GroupLoad;
+import io.curvefs.proto.ReconfigureGroupReply;
+import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.RegisterServer;
 import io.curvefs.proto.ServerBalance;
-import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.proto.SteerReply;
-import io.curvefs.proto.SteerRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.testing.FreePorts;
@@ -155,15 +155,15 @@ class BalanceStepExecutorTest {
     resources.close();
   }
 
-  private CompletableFuture<SteerReply> steer(
-      RaftGroupId group, SteerRequest request, Deadline deadline) {
+  private CompletableFuture<ReconfigureGroupReply> steer(
+      RaftGroupId group, ReconfigureGroupRequest request, Deadline deadline) {
     asked.add(group.value());
     if (unmovable.contains(group.value())) {
       return CompletableFuture.failedFuture(
           new ErrorCodeException(ErrorCode.WRONG_STATE, "it is catching up"));
     }
     leaders.put(group.value(), request.getLead().getId());
-    return CompletableFuture.completedFuture(SteerReply.getDefaultInstance());
+    return CompletableFuture.completedFuture(ReconfigureGroupReply.getDefaultInstance());
   }
 
   /** All servers report every second, and each is asked for one step a second at most. */
@@ -184,7 +184,7 @@ class BalanceStepExecutorTest {
       Objects.requireNonNull(coordinator.leaderTerm())
           .reports()
           .add(
-              ServerBeatRequest.newBuilder()
+              ServerHeartbeatRequest.newBuilder()
                   .setServer(server(id))
                   .setUpMillis(TimeUnit.NANOSECONDS.toMillis(nanoTime.get()))
                   .addAllGroups(
@@ -321,12 +321,12 @@ class BalanceStepExecutorTest {
         .allMatch(
             server ->
                 server.getUpMillis() == 60_000
-                    && server.getSilentMillis() == 2_000
-                    && !server.getUnheard()
+                    && server.getHeartbeatAgeMillis() == 2_000
+                    && !server.getAwaitingHeartbeat()
                     && server.getInodes() == 10 * GROUPS);
     ServerBalance last = servers.get(3);
-    assertThat(last.getUnheard()).isTrue();
-    assertThat(last.getSilentMillis()).isEqualTo(62_000);
+    assertThat(last.getAwaitingHeartbeat()).isTrue();
+    assertThat(last.getHeartbeatAgeMillis()).isEqualTo(62_000);
     assertThat(last.getGroups()).isZero();
   }
 }

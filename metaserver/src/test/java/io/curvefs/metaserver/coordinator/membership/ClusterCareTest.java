@@ -19,18 +19,18 @@ import io.curvefs.metaserver.testing.RaftHosts;
 import io.curvefs.proto.ChangeMembers;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
-import io.curvefs.proto.EmptyServerReply;
-import io.curvefs.proto.EmptyServerRequest;
+import io.curvefs.proto.DrainServerReply;
+import io.curvefs.proto.DrainServerRequest;
 import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.GroupLoad;
+import io.curvefs.proto.ReconfigureGroupReply;
+import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.RegisterServer;
 import io.curvefs.proto.ReplicaMove;
-import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SetBalancing;
-import io.curvefs.proto.SteerReply;
-import io.curvefs.proto.SteerRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.testing.FreePorts;
@@ -161,8 +161,8 @@ class ClusterCareTest {
   }
 
   /** Each group does at once what it is told. */
-  private CompletableFuture<SteerReply> steer(
-      RaftGroupId group, SteerRequest request, Deadline deadline) {
+  private CompletableFuture<ReconfigureGroupReply> steer(
+      RaftGroupId group, ReconfigureGroupRequest request, Deadline deadline) {
     if (request.hasLead()) {
       if (isPartitioned) {
         failedTransfers++;
@@ -170,11 +170,14 @@ class ClusterCareTest {
             new ErrorCodeException(ErrorCode.WRONG_STATE, "no route to the follower"));
       }
       leaders.put(group.value(), request.getLead().getId());
-      return CompletableFuture.completedFuture(SteerReply.getDefaultInstance());
+      return CompletableFuture.completedFuture(ReconfigureGroupReply.getDefaultInstance());
     }
     ChangeMembers change = request.getChangeMembers();
     return CompletableFuture.completedFuture(
-        SteerReply.newBuilder().setHasAdded(change.hasAdded()).setLooked(change.getLook()).build());
+        ReconfigureGroupReply.newBuilder()
+            .setHasAdded(change.hasAdded())
+            .setQueriedOnly(change.getQueryOnly())
+            .build());
   }
 
   private void pass(int seconds) throws Exception {
@@ -196,8 +199,8 @@ class ClusterCareTest {
         .filter(move -> move.getAdd() == id)
         .map(ReplicaMove::getGroup)
         .forEach(groups::add);
-    ServerBeatRequest.Builder beat =
-        ServerBeatRequest.newBuilder()
+    ServerHeartbeatRequest.Builder beat =
+        ServerHeartbeatRequest.newBuilder()
             .setServer(server(id))
             .setUpMillis(TimeUnit.NANOSECONDS.toMillis(nanoTime.get()));
     for (int group : groups) {
@@ -221,15 +224,15 @@ class ClusterCareTest {
     return IntStream.rangeClosed(0, GROUPS).mapToObj(tables::membersOf).toList();
   }
 
-  private EmptyServerReply empty(EmptyServerRequest.Builder request) throws Exception {
+  private DrainServerReply empty(DrainServerRequest.Builder request) throws Exception {
     return leaving
         .handle(Objects.requireNonNull(coordinator.leaderTerm()), request.build())
         .get(60, TimeUnit.SECONDS)
-        .getEmptied();
+        .getDrain();
   }
 
-  private static EmptyServerRequest.Builder server4() {
-    return EmptyServerRequest.newBuilder().setId(4);
+  private static DrainServerRequest.Builder server4() {
+    return DrainServerRequest.newBuilder().setId(4);
   }
 
   @Test
@@ -276,7 +279,7 @@ class ClusterCareTest {
     up.remove(3);
     register(4);
     pass(9 * MINUTE);
-    assertThatThrownBy(() -> empty(EmptyServerRequest.newBuilder().setId(3)))
+    assertThatThrownBy(() -> empty(DrainServerRequest.newBuilder().setId(3)))
         .hasMessageContaining("3 at host3:6700 first")
         .hasMessageContaining("10 minutes");
     pass(3 * MINUTE);
@@ -292,13 +295,13 @@ class ClusterCareTest {
     pass(3 * MINUTE);
 
     assertThat(empty(server4()).getReplicas()).isEqualTo(GROUPS + 1);
-    assertThatThrownBy(() -> empty(EmptyServerRequest.newBuilder().setId(9)))
+    assertThatThrownBy(() -> empty(DrainServerRequest.newBuilder().setId(9)))
         .hasMessageContaining("no metaserver 9");
     pass(MINUTE);
     assertThat(members())
         .allSatisfy(group -> assertThat(group).hasSizeBetween(3, 4).doesNotContain(4));
     assertThat(coordinator.tables().server(4)).isNull();
-    assertThat(coordinator.tables().cluster().getLeavingServersList()).isEmpty();
+    assertThat(coordinator.tables().cluster().getDrainingServersList()).isEmpty();
     assertThat(empty(server4()).getRemoved()).isTrue();
   }
 

@@ -24,7 +24,7 @@ import io.curvefs.proto.OpenSession;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.RegisterServer;
-import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SetBalancing;
@@ -126,8 +126,8 @@ class ClusterExpanderTest {
   /** All servers are heard of; each leads the groups of which it is the first member. */
   private void beat(int lastLed) {
     for (int server = 1; server <= 4; server++) {
-      ServerBeatRequest.Builder beat =
-          ServerBeatRequest.newBuilder()
+      ServerHeartbeatRequest.Builder beat =
+          ServerHeartbeatRequest.newBuilder()
               .setServer(ServerInfo.newBuilder().setId(server))
               .setUpMillis(Duration.ofDays(1).toMillis())
               .setRoutingEpoch(coordinator.tables().cluster().getRoutingEpoch());

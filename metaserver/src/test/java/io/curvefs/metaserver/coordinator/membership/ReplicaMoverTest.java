@@ -17,12 +17,12 @@ import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.MoveReplicaRequest;
+import io.curvefs.proto.ReconfigureGroupReply;
+import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.RegisterServer;
 import io.curvefs.proto.ReplicaMove;
-import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
-import io.curvefs.proto.SteerReply;
-import io.curvefs.proto.SteerRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
@@ -55,10 +55,10 @@ class ReplicaMoverTest {
   private volatile String unreachable;
 
   /** What the leaders of all groups answer. */
-  private volatile Function<ChangeMembers, SteerReply.Builder> groups;
+  private volatile Function<ChangeMembers, ReconfigureGroupReply.Builder> groups;
 
-  private CompletableFuture<SteerReply> steer(
-      RaftGroupId group, SteerRequest request, Deadline deadline) {
+  private CompletableFuture<ReconfigureGroupReply> steer(
+      RaftGroupId group, ReconfigureGroupRequest request, Deadline deadline) {
     try {
       return CompletableFuture.completedFuture(groups.apply(request.getChangeMembers()).build());
     } catch (IllegalStateException e) {
@@ -66,7 +66,7 @@ class ReplicaMoverTest {
     }
   }
 
-  private static SteerReply.Builder refuse(ErrorCode refusal, String why) {
+  private static ReconfigureGroupReply.Builder refuse(ErrorCode refusal, String why) {
     throw new IllegalStateException(new ErrorCodeException(refusal, why));
   }
 
@@ -122,8 +122,8 @@ class ReplicaMoverTest {
 
   /** The servers that are to get replicas have begun with them. */
   private void beat(int server, int... replicas) {
-    ServerBeatRequest.Builder beat =
-        ServerBeatRequest.newBuilder().setServer(ServerInfo.newBuilder().setId(server));
+    ServerHeartbeatRequest.Builder beat =
+        ServerHeartbeatRequest.newBuilder().setServer(ServerInfo.newBuilder().setId(server));
     IntStream.of(replicas).forEach(group -> beat.addGroups(GroupLoad.newBuilder().setGroup(group)));
     coordinator.leaderTerm().reports().add(beat.build());
   }
@@ -161,7 +161,7 @@ class ReplicaMoverTest {
         change -> {
           assertThat(change.getAdded().getId()).isEqualTo(4);
           assertThat(change.getRemoved().getId()).isEqualTo(2);
-          return SteerReply.newBuilder().setHasAdded(true);
+          return ReconfigureGroupReply.newBuilder().setHasAdded(true);
         };
     startMoves();
     assertThat(end(1).getState()).isEqualTo(ReplicaMove.State.DONE);
@@ -176,8 +176,8 @@ class ReplicaMoverTest {
   void what_does_not_go_on_is_undone_and_says_why() {
     groups =
         change ->
-            change.getLook()
-                ? SteerReply.newBuilder().setLooked(true).setHasRemoved(true)
+            change.getQueryOnly()
+                ? ReconfigureGroupReply.newBuilder().setQueriedOnly(true).setHasRemoved(true)
                 : refuse(ErrorCode.WRONG_STATE, "server 4 does not take it");
     begin(0, 2, 4);
     until(
@@ -187,14 +187,18 @@ class ReplicaMoverTest {
         });
 
     ReplicaMove undone = end(0);
-    assertThat(undone.getState()).isEqualTo(ReplicaMove.State.UNDONE);
+    assertThat(undone.getState()).isEqualTo(ReplicaMove.State.ROLLED_BACK);
     assertThat(undone.getProblem()).contains("2 minutes", "server 4 does not take it");
     assertThat(coordinator.tables().coordinators()).containsExactly(1, 2, 3);
   }
 
   @Test
   void nobody_is_asked_to_take_a_server_that_raft_cannot_reach() {
-    groups = change -> SteerReply.newBuilder().setHasAdded(!change.getLook()).setLooked(true);
+    groups =
+        change ->
+            ReconfigureGroupReply.newBuilder()
+                .setHasAdded(!change.getQueryOnly())
+                .setQueriedOnly(true);
     unreachable = "port 6701 is closed";
     begin(1, 2, 4);
     until(

@@ -8,7 +8,7 @@ import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.RegisterServer;
-import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
@@ -83,7 +83,7 @@ class ServerLivenessMonitorTest {
         coordinator
             .leaderTerm()
             .reports()
-            .add(ServerBeatRequest.newBuilder().setServer(server(id)).build());
+            .add(ServerHeartbeatRequest.newBuilder().setServer(server(id)).build());
       }
       watch.tick();
     }

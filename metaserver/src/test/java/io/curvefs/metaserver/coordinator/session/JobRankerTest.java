@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.metaserver.coordinator.CoordinatorFixture;
-import io.curvefs.proto.Asker;
+import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.Client;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Grant;
@@ -147,16 +147,16 @@ class JobRankerTest extends CoordinatorFixture {
     ask(CoordinateRequest.newBuilder().setHeartbeat(heartbeat(mount("fs", "old", "/mnt"))));
     JobRanking.Builder empty = JobRanking.newBuilder().setTotal(JobRates.getDefaultInstance());
     assertThat(rank(top(9)))
-        .isEqualTo(empty.clone().setMountsUnheard(1).setMountsOutdated(1).build());
+        .isEqualTo(empty.clone().setMountsAwaitingHeartbeat(1).setMountsOutdated(1).build());
 
     Client silent =
         Client.newBuilder()
             .setSession(Session.newBuilder().setMountPoint("/mnt"))
-            .setSilentMillis(13_000)
+            .setHeartbeatAgeMillis(13_000)
             .setJobLoads(report(load(1, "job", meta(1))))
             .build();
     assertThat(JobRanker.rank(List.of(silent), top(9).build()))
-        .isEqualTo(empty.setMountsSilent(1).build());
+        .isEqualTo(empty.setMountsUnresponsive(1).build());
   }
 
   @Test
@@ -170,7 +170,7 @@ class JobRankerTest extends CoordinatorFixture {
             .setFileSystem(routing("own").getFileSystem().getId())
             .setFileSystemName("own");
     CoordinateRequest.Builder request =
-        CoordinateRequest.newBuilder().setAsker(Asker.newBuilder().setGrant(grant));
+        CoordinateRequest.newBuilder().setCaller(CallerIdentity.newBuilder().setGrant(grant));
 
     JobRanking seen = ask(request.setRankJobs(top(9))).getJobRanking();
     assertThat(seen).isEqualTo(rank(top(9).setFileSystem("own")));

@@ -40,7 +40,7 @@ class WriteBackEnablerTest extends CoordinatorFixture {
   private CoordinateReply serverHeartbeat(int id, int features) throws Exception {
     CoordinateRequest.Builder request = CoordinateRequest.newBuilder();
     request
-        .getServerBeatBuilder()
+        .getServerHeartbeatBuilder()
         .getServerBuilder()
         .setId(id)
         .setHost("127.0.0.1")

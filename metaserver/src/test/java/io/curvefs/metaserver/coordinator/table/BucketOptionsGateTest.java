@@ -7,7 +7,7 @@ import io.curvefs.metaserver.coordinator.CoordinatorFixture;
 import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.OpenSessionRequest;
-import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SetBucketRequest;
@@ -31,7 +31,7 @@ class BucketOptionsGateTest extends CoordinatorFixture {
             .setFeatures(features);
     ask(
         CoordinateRequest.newBuilder()
-            .setServerBeat(ServerBeatRequest.newBuilder().setServer(server)));
+            .setServerHeartbeat(ServerHeartbeatRequest.newBuilder().setServer(server)));
   }
 
   private int openSession(Session.Builder session) throws Exception {

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.CoordinatorFixture;
-import io.curvefs.proto.Asker;
+import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.Grant;
@@ -28,11 +28,11 @@ class IdFloorsTest extends CoordinatorFixture {
   void only_an_administrator_raises_session_ids_and_not_to_their_end() throws Exception {
     create("a");
     Grant mount = Grant.newBuilder().setId(7).setFileSystem(1).setFileSystemName("a").build();
-    Asker.Builder caller = Asker.newBuilder().setGrant(mount);
-    assertThatThrownBy(() -> ask(openFrom(nextMonth).setAsker(caller)))
+    CallerIdentity.Builder caller = CallerIdentity.newBuilder().setGrant(mount);
+    assertThatThrownBy(() -> ask(openFrom(nextMonth).setCaller(caller)))
         .hasCauseInstanceOf(ErrorCodeException.class);
     assertThatThrownBy(() -> ask(openFrom(1 << 30))).hasMessageContaining("too few ids");
-    assertThat(ask(openFrom(0).setAsker(caller)).getSession()).isLessThan(nextMonth);
+    assertThat(ask(openFrom(0).setCaller(caller)).getSession()).isLessThan(nextMonth);
 
     assertThat(ask(openFrom(nextMonth)).getSession()).isEqualTo(nextMonth);
     assertThat(open("a")).isEqualTo(nextMonth + 1);

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.metaserver.coordinator.CoordinatorFixture;
-import io.curvefs.proto.Asker;
 import io.curvefs.proto.BucketKeys;
+import io.curvefs.proto.CallerIdentity;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
 import io.curvefs.proto.FileSystem;
@@ -16,7 +16,7 @@ import io.curvefs.proto.JoinServer;
 import io.curvefs.proto.ListFsRequest;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.PutSourceRequest;
-import io.curvefs.proto.ServerBeatRequest;
+import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SetBucketRequest;
 import io.curvefs.proto.SetReadOnlyKeysRequest;
@@ -46,7 +46,8 @@ class ReadOnlyKeyChangesTest extends CoordinatorFixture {
   private void heartbeat(int id, int features) throws Exception {
     ask(
         CoordinateRequest.newBuilder()
-            .setServerBeat(ServerBeatRequest.newBuilder().setServer(server(id, features))));
+            .setServerHeartbeat(
+                ServerHeartbeatRequest.newBuilder().setServer(server(id, features))));
   }
 
   private void setKeys(String access, String secret) throws Exception {
@@ -75,7 +76,7 @@ class ReadOnlyKeyChangesTest extends CoordinatorFixture {
   private FileSystem seenBy(Grant.Builder grant) throws Exception {
     return ask(CoordinateRequest.newBuilder()
             .setGetRouting(GetRouting.newBuilder().setFileSystem("a"))
-            .setAsker(Asker.newBuilder().setGrant(grant)))
+            .setCaller(CallerIdentity.newBuilder().setGrant(grant)))
         .getRouting()
         .getFileSystem();
   }

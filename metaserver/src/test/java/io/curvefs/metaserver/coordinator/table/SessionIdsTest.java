@@ -56,7 +56,7 @@ class SessionIdsTest {
                     .setServer(
                         ServerInfo.newBuilder()
                             .setId(id)
-                            .setFeatures(eras ? ServerFeatures.ERAS : 0))));
+                            .setFeatures(eras ? ServerFeatures.VERSION_EPOCHS : 0))));
   }
 
   @Test
@@ -78,18 +78,18 @@ class SessionIdsTest {
     form(1, 2, 3);
     register(1, true);
     register(2, true);
-    assertThat(tables.haveEras()).as("nothing is known of the third").isFalse();
+    assertThat(tables.haveVersionEpochs()).as("nothing is known of the third").isFalse();
     register(3, false);
-    assertThat(tables.haveEras()).isFalse();
+    assertThat(tables.haveVersionEpochs()).isFalse();
     register(3, true);
-    assertThat(tables.haveEras()).isTrue();
+    assertThat(tables.haveVersionEpochs()).isTrue();
     assertThat(tables.routing().getAttributesWithCommits()).as("nor do mounts ask").isFalse();
   }
 
   @Test
   void a_metaserver_alone_understands_itself() {
     form(1);
-    assertThat(tables.haveEras()).isTrue();
+    assertThat(tables.haveVersionEpochs()).isTrue();
   }
 
   @Test

@@ -14,9 +14,9 @@ import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.CoordinatorOutcome.Kind;
 import io.curvefs.proto.CreateFileSystem;
 import io.curvefs.proto.FileSystem;
-import io.curvefs.proto.ForgetFileSystem;
 import io.curvefs.proto.FormCluster;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.PurgeFileSystem;
 import io.curvefs.proto.PutVolumes;
 import io.curvefs.proto.ReleaseBlockGroups;
 import io.curvefs.proto.Timestamp;
@@ -134,7 +134,7 @@ class VolumeEntryApplierTest {
                     .setGroup(group)
                     .setPoolSet("default")
                     .setCount(count)
-                    .addAllAgain(List.of(again))));
+                    .addAllReassign(List.of(again))));
   }
 
   private List<Long> given(int group, int count) {
@@ -154,7 +154,7 @@ class VolumeEntryApplierTest {
                     ReleaseBlockGroups.newBuilder()
                         .setFileSystem(train)
                         .setGroup(group)
-                        .setGivenMax(givenMax)
+                        .setAssignmentIndexMax(givenMax)
                         .addAllAddresses(List.of(addresses))));
     assertThat(outcome.getKind()).isEqualTo(Kind.DONE);
   }
@@ -274,7 +274,7 @@ class VolumeEntryApplierTest {
     CoordinatorOutcome first = assign(1, 2);
     assertThat(addresses(first)).containsExactly(at(1, 0), at(1, 1));
     assertThat(first.getBlockGroups(0).getPoolSet()).isEqualTo("default");
-    assertThat(first.getBlockGroups(0).getGiven()).isEqualTo(log.size());
+    assertThat(first.getBlockGroups(0).getAssignmentIndex()).isEqualTo(log.size());
 
     CoordinatorOutcome second = assign(2, 9);
     assertThat(addresses(second)).containsExactly(at(1, 2), at(2, 0), at(2, 1));
@@ -338,7 +338,7 @@ class VolumeEntryApplierTest {
 
   @Test
   void a_release_that_comes_late_frees_nothing_that_was_given_since() {
-    long before = assign(1, 1).getBlockGroups(0).getGiven();
+    long before = assign(1, 1).getBlockGroups(0).getAssignmentIndex();
     release(1, before, at(1, 0));
     assertThat(given(1, 1)).containsExactly(at(1, 0));
     release(1, before, at(1, 0));
@@ -348,12 +348,12 @@ class VolumeEntryApplierTest {
 
   @Test
   void a_block_group_that_its_owner_lost_sight_of_is_given_to_it_anew() {
-    long before = assign(1, 1).getBlockGroups(0).getGiven();
+    long before = assign(1, 1).getBlockGroups(0).getAssignmentIndex();
     given(2, 1);
 
     CoordinatorOutcome again = assign(1, 0, at(1, 0), at(1, 1), at(1, 2), at(7, 0));
     assertThat(addresses(again)).containsExactly(at(1, 0));
-    assertThat(again.getBlockGroups(0).getGiven()).isGreaterThan(before);
+    assertThat(again.getBlockGroups(0).getAssignmentIndex()).isGreaterThan(before);
     release(1, before, at(1, 0));
     assertThat(given(3, 9)).as("an earlier leader's release is too late").containsExactly(at(1, 2));
   }
@@ -404,7 +404,7 @@ class VolumeEntryApplierTest {
 
     CoordinatorChange.Builder forget =
         CoordinatorChange.newBuilder()
-            .setForgetFileSystem(ForgetFileSystem.newBuilder().setId(train));
+            .setPurgeFileSystem(PurgeFileSystem.newBuilder().setId(train));
     assertThat(apply(forget).getKind()).isEqualTo(Kind.MORE);
     assertThat(tables.fileSystem(train)).isNotNull();
     assertThat(apply(forget).getKind()).isEqualTo(Kind.DONE);

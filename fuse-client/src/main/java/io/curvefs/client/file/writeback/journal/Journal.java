@@ -117,7 +117,7 @@ public final class Journal implements AutoCloseable {
   /**
    * Describes a block to append; its data is passed separately.
    *
-   * @param generation the file's {@code Inode.born}; negative if unknown
+   * @param generation the file's {@code Inode.generation}; negative if unknown
    */
   public record NewBlock(
       InodeId inode,
@@ -271,7 +271,7 @@ public final class Journal implements AutoCloseable {
               .setPrevious(lastOfFile.getOrDefault(block.inode(), 0L))
               .setWriter(writerId);
       if (block.generation() >= 0) {
-        message.setBorn(block.generation());
+        message.setGeneration(block.generation());
       }
       JournalRecord record = JournalRecord.newBuilder().setBlock(message).build();
       if (record.getSerializedSize() > JournalFormat.RECORD_BYTES_MAX) {

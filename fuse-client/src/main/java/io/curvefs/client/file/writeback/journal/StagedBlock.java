@@ -20,7 +20,7 @@ import java.util.List;
  * @param fileEnd the file offset just after its last byte
  * @param mtime the modification time to set on the file
  * @param staged when it was appended to the journal
- * @param generation the file's {@code Inode.born}; negative if unknown
+ * @param generation the file's {@code Inode.generation}; negative if unknown
  */
 public record StagedBlock(
     long writerId,
@@ -51,7 +51,7 @@ public record StagedBlock(
         message.getFileEnd(),
         message.getMtime(),
         message.getStaged(),
-        message.hasBorn() ? message.getBorn() : -1);
+        message.hasGeneration() ? message.getGeneration() : -1);
   }
 
   StagedBlock withMtime(Timestamp changed) {
