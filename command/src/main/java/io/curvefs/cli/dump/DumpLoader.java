@@ -148,7 +148,8 @@ record DumpLoader(SessionOpener sessions, AdminClient client, String name) {
     if (!allowMissing) {
       throw new IOException(
           ("bucket %s is missing %d of %d objects%s, the first in %s: restore them, use"
-                  + " newer metadata, or pass --allow-missing; adding --dry-run lists the affected files")
+                  + " newer metadata, or pass --allow-missing; '--dry-run --allow-missing' only lists the"
+                  + " affected files")
               .formatted(
                   store.getBucket(),
                   needed.missing(),

@@ -119,7 +119,11 @@ class BucketCopyTest extends InspectionFixture {
 
     far.beforeRequest(request -> {});
     far.bucket(BUCKET).putArchived(block, random(1, 100), "DEEP_ARCHIVE");
-    fails(recover(at(far), "--dry-run"), "1 archived", "/file");
+    fails(
+        recover(at(far), "--dry-run"),
+        "1 archived",
+        "/file",
+        "'--dry-run --allow-missing' only lists");
     Said report = succeeds(recover(at(far), "--dry-run", "--allow-missing", "--json"));
     assertThat(report.json().get("archived_objects").asInt()).isOne();
   }
