@@ -31,12 +31,16 @@ import software.amazon.awssdk.services.s3.model.S3Error;
  * in parallel, each with its own retries and a specific error. Every attempt, including a retry,
  * stays within the {@link DeletionLimiter}.
  *
- * <p>A batch carries Content-MD5, because some stores require it.
+ * <p>A batch carries Content-MD5, because some stores require it. It is not quiet: Ceph RGW deletes
+ * its keys in sequence, and its silence until the last one would count as a stall.
  */
 final class BatchDeleter {
 
   private static final int BATCH_KEYS_MAX = 1000;
   private static final int PARALLEL_BATCHES_MAX = DeletionLimiter.KEYS_MAX / BATCH_KEYS_MAX;
+
+  /** A batch may exceed the call's timeout this many times while its response keeps arriving. */
+  private static final int SLOW_BATCH_FACTOR = 5;
 
   /** 10,000 single deletes a second at 30 ms need 300 in flight. */
   private static final int PARALLEL_DELETES_MAX = 384;
@@ -232,7 +236,8 @@ final class BatchDeleter {
   private boolean tryBatch(List<String> keys, Collection<String> failed, Duration timeLeft) {
     List<ObjectIdentifier> objects =
         keys.stream().map(key -> ObjectIdentifier.builder().key(key).build()).toList();
-    Delete batch = Delete.builder().objects(objects).quiet(true).build();
+    Delete batch = Delete.builder().objects(objects).build();
+    Duration timeout = timeLeft.multipliedBy(SLOW_BATCH_FACTOR);
     EndpointClients now = clients.current();
     List<S3Error> errors;
     try {
@@ -243,7 +248,7 @@ final class BatchDeleter {
                   r ->
                       r.bucket(now.bucket())
                           .delete(batch)
-                          .overrideConfiguration(o -> o.apiCallTimeout(timeLeft)))
+                          .overrideConfiguration(o -> o.apiCallTimeout(timeout)))
               .errors();
     } catch (AwsServiceException e) {
       if (S3FailureClassifier.rejectsBatchDelete(e)) {

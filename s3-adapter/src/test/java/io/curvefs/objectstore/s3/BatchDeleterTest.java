@@ -1,15 +1,25 @@
 package io.curvefs.objectstore.s3;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.sun.net.httpserver.HttpExchange;
+import com.sun.net.httpserver.HttpServer;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.S3Credentials;
+import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.testing.LoggedS3Request;
 import io.curvefs.objectstore.testing.MemoryS3Server;
 import io.curvefs.objectstore.testing.S3ErrorResponse;
 import java.io.IOException;
+import java.io.OutputStreamWriter;
+import java.io.Writer;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -17,10 +27,12 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -76,6 +88,49 @@ class BatchDeleterTest {
     store.delete(KEYS);
     assertThat(server.requests()).extracting(LoggedS3Request::method).containsExactly("POST");
     assertThat(store.list("", null, 1).objects()).isEmpty();
+  }
+
+  @Test
+  @Tag("extended")
+  void a_batch_that_takes_longer_than_the_timeout_succeeds_while_the_store_reports_keys()
+      throws IOException {
+    HttpServer slow =
+        HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0), 0);
+    slow.createContext("/", BatchDeleterTest::deleteSlowly);
+    slow.start();
+    S3Location location =
+        new S3Location(
+            "bucket",
+            "http://127.0.0.1:" + slow.getAddress().getPort(),
+            "us-east-1",
+            S3Credentials.of("any", "any"));
+    Duration timeout = Duration.ofSeconds(4);
+    try (S3ObjectStore client =
+        S3ObjectStore.open(location, new S3ConnectionLimits(1, 1, timeout, timeout, timeout))) {
+      client.delete(KEYS);
+
+      assertThat(client.metrics().snapshot().deletes()).isOne();
+    } finally {
+      slow.stop(0);
+    }
+  }
+
+  /** Takes 5 s. Like Ceph RGW, it reports each key at once unless the request is quiet. */
+  private static void deleteSlowly(HttpExchange exchange) throws IOException {
+    boolean isQuiet =
+        new String(exchange.getRequestBody().readAllBytes(), UTF_8).contains("<Quiet>true");
+    exchange.sendResponseHeaders(200, 0);
+    try (Writer body = new OutputStreamWriter(exchange.getResponseBody(), UTF_8)) {
+      body.write("<DeleteResult>");
+      for (String key : KEYS) {
+        LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(100));
+        if (!isQuiet) {
+          body.write("<Deleted><Key>" + key + "</Key></Deleted>");
+          body.flush();
+        }
+      }
+      body.write("</DeleteResult>");
+    }
   }
 
   @Test
