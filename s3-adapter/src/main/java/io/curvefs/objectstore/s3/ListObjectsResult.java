@@ -46,7 +46,10 @@ final class ListObjectsResult {
       S3XmlParser.walk(xml, this::onElement);
       if (isUrlEncoded) { // the element that says so may follow the keys
         objects.replaceAll(ListObjectsResult::decoded);
-        nextKey = URLDecoder.decode(nextKey, StandardCharsets.UTF_8);
+        // Ceph RGW encodes the keys but not the marker, which is the last of them.
+        if (!nextKey.equals(URLDecoder.decode(key, StandardCharsets.UTF_8))) {
+          nextKey = URLDecoder.decode(nextKey, StandardCharsets.UTF_8);
+        }
       }
     } catch (XMLStreamException | IllegalArgumentException | DateTimeException e) {
       throw SdkClientException.create("the response is not a bucket listing", e);

@@ -99,6 +99,23 @@ class S3PrefixListingTest {
   }
 
   @Test
+  void all_objects_get_version_ids_whether_or_not_the_store_encodes_the_key_marker()
+      throws IOException {
+    bucket.enableVersioning();
+    for (int version = 0; version < 3; version++) {
+      NAMES.forEach(name -> bucket.put(PREFIX + name, name));
+    }
+    bucket.delete(PREFIX + "+");
+    s3.limitPageSize(2);
+    Map<String, SourceObject> encoded = list();
+
+    s3.enable(Quirk.UNENCODED_KEY_MARKER);
+
+    assertThat(list()).isEqualTo(encoded).hasSize(NAMES.size() - 1);
+    assertThat(encoded.values()).noneMatch(object -> object.versionId().isEmpty());
+  }
+
+  @Test
   void an_object_that_the_listing_of_versions_leaves_out_is_still_listed() throws IOException {
     bucket.enableVersioning();
     bucket.put(PREFIX + "a", "1");

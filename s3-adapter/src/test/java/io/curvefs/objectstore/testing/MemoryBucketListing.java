@@ -59,7 +59,7 @@ final class MemoryBucketListing {
     boolean more = empty || fill(!token.isEmpty() || ofVersions);
     String next =
         ofVersions
-            ? name("NextKeyMarker", marker) + element("NextVersionIdMarker", versionMarker)
+            ? nextKeyMarker() + element("NextVersionIdMarker", versionMarker)
             : element(
                 "NextContinuationToken",
                 (empty ? AFTER_EMPTY_PAGE : AFTER_FULL_PAGE)
@@ -74,6 +74,12 @@ final class MemoryBucketListing {
                 + element("IsTruncated", more)
                 + objects
                 + prefixes);
+  }
+
+  private String nextKeyMarker() {
+    return quirks.contains(Quirk.UNENCODED_KEY_MARKER)
+        ? element("NextKeyMarker", marker)
+        : name("NextKeyMarker", marker);
   }
 
   /**

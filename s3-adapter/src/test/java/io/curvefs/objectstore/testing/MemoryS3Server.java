@@ -33,6 +33,8 @@ public final class MemoryS3Server implements AutoCloseable {
     /** ListObjectsV2 returns an empty, truncated page before every page. */
     EMPTY_PAGES,
     IGNORES_ENCODING_TYPE,
+    /** NextKeyMarker is not URL-encoded although the keys are, as in Ceph RGW. */
+    UNENCODED_KEY_MARKER,
     /** ListObjectVersions is answered with 501. */
     NO_VERSION_LISTING,
     IGNORES_CHECKSUMS,
