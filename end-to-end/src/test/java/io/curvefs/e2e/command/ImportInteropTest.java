@@ -23,8 +23,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * Import and export with other people's software: MinIO and SeaweedFS as the store, boto3 as the
- * other client, and a model from the Hugging Face hub.
+ * Import and export with other people's software: MinIO, SeaweedFS and Ceph RGW as the store, boto3
+ * as the other client, and a model from the Hugging Face hub.
  */
 @Tag("long")
 @Timeout(900)
@@ -69,7 +69,7 @@ class ImportInteropTest {
       server = started;
       Await.until(
           "the first bucket",
-          Duration.ofMinutes(2),
+          Duration.ofMinutes(4),
           () -> {
             server.requireAlive();
             return tryBoto("create", "datasets").exit() == 0;

@@ -29,13 +29,7 @@ class HelmChartTest {
 
   @BeforeAll
   static void requireHelm() {
-    helm =
-        new CondaPackage("helm", "kubernetes-helm")
-            .findOrInstall()
-            .orElseThrow(
-                () ->
-                    new AssertionError(
-                        "helm is missing: put it in PATH, or micromamba to install it"));
+    helm = new CondaPackage("helm", "kubernetes-helm").findOrInstall();
   }
 
   private static Shell.Result template(Object... values) {

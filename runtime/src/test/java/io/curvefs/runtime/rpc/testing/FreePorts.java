@@ -5,6 +5,7 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.IntStream;
 
 /**
  * Ports of loopback for servers that a test starts, stops and starts again. Nobody else takes one
@@ -28,22 +29,23 @@ public final class FreePorts {
 
   /** A port that nothing listens on. */
   public static int one() {
-    return run(1);
+    return range(1);
   }
 
   /** The first of two ports in a row, for a server whose raft listens on the one behind its own. */
   public static int pair() {
-    return run(2);
+    return range(2);
   }
 
-  private static synchronized int run(int length) {
+  /** The first of a few consecutive ports, for a server that chooses among them. */
+  public static synchronized int range(int length) {
     while (true) {
       if (next + length > blockEnd) {
         claimBlock();
       }
       int first = next;
       next += length;
-      if (free(first) && free(first + length - 1)) {
+      if (IntStream.range(first, next).allMatch(FreePorts::free)) {
         return first;
       }
     }
