@@ -7,6 +7,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.auth.TokenSource;
+import io.curvefs.runtime.rpc.Network;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import java.time.Duration;
 import java.util.List;
@@ -42,6 +43,16 @@ public record SimulatedMount(
   public static SimulatedMount connect(
       SimulatedCluster cluster, String fileSystem, SimulatedProcess process, MetaOptions options)
       throws ErrorCodeException {
+    return connect(cluster, fileSystem, process, options, cluster.network().of(process));
+  }
+
+  static SimulatedMount connect(
+      SimulatedCluster cluster,
+      String fileSystem,
+      SimulatedProcess process,
+      MetaOptions options,
+      Network network)
+      throws ErrorCodeException {
     MetaClient meta =
         MetaClient.connect(
             cluster.addresses(),
@@ -50,7 +61,7 @@ public record SimulatedMount(
             options,
             CONNECT_TIMEOUT,
             process,
-            cluster.network().of(process),
+            network,
             SimulatedMeters.newRegistry(process));
     return new SimulatedMount(
         process,

@@ -36,6 +36,12 @@ public final class LeaderClient {
    */
   private static final Duration ATTEMPT_TIMEOUT = Duration.ofSeconds(4);
 
+  /**
+   * A heartbeat without a response after this time also goes to all other members. Trying them in
+   * turn could take longer than the session lasts, if those that do not lead are slow.
+   */
+  private static final Duration HEARTBEAT_HEDGE_DELAY = Duration.ofSeconds(2);
+
   private static final ExponentialBackoff BACKOFF_MILLIS = new ExponentialBackoff(3, 130);
 
   /** Multiplies the delay that an overloaded server asks for, as it keeps rejecting a call. */
@@ -93,8 +99,12 @@ public final class LeaderClient {
       Deadline deadline,
       Duration attemptTimeout) {
     CompletableFuture<T> result = new CompletableFuture<>();
-    new RetryingCall<>(group, method, request, replyType, deadline, attemptTimeout, result)
-        .attempt();
+    RetryingCall<T> call =
+        new RetryingCall<>(group, method, request, replyType, deadline, attemptTimeout, result);
+    call.attempt();
+    if (isHeartbeat(request)) {
+      timer.schedule(call::hedge, HEARTBEAT_HEDGE_DELAY.toMillis(), TimeUnit.MILLISECONDS);
+    }
     return result;
   }
 
@@ -109,9 +119,13 @@ public final class LeaderClient {
         Deadline.in(scheduler(), timeout));
   }
 
+  private static boolean isHeartbeat(MessageLite request) {
+    return request instanceof CoordinateRequest coordinate && coordinate.hasHeartbeat();
+  }
+
   /** Whether a request is a session heartbeat or a lease poll. */
   private static boolean isRenewal(MessageLite request) {
-    return (request instanceof CoordinateRequest coordinate && coordinate.hasHeartbeat())
+    return isHeartbeat(request)
         || (request instanceof KeepOpenRequest poll && poll.getWaitMillis() > 0);
   }
 
@@ -130,6 +144,9 @@ public final class LeaderClient {
     private final CompletableFuture<T> result;
     private int attempts;
     private int overloads;
+
+    /** The server of the latest attempt. */
+    private volatile @Nullable HostPort attempted;
 
     /**
      * The server that left the previous attempt unanswered. The next attempt prefers another
@@ -170,6 +187,7 @@ public final class LeaderClient {
         return;
       }
       HostPort target = nextMember(known);
+      attempted = target;
       send(target)
           .whenComplete(
               (reply, failure) -> {
@@ -180,6 +198,23 @@ public final class LeaderClient {
                   failed(target, RpcErrors.unwrap(failure));
                 }
               });
+    }
+
+    /** Sends the request once to each other member. Only the attempts act on failures. */
+    void hedge() {
+      if (result.isDone()) {
+        return;
+      }
+      for (HostPort member : members.apply(group)) {
+        if (!member.equals(attempted)) {
+          rpc.call(member, method, request, replyType, deadline.left())
+              .thenAccept(
+                  reply -> {
+                    leaders.put(group, member);
+                    result.complete(reply);
+                  });
+        }
+      }
     }
 
     private HostPort nextMember(List<HostPort> known) {

@@ -1,6 +1,7 @@
 package io.curvefs.runtime.rpc;
 
 import com.google.protobuf.MessageLite;
+import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.runtime.time.Scheduler;
 import io.netty.bootstrap.Bootstrap;
 import io.netty.channel.ChannelFactory;
@@ -13,8 +14,9 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Sends requests to any number of servers, with one connection per server that is opened on first
- * use and reopened after it breaks. Thread-safe.
+ * Sends requests to any number of servers. A connection is opened on first use and reopened after
+ * it breaks. Each server has one for heartbeats and one for other requests, so that a heartbeat
+ * does not wait behind those that a slow server has yet to read. Thread-safe.
  */
 public final class RpcClient implements RpcTransport {
   private static final int CONNECT_MILLIS_MAX = 2_000;
@@ -22,11 +24,13 @@ public final class RpcClient implements RpcTransport {
 
   private final NioEventLoopGroup threads;
   private final Bootstrap bootstrap;
-  private final ConcurrentHashMap<HostPort, RpcConnection> connections = new ConcurrentHashMap<>();
+  private final ConcurrentHashMap<Route, RpcConnection> connections = new ConcurrentHashMap<>();
 
   private final Duration idleTimeout;
 
   private final ClientCredentials credentials;
+
+  private record Route(HostPort address, boolean isForHeartbeats) {}
 
   /** Creates a client that uses this user's tokens. */
   public RpcClient(int ioThreads) {
@@ -65,8 +69,15 @@ public final class RpcClient implements RpcTransport {
       MessageLite request,
       Class<T> replyType,
       Duration timeout) {
+    // The polls for settings open the connection early, and keep it from seeming dead while the
+    // responses to heartbeats wait for Raft.
+    boolean isForHeartbeats =
+        request instanceof CoordinateRequest coordinate
+            && (coordinate.hasHeartbeat() || coordinate.hasWatchSettings());
     return connections
-        .computeIfAbsent(address, a -> new RpcConnection(a, bootstrap, credentials, idleTimeout))
+        .computeIfAbsent(
+            new Route(address, isForHeartbeats),
+            route -> new RpcConnection(address, bootstrap, credentials, idleTimeout))
         .call(method, request, timeout)
         .thenApply(replyType::cast);
   }

@@ -20,6 +20,7 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -39,15 +40,15 @@ import org.slf4j.LoggerFactory;
 public final class RpcServer implements RpcListener {
   private static final Logger log = LoggerFactory.getLogger(RpcServer.class);
   private static final int BACKLOG = 1024;
-  private static final int PROGRESS_CHECK_MILLIS = 250;
+  static final int PROGRESS_CHECK_MILLIS = 250;
 
   /** A connection with this many bytes of unsent replies has its reads and mutations rejected. */
   private static final WriteBufferWaterMark UNSENT_BYTES =
       new WriteBufferWaterMark(2 << 20, 4 << 20);
 
   /**
-   * A connection with this many more is no longer read. That is the last resort, because heartbeats
-   * then wait in the socket, and requests expire there unnoticed.
+   * A connection with this many more is no longer read. That is the last resort, because lease
+   * polls then wait in the socket, and requests expire there unnoticed.
    */
   private static final int UNSENT_BYTES_MAX = 64 << 20;
 
@@ -55,7 +56,7 @@ public final class RpcServer implements RpcListener {
   private final NioEventLoopGroup workers;
   private final Channel listening;
 
-  private RpcServer(NioEventLoopGroup acceptor, NioEventLoopGroup workers, Channel listening) {
+  RpcServer(NioEventLoopGroup acceptor, NioEventLoopGroup workers, Channel listening) {
     this.acceptor = acceptor;
     this.workers = workers;
     this.listening = listening;
@@ -141,7 +142,7 @@ public final class RpcServer implements RpcListener {
 
   @Override
   public void reportProgressTo(Runnable listener) {
-    AtomicInteger pending = new AtomicInteger(workers.executorCount());
+    AtomicInteger pending = new AtomicInteger(acceptor.executorCount() + workers.executorCount());
     Runnable check =
         () -> {
           if (pending.decrementAndGet() == 0) {
@@ -149,7 +150,9 @@ public final class RpcServer implements RpcListener {
             reportProgressTo(listener);
           }
         };
-    workers.forEach(thread -> thread.schedule(check, PROGRESS_CHECK_MILLIS, TimeUnit.MILLISECONDS));
+    for (NioEventLoopGroup threads : List.of(acceptor, workers)) {
+      threads.forEach(one -> one.schedule(check, PROGRESS_CHECK_MILLIS, TimeUnit.MILLISECONDS));
+    }
   }
 
   public int port() {

@@ -5,6 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.HeartbeatRequest;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.KeepOpenReply;
@@ -14,6 +17,8 @@ import io.curvefs.proto.ReadRequest;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.buffer.ByteBufUtil;
+import io.netty.channel.embedded.EmbeddedChannel;
+import io.netty.channel.nio.NioEventLoopGroup;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -107,6 +112,57 @@ class RpcOverloadTest {
     assertThat(startedBeforePoll.get()).isLessThan(RequestQueue.CAPACITY);
     assertThat(started).hasValue(served);
     assertThat(rejections.availablePermits()).isPositive().isEqualTo(reads.size() - served);
+  }
+
+  @Test
+  void a_heartbeat_does_not_wait_behind_requests_that_the_server_has_not_read() throws Exception {
+    CoordinateRequest heartbeat =
+        CoordinateRequest.newBuilder()
+            .setHeartbeat(HeartbeatRequest.newBuilder().setSession(1))
+            .build();
+    try (ServerSocket slow = new ServerSocket(0, 2, InetAddress.getLoopbackAddress())) {
+      slow.setSoTimeout(30_000);
+      HostPort server = new HostPort("127.0.0.1", slow.getLocalPort());
+      CompletableFuture<ReadReply> unread =
+          client.call(server, RpcMethod.READ, READ, ReadReply.class, LONG);
+      try (Socket stalled = slow.accept()) {
+        stalled.getInputStream().skipNBytes(1);
+        CompletableFuture<CoordinateReply> renewed =
+            client.call(server, RpcMethod.COORDINATE, heartbeat, CoordinateReply.class, LONG);
+        try (Socket socket = slow.accept()) {
+          socket.getInputStream().skipNBytes(1);
+          CoordinateReply reply = CoordinateReply.newBuilder().setLeaseMillis(7).build();
+          write(
+              socket,
+              List.of(new RpcFrame(1, RpcFrame.Kind.REPLY, RpcMethod.COORDINATE, 0, reply)));
+
+          assertThat(renewed.get()).isEqualTo(reply);
+          assertThat(unread).isNotDone();
+        }
+      }
+    }
+  }
+
+  @Test
+  void a_server_that_accepts_no_connections_reports_no_progress() throws Exception {
+    NioEventLoopGroup acceptor = new NioEventLoopGroup(1);
+    NioEventLoopGroup workers = new NioEventLoopGroup(1);
+    Semaphore reports = new Semaphore(0);
+    Semaphore stall = new Semaphore(0);
+    try (RpcServer server = new RpcServer(acceptor, workers, new EmbeddedChannel())) {
+      acceptor.execute(stall::acquireUninterruptibly);
+      server.reportProgressTo(reports::release);
+      // The worker runs its tasks in the order of their deadlines, so this follows its check.
+      int whileStalled =
+          workers
+              .schedule(
+                  reports::availablePermits, RpcServer.PROGRESS_CHECK_MILLIS, TimeUnit.MILLISECONDS)
+              .get();
+      stall.release();
+
+      assertThat(whileStalled).isZero();
+      reports.acquire();
+    }
   }
 
   @Test

@@ -131,7 +131,6 @@ public final class MetaClient implements AutoCloseable {
             fileSystem,
             description.toBuilder().setLeases(options.leases()).build(),
             this::onHeartbeat,
-            scheduler.newScheduledPool("meta-session", 1),
             state);
     this.leaseRenewer =
         options.leases()
@@ -407,7 +406,7 @@ public final class MetaClient implements AutoCloseable {
    * Sets the listener for the memcached servers that the file system's mounts share, replacing any
    * previous listener. It is called immediately with the current list, which is empty if there are
    * no servers, and again after each change by {@code curvefs cachecluster}. Calls are made in
-   * order on the heartbeat thread, so the listener must return within a few seconds.
+   * order on the session thread, so the listener must return within a few seconds.
    */
   public void onCacheServers(Consumer<List<CacheServer>> listener) {
     cacheServers.listen(listener);

@@ -37,8 +37,8 @@ final class OpenFileReporter {
   private static final Logger log = LoggerFactory.getLogger(OpenFileReporter.class);
 
   /**
-   * The timeout for all groups together, so that unresponsive groups cannot make the session's
-   * lease expire.
+   * The timeout for all groups together, so that unresponsive groups cannot hold up the next report
+   * or a change of settings.
    */
   private static final Duration REPORT_TIMEOUT = Duration.ofSeconds(5);
 

@@ -37,6 +37,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
@@ -50,6 +51,9 @@ import org.slf4j.LoggerFactory;
  * valid. Once the lease may have expired, no requests are sent until there is a current session
  * again; callers wait for one until their deadline. A worker resumes its predecessor's session.
  * Thread-safe.
+ *
+ * <p>Invariant: a heartbeat is sent one period after the previous one was, or as soon as that call
+ * has ended. Its thread waits for no other request, so slow metaservers cannot silence the mount.
  */
 public final class SessionKeeper implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(SessionKeeper.class);
@@ -83,7 +87,15 @@ public final class SessionKeeper implements AutoCloseable {
   private final String fileSystem;
   private final Session description;
   private final Consumer<ClientSession> onHeartbeat;
-  private final ScheduledExecutorService thread;
+  private final ScheduledExecutorService heartbeatThread;
+
+  /** Registers sessions, fetches the routing and acts on the responses to heartbeats. */
+  private final ScheduledExecutorService sessionThread;
+
+  /** The latest response to a heartbeat, until {@link #sessionThread} takes it. */
+  private final AtomicReference<@Nullable CoordinateReply> pendingReply = new AtomicReference<>();
+
+  private final AtomicBoolean isFollowUpQueued = new AtomicBoolean();
 
   private volatile LongSupplier stagedBytes = () -> 0;
   private volatile Supplier<JobLoadReport> jobLoads = JobLoadReport::getDefaultInstance;
@@ -166,9 +178,8 @@ public final class SessionKeeper implements AutoCloseable {
   }
 
   /**
-   * @param onHeartbeat called on the keeper's thread after each acknowledged heartbeat, and with
-   *     each new session before it is used
-   * @param thread a dedicated executor, shut down when this keeper is closed
+   * @param onHeartbeat called after an acknowledged heartbeat, and with each new session before it
+   *     is used; the heartbeats that are acknowledged during a call share the next one
    */
   SessionKeeper(
       LeaderClient leaders,
@@ -179,7 +190,6 @@ public final class SessionKeeper implements AutoCloseable {
       String fileSystem,
       Session description,
       Consumer<ClientSession> onHeartbeat,
-      ScheduledExecutorService thread,
       MountState state) {
     this.scheduler = leaders.scheduler();
     this.renewedAt = scheduler.bootNanos();
@@ -196,7 +206,8 @@ public final class SessionKeeper implements AutoCloseable {
     this.description =
         description.toBuilder().setVersion(BuildVersion.text()).setBucketOptions(true).build();
     this.onHeartbeat = onHeartbeat;
-    this.thread = thread;
+    this.heartbeatThread = scheduler.newScheduledPool("meta-heartbeat", 1);
+    this.sessionThread = scheduler.newScheduledPool("meta-session", 1);
   }
 
   /**
@@ -209,8 +220,28 @@ public final class SessionKeeper implements AutoCloseable {
     routes.setRefresher(() -> refreshRouting(Deadline.in(scheduler, operationTimeout)));
     ClientSession session = resumeOrRegister(deadline);
     begin(session);
-    long period = session.lease.toMillis() / HEARTBEATS_PER_LEASE;
-    thread.scheduleWithFixedDelay(this::heartbeat, period, period, TimeUnit.MILLISECONDS);
+    long period = session.lease.toNanos() / HEARTBEATS_PER_LEASE;
+    scheduleHeartbeats(period, period);
+  }
+
+  /** A fixed delay would add to slow responses, and a fixed rate would catch up after an outage. */
+  private void scheduleHeartbeats(long delayNanos, long periodNanos) {
+    schedule(
+        heartbeatThread,
+        delayNanos,
+        () -> {
+          long next = scheduler.nanoTime() + periodNanos;
+          heartbeat();
+          scheduleHeartbeats(Math.max(0, next - scheduler.nanoTime()), periodNanos);
+        });
+  }
+
+  private static void schedule(ScheduledExecutorService thread, long delayNanos, Runnable task) {
+    try {
+      thread.schedule(task, delayNanos, TimeUnit.NANOSECONDS);
+    } catch (RejectedExecutionException e) {
+      // already closed
+    }
   }
 
   void refreshRouting(Deadline deadline) throws ErrorCodeException {
@@ -272,7 +303,7 @@ public final class SessionKeeper implements AutoCloseable {
       SessionId id = new SessionId((int) saved.get(SESSION_ID));
       long sentAt = scheduler.bootNanos();
       try {
-        CoordinateReply reply = sendHeartbeat(id, deadline);
+        CoordinateReply reply = RpcFutures.await(scheduler, sendHeartbeat(id, deadline));
         log.info("resumed session {} of the previous worker", id);
         return new ClientSession(id, Duration.ofMillis(reply.getLeaseMillis()), sentAt);
       } catch (ErrorCodeException e) {
@@ -335,14 +366,21 @@ public final class SessionKeeper implements AutoCloseable {
     if (known == null) {
       return;
     }
-    try {
-      sendHeartbeat(known.id, Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
-    } catch (ErrorCodeException e) {
-      log.warn("cannot renew session {}, which provides slice ids: {}", known.id, e.getMessage());
-      if (e.errorCode() == ErrorCode.SESSION_EXPIRED) {
-        sliceSession.compareAndSet(known, null);
-      }
-    }
+    var unused =
+        sendHeartbeat(known.id, Deadline.in(scheduler, HEARTBEAT_TIMEOUT))
+            .whenComplete(
+                (reply, failure) -> {
+                  if (failure == null) {
+                    return;
+                  }
+                  log.warn(
+                      "cannot renew session {}, which provides slice ids: {}",
+                      known.id,
+                      RpcErrors.unwrap(failure).getMessage());
+                  if (RpcErrors.hasCode(failure, ErrorCode.SESSION_EXPIRED)) {
+                    sliceSession.compareAndSet(known, null);
+                  }
+                });
   }
 
   private void begin(ClientSession session) {
@@ -431,7 +469,7 @@ public final class SessionKeeper implements AutoCloseable {
       log.warn("session {} has expired; registering a new one", id);
       current.slots.values().forEach(SessionRequestSlots::expire);
       current = null;
-      heartbeatNow();
+      queueFollowUp();
     }
   }
 
@@ -442,7 +480,7 @@ public final class SessionKeeper implements AutoCloseable {
   /** Reports a journal in a heartbeat now, and in all later ones. */
   void reportJournal(Supplier<HeldJournal> held, Deadline deadline) throws ErrorCodeException {
     journal = held;
-    sendHeartbeat(current(deadline).id, deadline);
+    RpcFutures.await(scheduler, sendHeartbeat(current(deadline).id, deadline));
   }
 
   HeldJournal journal() {
@@ -467,7 +505,7 @@ public final class SessionKeeper implements AutoCloseable {
     siteReads.follow(counters);
   }
 
-  /** Refreshes the routing on the keeper's thread. */
+  /** Refreshes the routing on the session thread. */
   CompletableFuture<Void> refreshRoutingAsync() {
     return CompletableFuture.runAsync(
         () -> {
@@ -477,19 +515,59 @@ public final class SessionKeeper implements AutoCloseable {
             throw new CompletionException(e);
           }
         },
-        thread);
+        sessionThread);
   }
 
   /** Sends a heartbeat as soon as possible, ahead of schedule. */
   void heartbeatNow() {
-    try {
-      thread.execute(this::heartbeat);
-    } catch (RejectedExecutionException e) {
-      // already closed; ending the session makes the report unnecessary
-    }
+    schedule(heartbeatThread, 0, this::heartbeat);
   }
 
   private void heartbeat() {
+    ClientSession session;
+    synchronized (this) {
+      if (closed) {
+        return;
+      }
+      session = current;
+    }
+    try {
+      renewSliceSession();
+      if (session != null) {
+        pendingReply.set(renew(session));
+      }
+      queueFollowUp();
+    } catch (ErrorCodeException e) {
+      onFailure(session, "no response to a heartbeat", e);
+    } catch (RuntimeException e) {
+      log.error("a heartbeat failed", e);
+    }
+  }
+
+  private CoordinateReply renew(ClientSession session) throws ErrorCodeException {
+    long sentAt = scheduler.bootNanos();
+    CoordinateReply reply =
+        RpcFutures.await(
+            scheduler, sendHeartbeat(session.id, Deadline.in(scheduler, HEARTBEAT_TIMEOUT)));
+    session.renewed(sentAt);
+    synchronized (this) {
+      roundTripNanos[(int) (heartbeats++ % ROUND_TRIP_SAMPLES)] = scheduler.bootNanos() - sentAt;
+      fatalError = null;
+      changes.signalAll();
+    }
+    return reply;
+  }
+
+  private void queueFollowUp() {
+    if (!isFollowUpQueued.getAndSet(true)) {
+      schedule(sessionThread, 0, this::followUp);
+    }
+  }
+
+  /** Registers a session if there is none, or acts on the latest response to a heartbeat. */
+  private void followUp() {
+    isFollowUpQueued.set(false);
+    CoordinateReply reply = pendingReply.getAndSet(null);
     ClientSession session;
     synchronized (this) {
       if (closed) {
@@ -505,57 +583,47 @@ public final class SessionKeeper implements AutoCloseable {
         // removal can be sent.
         onHeartbeat.accept(next);
         begin(next);
-        return;
+      } else if (reply != null) {
+        applyReply(reply);
+        onHeartbeat.accept(session);
       }
-      long sentAt = scheduler.bootNanos();
-      CoordinateReply reply = sendHeartbeat(session.id, Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
-      session.renewed(sentAt);
+    } catch (ErrorCodeException e) {
+      onFailure(
+          session, session == null ? "cannot register a session" : "cannot update the settings", e);
+    } catch (RuntimeException e) {
+      log.error("cannot maintain the session", e);
+    }
+  }
+
+  private void applyReply(CoordinateReply reply) throws ErrorCodeException {
+    if (reply.getEnablingAuth()) {
+      token.acquire(fileSystem, description, HEARTBEAT_TIMEOUT);
+    }
+    if (reply.getOldToken()) {
+      token.credentials().reload();
+    }
+    if (reply.getEnablingAuth() || reply.getRoutingEpoch() != routes.epoch()) {
+      refreshRouting(Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
+    }
+  }
+
+  private void onFailure(@Nullable ClientSession session, String what, ErrorCodeException e) {
+    if (e.errorCode() == ErrorCode.SESSION_EXPIRED && session != null) {
+      markExpired(session.id);
+    } else {
+      log.warn("{}: {}", what, e.getMessage());
+    }
+    if (e.errorCode() == ErrorCode.NO_SUCH_FILE_SYSTEM || RpcErrors.isAuthFailure(e)) {
       synchronized (this) {
-        roundTripNanos[(int) (heartbeats++ % ROUND_TRIP_SAMPLES)] = scheduler.bootNanos() - sentAt;
-        fatalError = null;
+        fatalError = e;
         changes.signalAll();
       }
-      if (reply.getEnablingAuth()) {
-        token.acquire(fileSystem, description, HEARTBEAT_TIMEOUT);
-      }
-      if (reply.getOldToken()) {
-        token.credentials().reload();
-      }
-      if (reply.getEnablingAuth() || reply.getRoutingEpoch() != routes.epoch()) {
-        refreshRouting(Deadline.in(scheduler, HEARTBEAT_TIMEOUT));
-      }
-      onHeartbeat.accept(session);
-      renewSliceSession();
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() == ErrorCode.SESSION_EXPIRED && session != null) {
-        markExpired(session.id);
-      } else {
-        log.warn("no response to a heartbeat: {}", e.getMessage());
-      }
-      if (e.errorCode() == ErrorCode.NO_SUCH_FILE_SYSTEM || RpcErrors.isAuthFailure(e)) {
-        synchronized (this) {
-          fatalError = e;
-          changes.signalAll();
-        }
-      }
-    } catch (RuntimeException e) {
-      log.error("a heartbeat failed", e);
     }
   }
 
-  private CoordinateReply sendHeartbeat(SessionId id, Deadline deadline) throws ErrorCodeException {
-    SiteReads reads = siteReads.take();
-    try {
-      return sendHeartbeat(id, reads, deadline);
-    } catch (ErrorCodeException e) {
-      siteReads.putBack(reads);
-      throw e;
-    }
-  }
-
-  private CoordinateReply sendHeartbeat(SessionId id, SiteReads reads, Deadline deadline)
-      throws ErrorCodeException {
+  private CompletableFuture<CoordinateReply> sendHeartbeat(SessionId id, Deadline deadline) {
     boolean isMain = id.value() == saved.get(SESSION_ID);
+    SiteReads reads = siteReads.take();
     HeartbeatRequest.Builder heartbeat =
         HeartbeatRequest.newBuilder()
             .setSession(id.value())
@@ -578,28 +646,34 @@ public final class SessionKeeper implements AutoCloseable {
     if (isMain && held != null) {
       heartbeat.setJournal(held.get());
     }
-    CoordinateReply reply =
-        callCoordinator(CoordinateRequest.newBuilder().setHeartbeat(heartbeat), deadline);
-    if (heartbeat.hasJournal()) {
-      isJournalReported = true;
-    }
-    return reply;
+    return send(CoordinateRequest.newBuilder().setHeartbeat(heartbeat), deadline)
+        .whenComplete(
+            (reply, failure) -> {
+              if (failure != null) {
+                siteReads.putBack(reads);
+              } else if (heartbeat.hasJournal()) {
+                isJournalReported = true;
+              }
+            });
   }
 
   private CoordinateReply callCoordinator(CoordinateRequest.Builder request, Deadline deadline)
       throws ErrorCodeException {
+    return RpcFutures.await(scheduler, send(request, deadline));
+  }
+
+  private CompletableFuture<CoordinateReply> send(
+      CoordinateRequest.Builder request, Deadline deadline) {
     request.setCluster(ClusterIdTag.of(routes.cluster()));
-    return RpcFutures.await(
-        scheduler,
-        requests.send(
-            request.getKindCase(),
-            () ->
-                leaders.call(
-                    MountRoutingTable.COORDINATOR,
-                    RpcMethod.COORDINATE,
-                    request.build(),
-                    CoordinateReply.class,
-                    deadline)));
+    return requests.send(
+        request.getKindCase(),
+        () ->
+            leaders.call(
+                MountRoutingTable.COORDINATOR,
+                RpcMethod.COORDINATE,
+                request.build(),
+                CoordinateReply.class,
+                deadline));
   }
 
   /** Stops sending heartbeats and leaves the session to a successor, even after {@link #close}. */
@@ -618,7 +692,8 @@ public final class SessionKeeper implements AutoCloseable {
       session = current;
       changes.signalAll();
     }
-    thread.shutdownNow();
+    heartbeatThread.shutdownNow();
+    sessionThread.shutdownNow();
     if (session != null) {
       closeSession(session.id);
     }
