@@ -31,8 +31,9 @@ by the directory's pages of 2,048 entries. Bytes are those of the RPC connection
 the end of the phase, without Raft replication.
 
 Counts per host are followed by their ratio to the smallest job. The run fails if a call fails or a
-live host's session expires. Clients and servers share the machine's cores, so the times do not
-predict those of a cluster.
+live host's session expires. Each phase reports the longest gap between the heartbeats that a host
+sent: 4 s is normal, and a session lasts 20 s. A gap near that means that the driver was starved.
+Clients and servers share the machine's cores, so the times do not predict those of a cluster.
 """
 
 import contextlib
@@ -121,6 +122,7 @@ class Job(System):
         self.bench, self.options, self.host, self.hosts = bench, bench.options, host, hosts
         self.cluster = bench.cluster(build, host=host)
         self.servers = dict(zip(self.cluster.metrics_ports, self.cluster.servers, strict=True))
+        self.heartbeat_gap = 0.0
         share = self.options.per_process
         self.drivers = [Driver(host, self.cluster, java, range(hosts)[i : i + share]) for i in range(0, hosts, share)]
 
@@ -164,7 +166,10 @@ class Job(System):
             run["requests"] = {kind: n for kind, n in servers.items() if clients[f"curvefs.meta.requests{{operation={kind}}}"]}
             run |= {"raft_entries": servers["entries"], "metadata_bytes": (self.bytes_by_connection() - traffic).total()}
             run |= {"failed_calls": clients["failed"], "expired_sessions": clients["expired"]}
-            run["client_threads"] = self.client_counters()["threads"]
+            run |= {"client_threads": self.client_counters()["threads"], "client_gc_seconds": clients["gc_millis"] / 1000}
+        gap = max(driver.counters["heartbeat_gap_millis"] for driver in self.drivers) / 1000
+        self.heartbeat_gap = max(self.heartbeat_gap, gap)
+        self.bench.record(self, f"{row}: longest heartbeat gap", "s", gap)
         requests = sum(run["requests"].values()) / max(1, math.ceil(listed / PAGE_ENTRIES))
         for figure, count in ("requests per page" if listed else "requests", requests), ("Raft entries", servers["entries"]):
             self.bench.record(self, f"{row}: {figure}", "per host", count / self.hosts, reference=f"{smallest}: {figure}")
@@ -241,11 +246,14 @@ def run(bench: Fixture) -> None:
         os.environ["CURVEFS_JAVA_FLAGS"] = f"{C1_ONLY} {os.environ.get('CURVEFS_JAVA_FLAGS', '')}"
         java = {build: [*command, C1_ONLY] for build, command in java.items()}
     totals: Counter[str] = Counter()
+    gap = 0.0
     for hosts in bench.options.hosts:
         for build in bench.turns(bench.builds):
             with bench.host.scope() as host:
                 job = Job(bench, host, build, java[build], hosts)
                 job.play()
                 totals += job.client_counters()
+                gap = max(gap, job.heartbeat_gap)
     failed, expired = totals["failed"], totals["expired"]
-    require(not failed and not expired, f"{failed} calls failed and {expired} live sessions expired: --keep keeps the logs")
+    problem = f"{failed} calls failed and {expired} live sessions expired; the hosts sent heartbeats up to {gap:.0f} s apart"
+    require(not failed and not expired, f"{problem}: --keep keeps the logs")

@@ -124,6 +124,10 @@ class BenchmarkSuitesTest {
         .matches(run -> run.at("/requests/COMMIT").asInt() >= 3 * 8)
         .matches(run -> run.path("raft_entries").asInt() >= 2 * 3 * 8)
         .matches(run -> run.path("metadata_bytes").asInt() > 0);
+    assertThat(runs.values())
+        .filteredOn(run -> run.path("row").asString().endsWith("longest heartbeat gap"))
+        .hasSize(12)
+        .allMatch(run -> run.path("value").asDouble() > 0);
   }
 
   /** Omits the suites that run Maven, which would replace the classes under test. */

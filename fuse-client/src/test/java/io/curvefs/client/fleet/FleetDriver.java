@@ -17,10 +17,12 @@ import io.curvefs.runtime.libc.LinuxAbi;
 import io.curvefs.runtime.libc.SystemCall;
 import io.curvefs.runtime.metrics.MeterValues;
 import io.curvefs.runtime.rpc.Network;
+import io.curvefs.runtime.rpc.testing.InterceptedNetwork;
 import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
+import java.lang.management.GarbageCollectorMXBean;
 import java.lang.management.ManagementFactory;
 import java.net.UnixDomainSocketAddress;
 import java.nio.channels.SocketChannel;
@@ -39,6 +41,7 @@ import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
 import org.slf4j.LoggerFactory;
 
 /**
@@ -66,6 +69,11 @@ public final class FleetDriver {
       new ThreadPoolExecutor(0, Integer.MAX_VALUE, 2, TimeUnit.SECONDS, new SynchronousQueue<>());
   private final Map<Integer, FleetHost> hosts = new ConcurrentHashMap<>();
 
+  private final Map<Integer, HeartbeatRecorder> heartbeats = new ConcurrentHashMap<>();
+
+  /** The longest gap in any host's heartbeats between the last two "sessions" steps. */
+  private final AtomicLong heartbeatGapMillis = new AtomicLong();
+
   /** The open log or lock file of each rank. */
   private final Map<Integer, Long> handles = new ConcurrentHashMap<>();
 
@@ -91,12 +99,14 @@ public final class FleetDriver {
     this.options = MountOptions.parse(mountOptions, true, Path.of("/")).meta();
     this.firstHost = firstHost;
     this.hostCount = hostCount;
-    MetaClient meta = connect("observer", MetaOptions.DEFAULTS);
+    MetaClient meta = connect("observer", MetaOptions.DEFAULTS, Network.TCP);
     this.observer = new NamespaceClient(meta, MetaOptions.DEFAULTS);
     this.objects =
         S3ObjectStore.open(
             S3Location.of(meta.fileSystem().getObjectStore()), S3ConnectionLimits.forMount());
     Gauge.builder("extents_max", extentsMax::get).register(registry);
+    Gauge.builder("heartbeat_gap_millis", heartbeatGapMillis::get).register(registry);
+    Gauge.builder("gc_millis", FleetDriver::gcMillis).register(registry);
     Gauge.builder("threads", ManagementFactory.getThreadMXBean()::getThreadCount)
         .register(registry);
   }
@@ -128,6 +138,12 @@ public final class FleetDriver {
     SystemCall.invoke(LinuxAbi.SYS_PRCTL, PR_FUTEX_HASH, PR_FUTEX_HASH_SET_SLOTS, 1 << 15, 0, 0);
   }
 
+  private static long gcMillis() {
+    return ManagementFactory.getGarbageCollectorMXBeans().stream()
+        .mapToLong(GarbageCollectorMXBean::getCollectionTime)
+        .sum();
+  }
+
   private void run(String step, Scanner arguments) throws IOException {
     switch (step) {
       case "prepare" -> prepare(arguments.nextInt(), arguments.nextInt());
@@ -152,15 +168,22 @@ public final class FleetDriver {
       case "share" ->
           eachRank((host, rank) -> handles.put(rank, host.lock(LOCK, FileLock.Type.SHARED)));
       case "crash" -> hosts.remove(firstHost).crash();
-      case "sessions" ->
-          eachHost(
-              (host, number) ->
-                  registry.counter("expired").increment(host.hasNewSession() ? 1 : 0));
+      case "sessions" -> checkSessions();
       default -> throw new IllegalArgumentException("unknown step " + step);
     }
   }
 
-  private MetaClient connect(String name, MetaOptions with) throws IOException {
+  private void checkSessions() {
+    heartbeatGapMillis.set(0);
+    eachHost(
+        (host, number) -> {
+          registry.counter("expired").increment(host.hasNewSession() ? 1 : 0);
+          heartbeatGapMillis.accumulateAndGet(
+              heartbeats.get(number).takeLongestGap().toMillis(), Math::max);
+        });
+  }
+
+  private MetaClient connect(String name, MetaOptions with, Network network) throws IOException {
     Session description = Session.newBuilder().setHost(name).setMountPoint("/fleet").build();
     return MetaClient.connect(
         source.servers(),
@@ -169,12 +192,22 @@ public final class FleetDriver {
         with,
         with.operationMax(),
         Scheduler.SYSTEM,
-        Network.TCP,
+        network,
         registry);
   }
 
   private void mount(int number) throws IOException {
-    hosts.put(number, new FleetHost(connect("host-" + number, options), options, objects));
+    HeartbeatRecorder recorder = new HeartbeatRecorder();
+    heartbeats.put(number, recorder);
+    Network network =
+        new InterceptedNetwork(
+            Network.TCP,
+            (request, timeout, send) -> {
+              recorder.onRequest(request);
+              return send.get();
+            });
+    MetaClient meta = connect("host-" + number, options, network);
+    hosts.put(number, new FleetHost(meta, options, objects));
   }
 
   private void prepare(int modules, int samples) throws IOException {
