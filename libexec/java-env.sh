@@ -234,7 +234,8 @@ curvefs_java() {
     exit 1
   fi
   find_tmp
-  flags=(-Xss512k -XX:MaxDirectMemorySize=64g "-Xmx${heap}m" -XX:+ExitOnOutOfMemoryError -Xshare:auto
+  # With pages of 64 KiB, the JVM reserves 320 KiB of each stack for itself, instead of 96.
+  flags=(-Xss768k -XX:MaxDirectMemorySize=64g "-Xmx${heap}m" -XX:+ExitOnOutOfMemoryError -Xshare:auto
     -Dsun.jnu.encoding=UTF-8 -Dio.netty.tryReflectionSetAccessible=false --enable-native-access=ALL-UNNAMED
     -Dcurvefs.home="$CURVEFS_HOME" "${compiler[@]+"${compiler[@]}"}")
   user_selects_collector || flags+=("${collector[@]}")

@@ -5,6 +5,7 @@ import static java.nio.file.StandardOpenOption.WRITE;
 
 import com.sun.nio.file.ExtendedOpenOption;
 import io.curvefs.runtime.io.LocalFiles;
+import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -31,6 +32,16 @@ final class DirectFileWriter {
   /** Whether O_DIRECT works. Some file systems lack it, such as tmpfs on old kernels. */
   private volatile boolean direct = true;
 
+  private final int pageBytes;
+
+  DirectFileWriter() {
+    this(NativeMemory.PAGE_BYTES);
+  }
+
+  DirectFileWriter(int pageBytes) {
+    this.pageBytes = pageBytes;
+  }
+
   /** Creates a file that only its owner can access, and opens it for writing. */
   static FileChannel create(Path file) throws IOException {
     return FileChannel.open(file, Set.of(CREATE_NEW, WRITE), LocalFiles.OWNER_ONLY_FILE);
@@ -43,14 +54,15 @@ final class DirectFileWriter {
   }
 
   /**
-   * Writes into an existing file.
+   * Writes into an existing file. Only whole pages of the kernel bypass the page cache, because a
+   * concurrent write to the rest of a page could leave a stale copy of it there.
    *
    * @param content as for {@link #write}
    */
   void writeInto(Path file, long offset, List<ByteBuffer> content) throws IOException {
     long length = remaining(content);
-    long aligned = length / ALIGNMENT * ALIGNMENT;
-    if (direct && aligned >= DIRECT_BYTES_MIN && offset % ALIGNMENT == 0 && areAligned(content)) {
+    long aligned = length / pageBytes * pageBytes;
+    if (direct && aligned >= DIRECT_BYTES_MIN && offset % pageBytes == 0 && areAligned(content)) {
       try {
         writeAt(
             file, Set.of(WRITE, ExtendedOpenOption.DIRECT), offset, between(content, 0, aligned));

@@ -9,6 +9,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import java.util.List;
 import java.util.Random;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
@@ -34,6 +35,21 @@ class DirectFileWriterTest {
     } finally {
       Files.deleteIfExists(own.resolve("file"));
       Files.delete(own);
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {0, 4096})
+  void a_part_of_a_64_kib_page_is_written_through_the_page_cache(int offset) throws Exception {
+    Path file = directory.resolve("file");
+    DirectFileWriter.createSparse(file, 4 << 20);
+    int length = (1 << 20) + 8192;
+    ByteBuffer content = ByteBuffer.allocateDirect(2 << 20).alignedSlice(4096).limit(length);
+
+    new DirectFileWriter(64 << 10).writeInto(file, offset, List.of(content));
+
+    try (ReadOnlyFile written = ReadOnlyFile.open(file)) {
+      assertThat(written.isUncached(offset == 0 ? length - 1 : offset)).isFalse();
     }
   }
 

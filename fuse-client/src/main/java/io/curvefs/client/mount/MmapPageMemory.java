@@ -12,7 +12,10 @@ import java.nio.ByteBuffer;
  * unmapped, because a thread blocked on a hung disk may still use its pages. Thread-safe.
  */
 final class MmapPageMemory implements SlabSource {
-  /** Slabs are carved from regions of this size, which keeps the number of mappings small. */
+  /**
+   * Slabs are carved from regions of this size, which keeps the number of mappings small. It must
+   * stay below 512 MiB; see {@link NativeMemory#HUGE_PAGE_BYTES}.
+   */
   private static final long REGION_BYTES = 256L << 20;
 
   private final PagePool pool;

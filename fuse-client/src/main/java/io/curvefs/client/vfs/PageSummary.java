@@ -13,6 +13,7 @@ import java.util.zip.CRC32C;
  * two longs for each run: its bounds and its checksum.
  */
 final class PageSummary {
+  /** The smallest page of any kernel. A larger page has several summaries. */
   static final int PAGE_BYTES = 4096;
 
   /**
@@ -21,7 +22,7 @@ final class PageSummary {
    */
   static final int GAP_BYTES_MIN = 256;
 
-  private static final long[] ALL_ZEROS = {};
+  static final long[] ALL_ZEROS = {};
   private static final ByteBuffer ZEROS = ByteBuffer.allocateDirect(PAGE_BYTES).asReadOnlyBuffer();
 
   private PageSummary() {}

@@ -109,8 +109,7 @@ public final class ReadOperations {
     int count = read(handle, offset, dst);
     long end = offset + count;
     if (served != null) {
-      served.forget(end, end + dst.remaining());
-      served.record(offset, dst.slice(dst.position() - count, count));
+      served.record(offset, dst.slice(dst.position() - count, count), count + dst.remaining());
     }
     if (dst.hasRemaining() && open.staleLength().wouldPad(end)) {
       throw FileIo.dataDropped(open.data.inode());

@@ -122,8 +122,8 @@ final class ServedPages {
     bytes -= group.bytes;
   }
 
-  private static int pageCount(ByteBuffer pages) {
-    return (pages.remaining() + PAGE_BYTES - 1) / PAGE_BYTES;
+  private static int pageCount(int bytes) {
+    return (bytes + PAGE_BYTES - 1) / PAGE_BYTES;
   }
 
   private static ByteBuffer page(ByteBuffer pages, int index) {
@@ -158,9 +158,15 @@ final class ServedPages {
 
     /** Records pages that the kernel is about to get, or has written back. */
     void record(long offset, ByteBuffer pages) {
-      long[][] summaries = new long[pageCount(pages)][];
+      record(offset, pages, pages.remaining());
+    }
+
+    /** Records a reply that the kernel pads with zeros to the length of its request. */
+    void record(long offset, ByteBuffer pages, int paddedBytes) {
+      long[][] summaries = new long[pageCount(paddedBytes)][];
+      int filled = pageCount(pages.remaining());
       for (int i = 0; i < summaries.length; i++) {
-        summaries[i] = PageSummary.of(page(pages, i));
+        summaries[i] = i < filled ? PageSummary.of(page(pages, i)) : PageSummary.ALL_ZEROS;
       }
       hasRecorded = true;
       synchronized (lock) {
@@ -205,7 +211,7 @@ final class ServedPages {
     PageChanges changes(long offset, ByteBuffer pages) {
       isWritten = true;
       warnIfConflicting();
-      long[] @Nullable [] summaries = new long[pageCount(pages)][];
+      long[] @Nullable [] summaries = new long[pageCount(pages.remaining())][];
       synchronized (lock) {
         for (int i = 0; i < summaries.length; i++) {
           long page = offset / PAGE_BYTES + i;

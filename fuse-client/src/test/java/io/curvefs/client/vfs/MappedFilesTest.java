@@ -151,6 +151,25 @@ class MappedFilesTest extends OnLocalMount {
   }
 
   @ParameterizedTest
+  @CsvSource({"4096", "16384", "65536"})
+  void the_padding_of_the_last_page_overwrites_nothing_when_the_file_grows(int pageBytes)
+      throws IOException {
+    vfs.attributes().set(SetAttributes.newBuilder().setInode(file.value()).setLength(100));
+    byte[] page = new byte[pageBytes];
+    vfs.reads().readPages(handle, 0, ByteBuffer.wrap(page));
+    vfs.writes().write(handle, pageBytes, ByteBuffer.allocate(1));
+    vfs.writes().flush(handle);
+    writeElsewhere(pageBytes - 1, new byte[] {2});
+
+    page[0] = 1;
+    vfs.writes().writePages(handle, 0, ByteBuffer.wrap(page), true);
+    vfs.writes().flush(handle);
+
+    byte[] stored = contentElsewhere(pageBytes);
+    assertThat(new byte[] {stored[0], stored[pageBytes - 1]}).containsExactly(1, 2);
+  }
+
+  @ParameterizedTest
   @CsvSource({"mapping", "write", "truncate", "punch"})
   void a_value_that_returns_is_stored_again(String zeroedBy) throws IOException {
     Mapping mapping = new Mapping(vfs, handle);

@@ -10,6 +10,10 @@ public final class NativeMemory {
   /** The kernel's page size: 4 KiB on amd64, and 4, 16 or 64 KiB on arm64. */
   public static final int PAGE_BYTES = (int) PageManager.getInstance().pageSize();
 
+  /**
+   * The size of a huge page if pages have 4 KiB. With pages of 64 KiB, a huge page has 512 MiB. Our
+   * ranges are shorter and get none, which is intended: one byte would commit all of it.
+   */
   public static final long HUGE_PAGE_BYTES = 2L << 20;
 
   private static final MemoryIO IO = MemoryIO.getInstance();

@@ -68,8 +68,6 @@ final class FuseInitHandshake {
   /** The first minor protocol version (Linux 3.15) in which the kernel sends RENAME2. */
   private static final int MINOR_WITH_RENAME2 = 23;
 
-  private static final int PAGE_BYTES = 4096;
-
   /** The maximum size of a request's headers. */
   private static final int HEADERS_BYTES_MAX = 4096;
 
@@ -230,7 +228,7 @@ final class FuseInitHandshake {
         if (isEnlarged && (offered & MAX_PAGES) != 0) {
           addFlags(buffer + OUT_FLAGS, offered & (MAX_PAGES | PARALLEL_DIROPS));
           NativeMemory.putInt(buffer + OUT_MAX_WRITE, FuseReplies.DATA_BYTES_MAX);
-          NativeMemory.putInt(buffer + OUT_MAX_PAGES, FuseReplies.DATA_BYTES_MAX / PAGE_BYTES);
+          NativeMemory.putInt(buffer + OUT_MAX_PAGES, maxPages(NativeMemory.PAGE_BYTES));
         }
         if (options.idmap()) {
           addFlags(buffer + OUT_FLAGS, MORE_FLAGS);
@@ -251,6 +249,11 @@ final class FuseInitHandshake {
       libFuse.fuse_chan_destroy(pipeChannel); // closes its end of the pipe
       LibC.INSTANCE.close(pipe[0]);
     }
+  }
+
+  /** The kernel counts in its own pages, and no request may exceed our buffers. */
+  static int maxPages(int pageBytes) {
+    return FuseReplies.DATA_BYTES_MAX / pageBytes;
   }
 
   private static void addFlags(long address, int flags) {
