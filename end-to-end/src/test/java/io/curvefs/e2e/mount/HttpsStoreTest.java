@@ -8,23 +8,20 @@ import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Daemon;
 import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.PrivateCa;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.objectstore.testing.TlsProxy;
 import io.curvefs.runtime.rpc.testing.FreePorts;
 import java.io.IOException;
-import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
-import java.security.KeyStore;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Random;
-import javax.net.ssl.KeyManagerFactory;
-import javax.net.ssl.SSLContext;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
@@ -35,15 +32,6 @@ import org.junit.jupiter.api.io.TempDir;
 @Tag("extended")
 class HttpsStoreTest {
   private static final String FILE_SYSTEM = "https-store";
-  private static final String CREATE_CERTIFICATES =
-      """
-      request() { openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=$1" -keyout "$1.key" "${@:2}"; }
-      request ca -x509 -out ca.pem
-      request other-ca -x509 -out other-ca.pem
-      request store | openssl x509 -req -CA ca.pem -CAkey ca.key -set_serial 1 -out store.pem \\
-        -extfile <(echo subjectAltName=IP:127.0.0.1)
-      openssl pkcs12 -export -in store.pem -inkey store.key -passout pass:secret -out store.p12
-      """;
 
   @TempDir static Path directory;
   private static Cluster cluster;
@@ -53,14 +41,8 @@ class HttpsStoreTest {
 
   @BeforeAll
   static void createFileSystem() throws IOException, GeneralSecurityException {
-    Shell.bash(directory, CREATE_CERTIFICATES);
-    char[] password = "secret".toCharArray();
-    KeyManagerFactory keys = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
-    keys.init(KeyStore.getInstance(directory.resolve("store.p12").toFile(), password), password);
-    SSLContext context = SSLContext.getInstance("TLS");
-    context.init(keys.getKeyManagers(), null, null);
     cluster = SharedCluster.get();
-    proxy = new TlsProxy(context, URI.create(cluster.endpoint()).getPort());
+    proxy = PrivateCa.serve(cluster, directory);
     // The metaserver uses the bucket too, so the shared one, which lacks the CA, cannot serve.
     int port = FreePorts.pair();
     meta = LocalClusterArguments.address(port);
