@@ -27,7 +27,7 @@ import software.amazon.awssdk.services.s3.S3Client;
 public final class RequestCost {
   private static final int PAGE_BYTES = 64 << 10;
   private static final int WARM_UP_ROUNDS = 2;
-  private static final int WARM_UP_REQUESTS = 5000;
+  private static final int WARM_UP_REQUESTS = 2000;
   private static final S3Credentials.StaticKeys KEYS = S3Credentials.of("access", "secret");
 
   private final S3ObjectStore store;
