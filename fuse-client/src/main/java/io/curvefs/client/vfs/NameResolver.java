@@ -35,12 +35,9 @@ import java.util.concurrent.TimeUnit;
  * <p>Linux does not retry {@code fstat}, or the last lookup of a call that creates a name, so in a
  * removed directory those get a link count of 0 and ENOENT. A retry can still fail with ESTALE if
  * the name has become a symbolic link or a special file, or if the mount cannot see the groups that
- * would grant access.
+ * would grant access, or if it loses a second race with a removal after the retry period.
  */
 public final class NameResolver {
-  /** Long enough for a path walk on a slow cluster. */
-  public static final Duration RETRY_PERIOD = Duration.ofSeconds(10);
-
   /**
    * Names are pinned in a directory that has been unchanged for this long, so that changes in an
    * active directory do not wait, or sooner in {@link PrivateDirectories}. Consistency depends
@@ -67,8 +64,6 @@ public final class NameResolver {
   private final OpenRetryInodeHolds lookedUp;
   private final RetryingThreads retrying;
   private final PrivateDirectories privateDirectories;
-
-  private volatile long retryPeriodEnd = System.nanoTime();
 
   /** Supplies attributes as this mount reports them. */
   @FunctionalInterface
@@ -101,10 +96,7 @@ public final class NameResolver {
     this.pendingLog = pendingLog;
     this.writeback = writeback;
     this.lookedUp = new OpenRetryInodeHolds(namespace);
-    this.retrying = new RetryingThreads(namespace.state());
-    if (!retrying.isEmpty()) {
-      startRetryPeriod();
-    }
+    this.retrying = new RetryingThreads(namespace.state(), System::nanoTime);
     namespace.state().inherited(RecordKind.KERNEL_DENTRY).forEach(StateRecord::remove);
   }
 
@@ -134,7 +126,9 @@ public final class NameResolver {
   }
 
   private Attributes resolve(InodeId parent, ByteString name) throws ErrorCodeException {
-    if (!isRetryPeriod() || namespace.isLeased(parent, name) || name.size() > NAME_BYTES_MAX) {
+    if (!retrying.isRetryPeriod()
+        || namespace.isLeased(parent, name)
+        || name.size() > NAME_BYTES_MAX) {
       InodeId cached = child(parent, name);
       try {
         Attributes found = source.attributes(cached);
@@ -231,7 +225,9 @@ public final class NameResolver {
               ? options.entryTimeout()
               : namespace.cachePolicy().unleasedNameTimeout(child.isRegular());
       if (!unleased.isZero()) {
-        return !isRetryPeriod() || namespace.isLeased(parent, name) ? unleased : Duration.ZERO;
+        return !retrying.isRetryPeriod() || namespace.isLeased(parent, name)
+            ? unleased
+            : Duration.ZERO;
       }
       boolean mayPin =
           isQuiet
@@ -279,7 +275,6 @@ public final class NameResolver {
    * @param thread the caller's thread id, or 0 if unknown
    */
   public void expectRetry(int thread) {
-    startRetryPeriod();
     retrying.add(thread);
   }
 
@@ -302,6 +297,7 @@ public final class NameResolver {
    */
   public boolean isRemovalFinal(int thread, long node, boolean isDirectory) {
     return areNamesCurrent()
+        && retrying.isRetryPeriod()
         && retrying.contains(thread)
         && (isDirectory || nodes.isDirectory(node) || lookedUp.held(nodes.inodeOf(node)) != null);
   }
@@ -309,13 +305,5 @@ public final class NameResolver {
   /** Whether the mount's options keep the kernel from caching a name without a lease. */
   public boolean areNamesCurrent() {
     return namespace.cachePolicy().areNamesCurrent();
-  }
-
-  private void startRetryPeriod() {
-    retryPeriodEnd = System.nanoTime() + RETRY_PERIOD.toNanos();
-  }
-
-  private boolean isRetryPeriod() {
-    return retryPeriodEnd - System.nanoTime() > 0;
   }
 }
