@@ -242,6 +242,7 @@ final class FuseOperations {
       requests.retry(request);
       return;
     }
+    vfs.paths().isRetry(replies.callerThread(request)); // ends the thread's retry
     long handle = opened.handle();
     boolean delivered = false;
     try {

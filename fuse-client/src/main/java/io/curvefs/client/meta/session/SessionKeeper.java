@@ -220,6 +220,7 @@ public final class SessionKeeper implements AutoCloseable {
     routes.setRefresher(() -> refreshRouting(Deadline.in(scheduler, operationTimeout)));
     ClientSession session = resumeOrRegister(deadline);
     begin(session);
+    queueFollowUp(); // starts its thread, so that a failure to do so cannot end the heartbeats
     long period = session.lease.toNanos() / HEARTBEATS_PER_LEASE;
     scheduleHeartbeats(period, period);
   }
@@ -583,6 +584,7 @@ public final class SessionKeeper implements AutoCloseable {
         // removal can be sent.
         onHeartbeat.accept(next);
         begin(next);
+        heartbeatNow(); // the registration and the report have used up part of the lease
       } else if (reply != null) {
         applyReply(reply);
         onHeartbeat.accept(session);
