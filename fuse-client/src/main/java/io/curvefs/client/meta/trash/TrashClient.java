@@ -130,20 +130,23 @@ public final class TrashClient {
   }
 
   /**
-   * Returns by how much the clocks of the group leaders certainly differ, and so the times of marks
-   * and removals. What remains unknown is less than a round trip.
+   * Returns an upper bound of the difference between the clocks of the group leaders, which date
+   * marks and removals, or 0 if it is too small to measure.
    */
   public long clockSkewMillis() throws ErrorCodeException {
     long ahead = Long.MIN_VALUE;
     long behind = Long.MAX_VALUE;
+    long roundTripMax = 0;
     for (RaftGroupId group : meta.groups()) {
       long sent = TimeUnit.NANOSECONDS.toMillis(meta.scheduler().nanoTime());
       long now = pendingUsage(group).getNowMillis();
       long received = TimeUnit.NANOSECONDS.toMillis(meta.scheduler().nanoTime());
       ahead = Math.max(ahead, now - received);
       behind = Math.min(behind, now - sent);
+      roundTripMax = Math.max(roundTripMax, received - sent + 1);
     }
-    return Math.max(0, ahead - behind);
+    // Each of the two offsets is uncertain by a round trip. The clocks' rounding proves no skew.
+    return ahead - behind > 1 ? ahead - behind + 2 * roundTripMax : 0;
   }
 
   private ReadReply pendingUsage(RaftGroupId group) throws ErrorCodeException {
