@@ -191,4 +191,24 @@ final class OperationChecks {
     }
     return dentry;
   }
+
+  /**
+   * Checks that the directory which an entry names is empty. Another change may have removed that
+   * directory since the entry was read. The request is then planned again, because its name may
+   * never have been missing, or need not exist.
+   */
+  static void requireEmptyDirectory(
+      MutationPlanningContext context, InodeId parent, ByteString name, Dentry entry)
+      throws ErrorCodeException, CannotPlanYetException {
+    Inode directory = context.inode(id(entry.getChild()));
+    if (directory == null) {
+      if (entry.equals(context.dentry(parent, name))) {
+        throw new ErrorCodeException(ErrorCode.ENOENT); // a dangling entry
+      }
+      throw new RowLockedException();
+    }
+    if (directory.getEntries() != 0) {
+      throw new ErrorCodeException(ErrorCode.ENOTEMPTY);
+    }
+  }
 }

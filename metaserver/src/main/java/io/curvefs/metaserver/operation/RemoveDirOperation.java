@@ -34,9 +34,7 @@ final class RemoveDirOperation {
       MutationPlanningContext context)
       throws ErrorCodeException, CannotPlanYetException {
     InodeId child = OperationChecks.id(dentry.getChild());
-    if (OperationChecks.inode(context, child).getEntries() != 0) {
-      throw new ErrorCodeException(ErrorCode.ENOTEMPTY);
-    }
+    OperationChecks.requireEmptyDirectory(context, parent, name, dentry);
     plan.step(child, new InodeRemovalEffects(child, parent, name).ofDirectory(context))
         .removeDentry(parent, name, dentry);
   }

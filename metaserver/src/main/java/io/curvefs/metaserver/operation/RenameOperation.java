@@ -51,7 +51,8 @@ final class RenameOperation {
       return MutationPlan.retryWithRenameLock();
     }
     if (target != null) {
-      checkReplaceable(context, moved.getType() == FileType.DIRECTORY, target);
+      checkReplaceable(
+          context, moved.getType() == FileType.DIRECTORY, to, rename.getNewName(), target);
     }
     MutationPlan.Builder plan = MutationPlan.builder().reply(child, null).parent(from);
     plan.removeDentry(from, rename.getName(), moved);
@@ -168,7 +169,11 @@ final class RenameOperation {
   }
 
   private static void checkReplaceable(
-      MutationPlanningContext context, boolean directory, Dentry target)
+      MutationPlanningContext context,
+      boolean directory,
+      InodeId parent,
+      ByteString name,
+      Dentry target)
       throws ErrorCodeException, CannotPlanYetException {
     boolean targetDirectory = target.getType() == FileType.DIRECTORY;
     if (directory && !targetDirectory) {
@@ -177,10 +182,8 @@ final class RenameOperation {
     if (!directory && targetDirectory) {
       throw new ErrorCodeException(ErrorCode.EISDIR);
     }
-    if (targetDirectory
-        && OperationChecks.inode(context, OperationChecks.id(target.getChild())).getEntries()
-            != 0) {
-      throw new ErrorCodeException(ErrorCode.ENOTEMPTY);
+    if (targetDirectory) {
+      OperationChecks.requireEmptyDirectory(context, parent, name, target);
     }
   }
 
