@@ -32,7 +32,8 @@ the end of the phase, without Raft replication.
 
 Counts per host are followed by their ratio to the smallest job. The run fails if a call fails or a
 live host's session expires. Each phase reports the longest gap between the heartbeats that a host
-sent: 4 s is normal, and a session lasts 20 s. A gap near that means that the driver was starved.
+sent: 4 s is normal, and a session lasts 20 s. A gap near that means that the driver was starved,
+unless the host was registering a new session.
 Clients and servers share the machine's cores, so the times do not predict those of a cluster.
 """
 
