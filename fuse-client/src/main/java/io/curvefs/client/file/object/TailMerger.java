@@ -53,9 +53,11 @@ public final class TailMerger {
 
   /**
    * A chunk is examined about once per this many extents. The file's data version selects the
-   * commit, so that mounts that append to one file do not all merge it at once.
+   * commit, so that mounts that append to one file do not all merge it at once. The interval is a
+   * prime because a write-back commit advances the version twice, with its pending mark, and would
+   * skip every multiple of an even one.
    */
-  private static final int CHECK_INTERVAL = 8;
+  private static final int CHECK_INTERVAL = 7;
 
   /** Low enough for a merge to come before the metaserver would compact the chunk. */
   private static final int EXTENTS_MIN = 20;

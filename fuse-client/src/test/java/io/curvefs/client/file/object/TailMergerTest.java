@@ -1,0 +1,46 @@
+package io.curvefs.client.file.object;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.proto.ChunkExtents;
+import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import java.util.stream.LongStream;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+class TailMergerTest {
+  private static boolean isDue(long dataVersion) {
+    CommitExtents.Builder append =
+        CommitExtents.newBuilder()
+            .setLength(200)
+            .addChunks(
+                ChunkExtents.newBuilder()
+                    .addExtents(Extent.newBuilder().setChunkOffset(100).setLength(100)));
+    Inode after =
+        Inode.newBuilder()
+            .setId(2)
+            .setType(FileType.REGULAR)
+            .setLength(200)
+            .setDataVersion(dataVersion)
+            .build();
+    return !TailMerger.dueChunks(append, Attributes.of(after)).isEmpty();
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {1, 2, 3, 4})
+  void one_of_eight_appends_examines_the_chunk_however_far_each_advances_the_version(int step) {
+    for (long first = 1; first <= 16; first++) {
+      assertThat(
+              LongStream.iterate(first, version -> version + step)
+                  .limit(8)
+                  .filter(TailMergerTest::isDue)
+                  .count())
+          .as("from version %d", first)
+          .isBetween(1L, 2L);
+    }
+  }
+}
