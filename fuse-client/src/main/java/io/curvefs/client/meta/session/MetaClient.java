@@ -63,6 +63,7 @@ public final class MetaClient implements AutoCloseable {
   private final ScheduledExecutorService timer;
   private final MountRoutingTable routes;
   private final MemcachedMembership cacheServers = new MemcachedMembership();
+  private final SessionRpcClient sessionRpc;
   private final SessionKeeper sessions;
   private final OpenFileReporter reporter;
   private final KernelNameTracker kernelNames;
@@ -121,15 +122,22 @@ public final class MetaClient implements AutoCloseable {
             state.origin() != MountState.Origin.MOUNT);
     this.reporter =
         new OpenFileReporter(leaders, routes, openFiles, requests, leases, kernelNames, state);
-    this.sessions =
-        new SessionKeeper(
+    this.sessionRpc =
+        new SessionRpcClient(
             leaders,
             routes,
-            cacheServers,
             requests,
-            new MountTokenAcquirer(network, credentials, routes, timer),
             fileSystem,
             description.toBuilder().setLeases(options.leases()).build(),
+            state);
+    this.sessions =
+        new SessionKeeper(
+            leaders.scheduler(),
+            sessionRpc,
+            routes,
+            cacheServers,
+            new MountTokenAcquirer(network, credentials, routes, timer),
+            fileSystem,
             this::onHeartbeat,
             state);
     this.leaseRenewer =
@@ -156,7 +164,7 @@ public final class MetaClient implements AutoCloseable {
     this.opens =
         new OpenFileClient(routes, sessions, openFiles, reporter, reads, mutations, this::use);
     this.mappedFiles = new MappedFileClient(this, routes);
-    this.pendingWrites = new PendingWriteClient(this, sessions);
+    this.pendingWrites = new PendingWriteClient(this, sessions, sessionRpc);
     this.space = new BlockReservationClient(this, openFiles, sessions);
     this.views = new ViewConnection(rpc, leaders, routes, timer);
     this.settings = new SettingsWatcher(leaders, this::watchRequest, this::applySettings, timer);
@@ -394,7 +402,7 @@ public final class MetaClient implements AutoCloseable {
    * Fetches the current description of the file system. {@link #fileSystem} lags by a few seconds.
    */
   public FileSystem latestFileSystem() throws ErrorCodeException {
-    return sessions.latestRouting(Deadline.in(scheduler, operationTimeout)).getFileSystem();
+    return sessionRpc.latestRouting(Deadline.in(scheduler, operationTimeout)).getFileSystem();
   }
 
   /** Updates {@link #fileSystem} now, instead of after the next heartbeat. */
@@ -425,17 +433,17 @@ public final class MetaClient implements AutoCloseable {
    * not block.
    */
   public void reportJournalBytes(LongSupplier bytes) {
-    sessions.reportJournalBytes(bytes);
+    sessionRpc.reportJournalBytes(bytes);
   }
 
   /** Sets the source of the job loads reported in each heartbeat. The supplier must not block. */
   public void reportJobLoads(Supplier<JobLoadReport> loads) {
-    sessions.reportJobLoads(loads);
+    sessionRpc.reportJobLoads(loads);
   }
 
   /** Sets the source of the counters that are added to the site's. The supplier must not block. */
   public void reportSiteReads(Supplier<SiteReads> counters) {
-    sessions.reportSiteReads(counters);
+    sessionRpc.reportSiteReads(counters);
   }
 
   /** Raises the cluster to the format version that snapshot limits and charged snapshots need. */

@@ -32,10 +32,12 @@ public final class PendingWriteClient {
 
   private final MetaClient meta;
   private final SessionKeeper sessions;
+  private final SessionRpcClient rpc;
 
-  PendingWriteClient(MetaClient meta, SessionKeeper sessions) {
+  PendingWriteClient(MetaClient meta, SessionKeeper sessions, SessionRpcClient rpc) {
     this.meta = meta;
     this.sessions = sessions;
+    this.rpc = rpc;
   }
 
   /**
@@ -67,19 +69,19 @@ public final class PendingWriteClient {
 
   /** Whether this mount may set marks. Can become true at any time, and stays so. Never waits. */
   public boolean isAvailable() {
-    return isEnabled() && sessions.isJournalReported();
+    return isEnabled() && rpc.isJournalReported();
   }
 
   /** Whether this mount's journal has the data of a writer. Never waits. */
   public boolean holds(long writer) {
-    return sessions.journal().getWritersList().contains(writer);
+    return rpc.journal().getWritersList().contains(writer);
   }
 
   /** Starts a mark with the location of this mount. */
   public PendingWrite.Builder newMark() {
     return PendingWrite.newBuilder()
-        .setHost(sessions.description().getHost())
-        .setMountPoint(sessions.description().getMountPoint());
+        .setHost(rpc.description().getHost())
+        .setMountPoint(rpc.description().getMountPoint());
   }
 
   /** See {@link AwaitUploads}. */

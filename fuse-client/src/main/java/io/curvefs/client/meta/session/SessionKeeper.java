@@ -8,26 +8,12 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
-import io.curvefs.proto.CloseSessionRequest;
 import io.curvefs.proto.CoordinateReply;
-import io.curvefs.proto.CoordinateRequest;
-import io.curvefs.proto.GetRouting;
-import io.curvefs.proto.HeartbeatRequest;
 import io.curvefs.proto.HeldJournal;
-import io.curvefs.proto.JobLoadReport;
-import io.curvefs.proto.MountWorker;
-import io.curvefs.proto.OpenSessionRequest;
 import io.curvefs.proto.Routing;
-import io.curvefs.proto.Session;
-import io.curvefs.proto.SiteReads;
-import io.curvefs.runtime.metrics.BuildVersion;
-import io.curvefs.runtime.rpc.ClusterIdTag;
 import io.curvefs.runtime.rpc.Deadline;
-import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.rpc.RpcErrors;
-import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.time.Scheduler;
-import io.curvefs.slice.Sites;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Map;
@@ -40,7 +26,6 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
-import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -79,13 +64,11 @@ public final class SessionKeeper implements AutoCloseable {
   private final Scheduler scheduler;
   private final MountState state;
   private final StateRecord saved;
-  private final LeaderClient leaders;
+  private final SessionRpcClient rpc;
   private final MountRoutingTable routes;
   private final MemcachedMembership cacheServers;
-  private final MetaRequestMetrics requests;
   private final MountTokenAcquirer token;
   private final String fileSystem;
-  private final Session description;
   private final Consumer<ClientSession> onHeartbeat;
   private final ScheduledExecutorService heartbeatThread;
 
@@ -96,12 +79,6 @@ public final class SessionKeeper implements AutoCloseable {
   private final AtomicReference<@Nullable CoordinateReply> pendingReply = new AtomicReference<>();
 
   private final AtomicBoolean isFollowUpQueued = new AtomicBoolean();
-
-  private volatile LongSupplier stagedBytes = () -> 0;
-  private volatile Supplier<JobLoadReport> jobLoads = JobLoadReport::getDefaultInstance;
-  private final SiteReadReporter siteReads = new SiteReadReporter();
-  private volatile @Nullable Supplier<HeldJournal> journal;
-  private volatile boolean isJournalReported;
 
   /** The {@link Scheduler#bootNanos} time at which a session was last opened or renewed. */
   private volatile long renewedAt;
@@ -182,29 +159,25 @@ public final class SessionKeeper implements AutoCloseable {
    *     is used; the heartbeats that are acknowledged during a call share the next one
    */
   SessionKeeper(
-      LeaderClient leaders,
+      Scheduler scheduler,
+      SessionRpcClient rpc,
       MountRoutingTable routes,
       MemcachedMembership cacheServers,
-      MetaRequestMetrics requests,
       MountTokenAcquirer token,
       String fileSystem,
-      Session description,
       Consumer<ClientSession> onHeartbeat,
       MountState state) {
-    this.scheduler = leaders.scheduler();
+    this.scheduler = scheduler;
     this.renewedAt = scheduler.bootNanos();
     this.state = state;
     this.saved =
         state.inheritOrAdd(
             RecordKind.SESSION, SessionRequestSlots.randomFirstSequence(scheduler.random()));
-    this.leaders = leaders;
+    this.rpc = rpc;
     this.routes = routes;
     this.cacheServers = cacheServers;
-    this.requests = requests;
     this.fileSystem = fileSystem;
     this.token = token;
-    this.description =
-        description.toBuilder().setVersion(BuildVersion.text()).setBucketOptions(true).build();
     this.onHeartbeat = onHeartbeat;
     this.heartbeatThread = scheduler.newScheduledPool("meta-heartbeat", 1);
     this.sessionThread = scheduler.newScheduledPool("meta-session", 1);
@@ -250,7 +223,7 @@ public final class SessionKeeper implements AutoCloseable {
     synchronized (refreshing) {
       before = refreshes;
     }
-    Routing latest = latestRouting(deadline);
+    Routing latest = rpc.latestRouting(deadline);
     synchronized (refreshing) {
       // Among concurrent replies, the higher epoch wins. A later refresh always wins, because a
       // restore lowers the epoch.
@@ -260,43 +233,6 @@ public final class SessionKeeper implements AutoCloseable {
         cacheServers.update(latest);
       }
     }
-  }
-
-  /**
-   * Fetches the current routing without applying it.
-   *
-   * @throws ErrorCodeException NO_SUCH_FILE_SYSTEM if the file system was deleted, even if another
-   *     now has its name
-   */
-  Routing latestRouting(Deadline deadline) throws ErrorCodeException {
-    Routing latest =
-        callCoordinator(
-                CoordinateRequest.newBuilder()
-                    .setGetRouting(
-                        GetRouting.newBuilder()
-                            .setFileSystem(fileSystem)
-                            .setSite(description.getSite())),
-                deadline)
-            .getRouting();
-    String uuid = routes.fileSystem().getUuid();
-    if (!uuid.isEmpty() && !uuid.equals(latest.getFileSystem().getUuid())) {
-      throw new ErrorCodeException(
-          ErrorCode.NO_SUCH_FILE_SYSTEM,
-          "file system '"
-              + fileSystem
-              + "' was deleted and recreated under the same name: unmount the old one");
-    }
-    if (!uuid.isEmpty() && routes.fileSystem().getId() != latest.getFileSystem().getId()) {
-      throw new ErrorCodeException(
-          ErrorCode.NO_SUCH_FILE_SYSTEM,
-          "file system '%s' was replaced from a backup or dump: unmount it and mount it again"
-              .formatted(fileSystem));
-    }
-    String cacheCluster = Sites.cacheCluster(latest.getFileSystem(), description.getSite());
-    if (latest.hasCacheCluster() && !latest.getCacheCluster().getName().equals(cacheCluster)) {
-      latest = latest.toBuilder().clearCacheCluster().build(); // older servers ignore the site
-    }
-    return routes.withFormerTokens(latest);
   }
 
   private ClientSession resumeOrRegister(Deadline deadline) throws ErrorCodeException {
@@ -319,27 +255,13 @@ public final class SessionKeeper implements AutoCloseable {
 
   private ClientSession register(Deadline deadline) throws ErrorCodeException {
     long sentAt = scheduler.bootNanos();
-    CoordinateReply reply = openSession(journal, deadline);
+    CoordinateReply reply = rpc.open(true, deadline);
     saved.set(SESSION_ID, reply.getSession());
     if (reply.getRoutingEpoch() != routes.epoch()) {
       refreshRouting(deadline); // a change of settings does not wait for a session that opens later
     }
     return new ClientSession(
         new SessionId(reply.getSession()), Duration.ofMillis(reply.getLeaseMillis()), sentAt);
-  }
-
-  private CoordinateReply openSession(@Nullable Supplier<HeldJournal> held, Deadline deadline)
-      throws ErrorCodeException {
-    OpenSessionRequest.Builder open =
-        OpenSessionRequest.newBuilder()
-            .setFileSystem(fileSystem)
-            .setUuid(routes.fileSystem().getUuid())
-            .setInlineBlocks(true)
-            .setSession(description);
-    if (held != null) {
-      open.setJournal(held.get());
-    }
-    return callCoordinator(CoordinateRequest.newBuilder().setOpenSession(open), deadline);
   }
 
   /**
@@ -353,12 +275,12 @@ public final class SessionKeeper implements AutoCloseable {
       if (known != null && known.cycle == cycle) {
         return known.id;
       }
-      SessionId id = new SessionId(openSession(null, deadline).getSession());
+      SessionId id = new SessionId(rpc.open(false, deadline).getSession());
       if (sliceSession.compareAndSet(known, new SliceSession(cycle, id))) {
         log.info("session {} provides this mount's next slice ids", id);
         return id;
       }
-      closeSession(id);
+      rpc.close(id);
     }
   }
 
@@ -474,36 +396,10 @@ public final class SessionKeeper implements AutoCloseable {
     }
   }
 
-  void reportJournalBytes(LongSupplier bytes) {
-    stagedBytes = bytes;
-  }
-
   /** Reports a journal in a heartbeat now, and in all later ones. */
   void reportJournal(Supplier<HeldJournal> held, Deadline deadline) throws ErrorCodeException {
-    journal = held;
+    rpc.reportJournal(held);
     RpcFutures.await(scheduler, sendHeartbeat(current(deadline).id, deadline));
-  }
-
-  HeldJournal journal() {
-    Supplier<HeldJournal> held = journal;
-    return held == null ? HeldJournal.getDefaultInstance() : held.get();
-  }
-
-  /** Whether the coordinator has acknowledged the journal of this worker. */
-  boolean isJournalReported() {
-    return isJournalReported;
-  }
-
-  Session description() {
-    return description;
-  }
-
-  void reportJobLoads(Supplier<JobLoadReport> loads) {
-    jobLoads = loads;
-  }
-
-  void reportSiteReads(Supplier<SiteReads> counters) {
-    siteReads.follow(counters);
   }
 
   /** Refreshes the routing on the session thread. */
@@ -599,7 +495,7 @@ public final class SessionKeeper implements AutoCloseable {
 
   private void applyReply(CoordinateReply reply) throws ErrorCodeException {
     if (reply.getEnablingAuth()) {
-      token.acquire(fileSystem, description, HEARTBEAT_TIMEOUT);
+      token.acquire(fileSystem, rpc.description(), HEARTBEAT_TIMEOUT);
     }
     if (reply.getOldToken()) {
       token.credentials().reload();
@@ -624,58 +520,7 @@ public final class SessionKeeper implements AutoCloseable {
   }
 
   private CompletableFuture<CoordinateReply> sendHeartbeat(SessionId id, Deadline deadline) {
-    boolean isMain = id.value() == saved.get(SESSION_ID);
-    SiteReads reads = siteReads.take();
-    HeartbeatRequest.Builder heartbeat =
-        HeartbeatRequest.newBuilder()
-            .setSession(id.value())
-            .setRoutingEpoch(routes.epoch())
-            .setStagedBytes(isMain ? stagedBytes.getAsLong() : 0)
-            .setJobLoads(isMain ? jobLoads.get() : JobLoadReport.getDefaultInstance())
-            .setSiteReads(reads)
-            .setWorker(
-                MountWorker.newBuilder()
-                    .setHost(description.getHost())
-                    .setPid(description.getPid())
-                    .setVersion(description.getVersion())
-                    .setCsiVolume(description.getCsiVolume())
-                    .setSite(description.getSite())
-                    .setInlineBlocks(true)
-                    .setWatchesSettings(isMain)
-                    .setCrashes(state.crashes())
-                    .setUpgrades(state.upgrades()));
-    Supplier<HeldJournal> held = journal;
-    if (isMain && held != null) {
-      heartbeat.setJournal(held.get());
-    }
-    return send(CoordinateRequest.newBuilder().setHeartbeat(heartbeat), deadline)
-        .whenComplete(
-            (reply, failure) -> {
-              if (failure != null) {
-                siteReads.putBack(reads);
-              } else if (heartbeat.hasJournal()) {
-                isJournalReported = true;
-              }
-            });
-  }
-
-  private CoordinateReply callCoordinator(CoordinateRequest.Builder request, Deadline deadline)
-      throws ErrorCodeException {
-    return RpcFutures.await(scheduler, send(request, deadline));
-  }
-
-  private CompletableFuture<CoordinateReply> send(
-      CoordinateRequest.Builder request, Deadline deadline) {
-    request.setCluster(ClusterIdTag.of(routes.cluster()));
-    return requests.send(
-        request.getKindCase(),
-        () ->
-            leaders.call(
-                MountRoutingTable.COORDINATOR,
-                RpcMethod.COORDINATE,
-                request.build(),
-                CoordinateReply.class,
-                deadline));
+    return rpc.heartbeat(id, id.value() == saved.get(SESSION_ID), deadline);
   }
 
   /** Stops sending heartbeats and leaves the session to a successor, even after {@link #close}. */
@@ -697,25 +542,11 @@ public final class SessionKeeper implements AutoCloseable {
     heartbeatThread.shutdownNow();
     sessionThread.shutdownNow();
     if (session != null) {
-      closeSession(session.id);
+      rpc.close(session.id);
     }
     SliceSession additional = sliceSession.getAndSet(null);
     if (additional != null) {
-      closeSession(additional.id);
-    }
-  }
-
-  private void closeSession(SessionId id) {
-    try {
-      callCoordinator(
-          CoordinateRequest.newBuilder()
-              .setCloseSession(
-                  CloseSessionRequest.newBuilder()
-                      .setSession(id.value())
-                      .setSiteReads(siteReads.take())),
-          Deadline.in(scheduler, Duration.ofSeconds(3)));
-    } catch (ErrorCodeException e) {
-      log.info("cannot close session {}; it will expire: {}", id, e.getMessage());
+      rpc.close(additional.id);
     }
   }
 }
