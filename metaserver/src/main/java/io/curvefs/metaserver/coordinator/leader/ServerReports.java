@@ -53,6 +53,10 @@ public final class ServerReports {
   @GuardedBy("this")
   private final Map<Integer, MovingAverageRate> operations = new HashMap<>();
 
+  /** When {@link #silence} was first asked about each server that had not reported. */
+  @GuardedBy("this")
+  private final Map<ServerId, Long> awaitedSince = new HashMap<>();
+
   /**
    * One received heartbeat.
    *
@@ -101,6 +105,17 @@ public final class ServerReports {
 
   public synchronized boolean hasReported(ServerId server) {
     return reports.containsKey(server.value());
+  }
+
+  /**
+   * Returns how long a server's next heartbeat has been awaited. A server that has not reported may
+   * have just joined, so its silence starts with the first call, not with the term.
+   */
+  public synchronized Duration silence(ServerId server) {
+    long now = nanoTime.getAsLong();
+    Report last = reports.get(server.value());
+    return Duration.ofNanos(
+        now - (last == null ? awaitedSince.computeIfAbsent(server, id -> now) : last.at));
   }
 
   /** Returns whether the server's latest report lists a replica of the group. */

@@ -62,19 +62,20 @@ public final class ServerLivenessMonitor extends PeriodicCoordinatorJob {
     }
     List<ServerView> servers = reports.servers(tables);
     downServers.retainAll(servers.stream().map(server -> server.id().value()).toList());
-    if (servers.stream().allMatch(ServerLivenessMonitor::isUnresponsive)) {
+    if (servers.stream().allMatch(server -> isTimedOut(server.silentFor()))) {
       // includes this server: it was suspended and has no current information about the others
       return;
     }
     for (ServerView server : servers) {
       int id = server.id().value();
       String name = "server %d on %s".formatted(id, server.host());
-      if (isUnresponsive(server)) {
+      Duration silence = reports.silence(server.id());
+      if (isTimedOut(silence)) {
         if (downServers.add(id)) {
           onDown.accept(
               ("%s is down: no heartbeat for %d s. Restart it; 'curvefs cluster' shows what is"
                       + " at risk")
-                  .formatted(name, server.silentFor().toSeconds()));
+                  .formatted(name, silence.toSeconds()));
         }
       } else if (reports.hasReported(server.id()) && downServers.remove(id)) {
         onUp.accept(name + " is up again");
@@ -82,7 +83,7 @@ public final class ServerLivenessMonitor extends PeriodicCoordinatorJob {
     }
   }
 
-  private static boolean isUnresponsive(ServerView server) {
-    return server.silentFor().compareTo(HEARTBEAT_TIMEOUT) >= 0;
+  private static boolean isTimedOut(Duration silence) {
+    return silence.compareTo(HEARTBEAT_TIMEOUT) >= 0;
   }
 }

@@ -116,6 +116,19 @@ class ServerLivenessMonitorTest {
   }
 
   @Test
+  void a_server_that_joins_has_the_whole_timeout_for_its_first_heartbeat() throws Exception {
+    pass(3600, 1, 2, 3);
+    change(
+        CoordinatorChange.newBuilder()
+            .setRegisterServer(RegisterServer.newBuilder().setServer(server(4))));
+    pass(9, 1, 2, 3);
+    assertThat(told).isEmpty();
+
+    pass(2, 1, 2, 3);
+    assertThat(told).containsExactly("server 4 on host4 is down: no heartbeat for 10 s");
+  }
+
+  @Test
   void a_leader_that_has_heard_nobody_not_even_itself_blames_nobody() {
     pass(1, 1, 2, 3);
     pass(60);
