@@ -122,6 +122,9 @@ public final class BalanceCommand {
       System.err.println(
           "curvefs: group %d is not %s: %s".formatted(step.getGroup(), wanted, step.getProblem()));
     }
+    if (reply.getFailedCount() > 0) {
+      System.err.println("curvefs: run the command again to retry the failed steps");
+    }
   }
 
   /** Returns the number of steps remaining until the load is balanced. */

@@ -42,7 +42,12 @@ class GrowingClusterTest {
     for (int i = 0; i < more; i++) {
       cluster.join();
     }
-    cluster.balance("run", "--wait").ok();
+    Shell.Result balanced = cluster.balance("run", "--wait");
+    // A leader transfer times out after one election timeout, which a starved server can miss.
+    if (balanced.exit() != 0 && balanced.err().contains("has not taken over")) {
+      balanced = cluster.balance("run", "--wait");
+    }
+    balanced.ok();
   }
 
   private static void remove(Cluster cluster, int id) {
