@@ -9,7 +9,7 @@ import java.util.TreeMap;
 
 /**
  * The visible contents of a chunk whose extents overlap, with newer extents hiding older ones.
- * Immutable; built once per version of a chunk and read many times.
+ * Immutable.
  */
 public final class VisibleExtents {
   /** The visible extents by chunk offset. Gaps are holes. */
@@ -37,6 +37,22 @@ public final class VisibleExtents {
       }
     }
     return new VisibleExtents(visible);
+  }
+
+  /**
+   * Returns what {@link #extentsIn} would, but resolves only the extents that overlap the range. A
+   * chunk that was written in place can have thousands, and each read asks for a few.
+   *
+   * @param extents oldest first
+   */
+  public static List<Extent> inRange(List<Extent> extents, int from, int to) {
+    List<Extent> overlapping = new ArrayList<>();
+    for (Extent extent : extents) {
+      if (extent.getChunkOffset() < to && extent.getChunkOffset() + extent.getLength() > from) {
+        overlapping.add(extent);
+      }
+    }
+    return of(overlapping).extentsIn(from, to);
   }
 
   /** Splits the extent that spans this offset, so that an extent boundary falls there. */

@@ -2,7 +2,9 @@ package io.curvefs.slice;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.sun.management.ThreadMXBean;
 import io.curvefs.proto.Extent;
+import java.lang.management.ManagementFactory;
 import java.util.ArrayList;
 import java.util.List;
 import net.jqwik.api.Arbitraries;
@@ -61,8 +63,9 @@ class VisibleExtentsTest {
     int to = Math.min(BYTES, from + length);
     long[] expected = paint(writes);
 
-    List<Extent> pieces = VisibleExtents.of(writes).extentsIn(from, to);
+    List<Extent> pieces = VisibleExtents.inRange(writes, from, to);
 
+    assertThat(pieces).isEqualTo(VisibleExtents.of(writes).extentsIn(from, to));
     long[] read = paint(pieces);
     int before = from;
     for (Extent piece : pieces) {
@@ -93,6 +96,23 @@ class VisibleExtentsTest {
 
     assertThat(paint(overlay.flattened())).isEqualTo(paint(writes));
     assertThat(overlay.allocated()).isEqualTo(backed);
+  }
+
+  @Test
+  void reading_one_page_allocates_nothing_for_the_extents_of_other_pages() {
+    List<Extent> extents = new ArrayList<>();
+    for (int page = 0; page < 16_384; page++) {
+      extents.add(extent(page * 4096, 8, 1 + page, 0));
+    }
+    ThreadMXBean threads = (ThreadMXBean) ManagementFactory.getThreadMXBean();
+    assertThat(VisibleExtents.inRange(extents, 0, 4096)).containsExactly(extents.get(0));
+
+    long before = threads.getCurrentThreadAllocatedBytes();
+    List<Extent> pieces = VisibleExtents.inRange(extents, 4096, 8192);
+    long allocated = threads.getCurrentThreadAllocatedBytes() - before;
+
+    assertThat(pieces).containsExactly(extents.get(1));
+    assertThat(allocated).isLessThan(extents.size());
   }
 
   @Test

@@ -49,7 +49,7 @@ final class ExtentBlocks {
       int from,
       int to,
       BiConsumer<Extent, SliceBlockId> each) {
-    for (Extent piece : VisibleExtents.of(extents).extentsIn(from, to)) {
+    for (Extent piece : VisibleExtents.inRange(extents, from, to)) {
       int sliceEnd = piece.getSliceOffset() + piece.getLength();
       int next = piece.getSliceOffset();
       while (next < sliceEnd) {
@@ -68,7 +68,7 @@ final class ExtentBlocks {
   static List<SliceBlockId> wholeOnly(InodeId inode, List<Extent> extents, int length) {
     List<SliceBlockId> blocks = new ArrayList<>();
     int at = 0;
-    for (Extent piece : VisibleExtents.of(extents).extentsIn(0, length)) {
+    for (Extent piece : VisibleExtents.inRange(extents, 0, length)) {
       int sliceEnd = piece.getSliceOffset() + piece.getLength();
       boolean beginsAndEndsWithBlocks =
           piece.getSliceOffset() % ChunkLayout.BLOCK_BYTES == 0

@@ -110,7 +110,7 @@ final class ObjectFileReader {
     for (long at = offset; at < end; ) {
       int from = ChunkLayout.chunkOffset(at);
       int to = (int) Math.min(ChunkLayout.CHUNK_BYTES, from + (end - at));
-      if (VisibleExtents.of(extents(ChunkLayout.chunkIndex(at))).extentsIn(from, to).stream()
+      if (VisibleExtents.inRange(extents(ChunkLayout.chunkIndex(at)), from, to).stream()
           .anyMatch(piece -> piece.getSlice() == slice)) {
         return true;
       }
@@ -142,7 +142,7 @@ final class ObjectFileReader {
       return null;
     }
     List<Extent> pieces =
-        VisibleExtents.of(extents(ChunkLayout.chunkIndex(offset))).extentsIn(from, from + length);
+        VisibleExtents.inRange(extents(ChunkLayout.chunkIndex(offset)), from, from + length);
     if (pieces.size() != 1 || pieces.get(0).getLength() != length) {
       return null;
     }
@@ -160,7 +160,7 @@ final class ObjectFileReader {
   /** See {@link io.curvefs.client.file.FileIo#isCold}. */
   boolean isCold() {
     try {
-      List<Extent> first = VisibleExtents.of(extents(0)).extentsIn(0, 1);
+      List<Extent> first = VisibleExtents.inRange(extents(0), 0, 1);
       if (first.isEmpty() || state.uncommitted() != null) {
         return false;
       }
@@ -190,7 +190,7 @@ final class ObjectFileReader {
       int from = ChunkLayout.chunkOffset(at);
       int to = Math.min(ChunkLayout.CHUNK_BYTES, from + dst.remaining());
       int done = from;
-      List<Extent> pieces = VisibleExtents.of(extents(chunk)).extentsIn(from, to);
+      List<Extent> pieces = VisibleExtents.inRange(extents(chunk), from, to);
       int requested = 1; // this thread fetches the first piece
       for (int i = 0; i < pieces.size(); i++) {
         while (requested < Math.min(pieces.size(), i + PARALLEL_PIECES)) {
