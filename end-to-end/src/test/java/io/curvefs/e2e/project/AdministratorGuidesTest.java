@@ -55,6 +55,10 @@ class AdministratorGuidesTest {
         new GuideRun()
             .setUp("operating/hosts")
             .page(PAGES + "s3.md")
+            .runElsewhere(
+                block("s3.md", "list-object-versions"),
+                TESTS + "command/CephRgwContractTest.java",
+                "list-object-versions")
             .then("sudo curvefs fs delete train --yes")
             .then("while sudo curvefs fs list | grep '^train'; do sleep 1; done");
     return install(run)
