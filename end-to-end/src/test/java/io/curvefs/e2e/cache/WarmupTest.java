@@ -480,16 +480,23 @@ class WarmupTest {
 
   @Test
   @Tag("long")
-  @Timeout(7200)
+  @Timeout(1200)
   void a_directory_of_a_million_files_is_warmed_with_few_requests() {
-    Shell.bash(mount.root(), "mkdir huge");
-    for (int part = 0; part < 100; part++) {
-      Shell.bash(
-          mount.path("huge"),
-          "seq %d %d | xargs -P 8 -n 500 bash -c 'for i; do if (( i %% 1000 == 0 )); then echo $i > $i; else"
-                  .formatted(part * 10_000, part * 10_000 + 9_999)
-              + " : > $i; fi; done' _");
-    }
+    Shell.bash(
+        mount.root(),
+        """
+        python3 - << 'END' | %s copy - huge
+        import io, sys, tarfile
+        with tarfile.open(fileobj=sys.stdout.buffer, mode="w|", format=tarfile.USTAR_FORMAT) as archive:
+            for i in range(1_000_000):
+                data = f"{i}\\n".encode() if i %% 1000 == 0 else b""
+                entry = tarfile.TarInfo(str(i))
+                entry.size = len(data)
+                archive.addfile(entry, io.BytesIO(data))
+                archive.members.clear()
+        END
+        """
+            .formatted(Checkout.CURVEFS));
     mount.dropCaches();
     double before = mount.counted(Mount.METADATA);
     Shell.Result warmed = warmup("add", mount.path("huge")).ok();
