@@ -42,12 +42,7 @@ class GrowingClusterTest {
     for (int i = 0; i < more; i++) {
       cluster.join();
     }
-    Shell.Result balanced = cluster.balance("run", "--wait");
-    // A leader transfer times out after one election timeout, which a starved server can miss.
-    if (balanced.exit() != 0 && balanced.err().contains("has not taken over")) {
-      balanced = cluster.balance("run", "--wait");
-    }
-    balanced.ok();
+    cluster.balanceAndWait();
   }
 
   private static void remove(Cluster cluster, int id) {

@@ -28,7 +28,7 @@ class ServerChangesTest {
 
       cluster.join();
       cluster.join();
-      cluster.balance("run", "--wait").ok();
+      cluster.balanceAndWait();
 
       assertSurvivesKillOfFirstServer(cluster, mount);
     }

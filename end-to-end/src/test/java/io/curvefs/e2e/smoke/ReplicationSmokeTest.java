@@ -70,7 +70,7 @@ class ReplicationSmokeTest {
     Await.until("a plan", TIMEOUT, () -> !balance("plan").get("steps").isEmpty());
     int earlierSteps = balance("history").size();
 
-    cluster.balance("run", "--wait").ok();
+    cluster.balanceAndWait();
 
     assertThat(balance("status").findValuesAsString("leader")).containsAnyOf("2", "3");
     assertThat(balance("history")).hasSizeGreaterThan(earlierSteps);
