@@ -53,9 +53,9 @@ public final class TailMerger {
 
   /**
    * A chunk is examined about once per this many extents. The file's data version selects the
-   * commit, so that mounts that append to one file do not all merge it at once. The interval is a
-   * prime because a write-back commit advances the version twice, with its pending mark, and would
-   * skip every multiple of an even one.
+   * commit, so that mounts that append to one file do not all merge it at once. The interval is
+   * prime, so that commits reach a multiple of it even if each advances the version by several. A
+   * write-back commit and its pending mark advance it by two.
    */
   private static final int CHECK_INTERVAL = 7;
 

@@ -137,6 +137,8 @@ final class SessionRpcClient {
   }
 
   /**
+   * Registers a new session.
+   *
    * @param isMain false for a session that only provides slice ids
    */
   CoordinateReply open(boolean isMain, Deadline deadline) throws ErrorCodeException {
@@ -153,6 +155,7 @@ final class SessionRpcClient {
     return callCoordinator(CoordinateRequest.newBuilder().setOpenSession(open), deadline);
   }
 
+  /** Best effort: a session that cannot be closed expires. */
   void close(SessionId id) {
     try {
       callCoordinator(
@@ -168,6 +171,8 @@ final class SessionRpcClient {
   }
 
   /**
+   * Renews a session.
+   *
    * @param isMain false for a session that only provides slice ids
    */
   CompletableFuture<CoordinateReply> heartbeat(SessionId id, boolean isMain, Deadline deadline) {

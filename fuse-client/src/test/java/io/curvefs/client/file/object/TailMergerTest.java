@@ -32,15 +32,15 @@ class TailMergerTest {
 
   @ParameterizedTest
   @ValueSource(ints = {1, 2, 3, 4})
-  void one_of_eight_appends_examines_the_chunk_however_far_each_advances_the_version(int step) {
+  void one_of_seven_appends_examines_the_chunk_if_each_advances_the_version_by_a_few(int step) {
     for (long first = 1; first <= 16; first++) {
       assertThat(
               LongStream.iterate(first, version -> version + step)
-                  .limit(8)
+                  .limit(7)
                   .filter(TailMergerTest::isDue)
                   .count())
           .as("from version %d", first)
-          .isBetween(1L, 2L);
+          .isEqualTo(1);
     }
   }
 }
