@@ -185,7 +185,9 @@ class ClusterCareTest {
       nanoTime.addAndGet(TimeUnit.SECONDS.toNanos(1));
       up.forEach(this::report);
       thread.submit(jobs::tick).get();
-      while (!coordinator.tables().runningMoves().isEmpty()) {
+      // A step runs before its move is committed, and the clock must not advance meanwhile.
+      while (!coordinator.leaderTerm().balance().describeRunning().isEmpty()
+          || !coordinator.tables().runningMoves().isEmpty()) {
         up.forEach(this::report); // with the replicas that they are to get
         movesThread.submit(moves::tick).get();
       }
