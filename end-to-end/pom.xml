@@ -17,13 +17,14 @@
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-space-allocator</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>com.tngtech.archunit</groupId><artifactId>archunit-junit5</artifactId></dependency>
+    <!-- BenchmarkSuitesTest runs its FleetDriver. -->
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-fuse-client</artifactId><type>test-jar</type><scope>test</scope></dependency>
   </dependencies>
   <profiles>
     <!-- Runs the tests of metaserver, fuse-client and command too, in the same JVMs: all wait a lot, and fill each other's gaps. -->
     <profile>
       <id>together</id>
       <dependencies>
-        <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-fuse-client</artifactId><type>test-jar</type><scope>test</scope></dependency>
         <dependency>
           <groupId>io.curvefs</groupId><artifactId>curvefs-command</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope>
         </dependency>
