@@ -178,12 +178,14 @@ class KubernetesTest {
 
   @Test
   @Order(8)
-  void uninstalling_is_refused_while_pods_use_volumes_and_then_leaves_no_pod_mount_or_token() {
+  void uninstalling_is_refused_while_pods_use_volumes_and_then_leaves_no_process_mount_or_token() {
     assertUninstallIsRefusedFor("member");
 
     cluster.run("kubectl delete pods -l workload");
     cluster.run("helm uninstall curvefs");
-    cluster.await("kubectl get pods --field-selector=status.phase!=Failed |& grep 'No resources'");
+    // The setup job and failed checks keep their finished pods, and so their logs, for a day.
+    String running = "--field-selector=status.phase!=Failed,status.phase!=Succeeded";
+    cluster.await("kubectl get pods " + running + " |& grep 'No resources'");
     assertThat(cluster.run("cat /proc/mounts")).doesNotContain("fuse.curvefs");
     assertThat(cluster.run("find /run/csi.curvefs.io -type f -size +0")).isEmpty();
     cluster.await("kubectl get csinode node -o 'jsonpath={.spec}' | grep -v csi.curvefs.io");
