@@ -154,7 +154,10 @@ class CheckpointHostLossTest {
   /** Ends the retention, which would otherwise protect the next round's checkpoints. */
   private static void removeCheckpoints(Cluster cluster, OrdinaryUser user, Path run) {
     user.run(line("curvefs", "writeback", "discard", run)).ok();
-    user.sh("rm -rf " + run + "/*").ok();
+    // A killed rank's create may wait for the lost host's lease, and complete during the removal.
+    if (user.sh("rm -rf " + run + "/*").exit() != 0) {
+      user.sh("rm -rf " + run + "/*").ok();
+    }
     Await.until(
         "an empty trash",
         SOON,
