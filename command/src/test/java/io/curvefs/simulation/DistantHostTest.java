@@ -98,6 +98,25 @@ class DistantHostTest {
         });
   }
 
+  /** The first heartbeat also opens a connection, and 'curvefs doctor' took that for distance. */
+  @Test
+  void a_slow_first_heartbeat_does_not_count_as_a_round_trip() {
+    ScriptedCluster.run(
+        3,
+        test -> {
+          SimulatedProcess host = test.simulation.newProcess("near", 0);
+          NamespaceClient near = test.mount(host, true).namespace();
+          Callable<Double> roundTrip = () -> near.meta().roundTripSeconds();
+          test.cluster.network().setDistance(host.name(), Duration.ofMillis(200));
+          test.pause(Duration.ofSeconds(6));
+          assertThat(test.await(test.start(host, roundTrip))).isZero();
+
+          test.cluster.network().setDistance(host.name(), Duration.ofMillis(2));
+          test.pause(Duration.ofSeconds(4));
+          assertThat(test.await(test.start(host, roundTrip))).isStrictlyBetween(0.0, 0.05);
+        });
+  }
+
   /** A transaction waits only 0.3 s for a recall before it retries. */
   @ParameterizedTest
   @ValueSource(ints = {200, 600})

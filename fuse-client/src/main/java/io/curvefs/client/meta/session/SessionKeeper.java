@@ -354,10 +354,12 @@ public final class SessionKeeper implements AutoCloseable {
   }
 
   /**
-   * Returns the time of the fastest recent heartbeat, which load affects least; 0 before the first.
+   * Returns the time of the fastest recent heartbeat, which load affects least. The first one also
+   * opens the connection, so this is 0 until the second.
    */
   synchronized double roundTripSeconds() {
-    return (double) Arrays.stream(roundTripNanos).limit(heartbeats).min().orElse(0) / 1e9;
+    long samples = heartbeats < 2 ? 0 : heartbeats;
+    return (double) Arrays.stream(roundTripNanos).limit(samples).min().orElse(0) / 1e9;
   }
 
   /** Returns the current session without waiting, or null if there is none. */
