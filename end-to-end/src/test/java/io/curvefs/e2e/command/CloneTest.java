@@ -201,7 +201,10 @@ class CloneTest {
 
     script =
         """
-        count() { getfattr --only-values -n curvefs.stats %2$s | grep operation=CREATE_BATCH; }
+        count() { # getfattr fails if the value grows after it has asked for the size
+          for _ in {1..10}; do stats=$(getfattr --only-values -n curvefs.stats %2$s) && break; done
+          grep operation=CREATE_BATCH <<< "$stats"
+        }
         before=$(count)
         %1$s clone --threads 1 %2$s/kill/src %2$s/kill/dst &
         until [ "$(count)" != "$before" ] || ! kill -0 $!; do :; done
