@@ -101,6 +101,7 @@ public final class FileLocks implements AutoCloseable {
 
   /** A pending lock request. It is completed exactly once, on any thread. */
   public interface LockWaiter {
+    /** Must not be called during or after the completion, which frees the native request. */
     boolean isInterrupted();
 
     void granted();

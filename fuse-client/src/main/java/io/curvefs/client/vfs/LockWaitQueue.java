@@ -149,10 +149,8 @@ final class LockWaitQueue implements AutoCloseable {
   private void schedule(InodeId inode, long pauseMillis) {
     run(
         () -> {
-          for (PendingLock wait : waitsFor(inode)) {
-            if (wait.waiter.isInterrupted() && claim(wait)) {
-              fail(wait, new ErrorCodeException(ErrorCode.EINTR));
-            }
+          for (PendingLock wait : claimInterrupted(inode)) {
+            fail(wait, new ErrorCodeException(ErrorCode.EINTR));
           }
           synchronized (this) {
             if (!waits.remove(inode, List.of())) {
@@ -293,6 +291,17 @@ final class LockWaitQueue implements AutoCloseable {
    */
   private synchronized boolean claim(PendingLock wait) {
     return waits.getOrDefault(wait.inode, List.of()).contains(wait) && inFlight.add(wait);
+  }
+
+  /** Polls under the monitor, because a wait must leave the list before it is completed. */
+  private synchronized List<PendingLock> claimInterrupted(InodeId inode) {
+    List<PendingLock> claimed = new ArrayList<>();
+    for (PendingLock wait : waitsFor(inode)) {
+      if (wait.waiter.isInterrupted() && inFlight.add(wait)) {
+        claimed.add(wait);
+      }
+    }
+    return claimed;
   }
 
   private synchronized void unclaim(PendingLock wait) {

@@ -16,6 +16,7 @@ import io.curvefs.id.ServerId;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
 import java.io.IOException;
+import java.lang.management.ManagementFactory;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
@@ -23,6 +24,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.Semaphore;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -40,9 +43,11 @@ class ContendedLocksTest extends OnLocalMount {
   private static final class Waiter implements FileLocks.LockWaiter {
     final CompletableFuture<Boolean> result = new CompletableFuture<>();
     volatile boolean isSignalled;
+    volatile Runnable onPoll = () -> {};
 
     @Override
     public boolean isInterrupted() {
+      onPoll.run();
       return isSignalled;
     }
 
@@ -145,6 +150,34 @@ class ContendedLocksTest extends OnLocalMount {
     // The margins allow for resent requests and for turns that lapse on a slow host.
     assertThat(entries() - before).isBetween(2.0 * count, 2.5 * count);
     assertThat(mount.requests("SET_LOCK")).isBetween(3.0 * count, 4.0 * count);
+  }
+
+  @Test
+  void a_wait_is_not_answered_while_it_is_polled_for_a_signal() throws Exception {
+    Waiter waiter = await(1);
+    awaitThat("the wait", () -> mount.requests("WAIT_LOCK") >= 1);
+    CompletableFuture<Thread> poller = new CompletableFuture<>();
+    Semaphore pollEnds = new Semaphore(0);
+    waiter.onPoll =
+        () -> {
+          if (poller.complete(Thread.currentThread())) {
+            pollEnds.acquireUninterruptibly();
+          }
+        };
+    Thread timer = poller.get();
+    try {
+      release();
+      awaitThat("the turn", () -> waiter.result.isDone() || blocksAnotherThread(timer));
+      assertThat(waiter.result).as("the reply, which frees libfuse's request").isNotDone();
+    } finally {
+      pollEnds.release();
+    }
+    assertThat(waiter.result.get()).isTrue();
+  }
+
+  private static boolean blocksAnotherThread(Thread owner) {
+    return Stream.of(ManagementFactory.getThreadMXBean().dumpAllThreads(false, false, 0))
+        .anyMatch(thread -> owner.getName().equals(thread.getLockOwnerName()));
   }
 
   @Test
