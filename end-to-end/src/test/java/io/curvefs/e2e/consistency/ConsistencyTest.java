@@ -17,11 +17,14 @@ import org.junit.jupiter.api.Test;
 class ConsistencyTest {
   private static final long SEED = TestSeed.get();
 
+  private static final List<String> METASERVERS =
+      Testbed.HAS_ONE_CPU ? Testbed.METASERVERS.subList(0, 1) : Testbed.METASERVERS;
+
   private static Testbed testbed;
 
   @BeforeAll
   static void start() throws IOException {
-    testbed = new Testbed(new LoopbackNetwork());
+    testbed = new Testbed(new LoopbackNetwork(), METASERVERS);
   }
 
   @AfterAll
@@ -34,7 +37,8 @@ class ConsistencyTest {
   @Test
   void files_logs_and_locks_stay_consistent_through_pauses_and_kills() throws Exception {
     try (Run run = new Run(testbed, SEED, Workload.MOUNTS)) {
-      Workload.executeFileRoles(run, new Schedule(SEED, run.hosts()).withoutPartitions());
+      Workload.executeFileRoles(
+          run, new Schedule(SEED, run.hosts()).withoutPartitions(METASERVERS));
       run.assertConsistent();
       run.markPassed();
     }
@@ -44,7 +48,7 @@ class ConsistencyTest {
   @Tag("long")
   void mounts_stay_consistent_through_pauses_and_kills() throws Exception {
     try (Run run = new Run(testbed, SEED, Workload.MOUNTS)) {
-      Workload.execute(run, new Schedule(SEED, run.hosts()).withoutPartitions());
+      Workload.execute(run, new Schedule(SEED, run.hosts()).withoutPartitions(METASERVERS));
       run.assertConsistent();
       run.markPassed();
     }

@@ -46,7 +46,8 @@ class DistantSiteConsistencyTest {
         run.repair(kill);
         awaitAbove(run, "curvefs.replica.bytes.received", bytes);
 
-        Workload.finishFileRoles(run, new Schedule(SEED, run.hosts()).withoutPartitions());
+        Workload.finishFileRoles(
+            run, new Schedule(SEED, run.hosts()).withoutPartitions(Testbed.METASERVERS));
       }
       run.assertConsistent();
       run.markPassed();

@@ -29,11 +29,11 @@ final class Schedule {
   }
 
   /** Short pauses and kills of each kind of process. */
-  List<Step> withoutPartitions() {
+  List<Step> withoutPartitions(List<String> metaservers) {
     return shuffled(
         List.of(
-            step(2, 4, Fault.kill(some(1, METASERVERS))),
-            step(3, 5, Fault.pause(some(1, METASERVERS))),
+            step(2, 4, Fault.kill(some(1, metaservers))),
+            step(3, 5, Fault.pause(some(1, metaservers))),
             step(5, 7, Fault.kill(STORES)),
             step(2, 4, Fault.pause(some(1, clients))),
             step(1, 2, Fault.kill(some(1, clients)))));

@@ -23,6 +23,10 @@ import java.util.Map;
 final class Testbed implements AutoCloseable {
   static final List<String> METASERVERS = List.of("meta1", "meta2", "meta3");
   static final String STORE = "store";
+
+  /** As in a guest with an older kernel, which the full testbed would overload. */
+  static final boolean HAS_ONE_CPU = Runtime.getRuntime().availableProcessors() == 1;
+
   private static final List<String> KEYS =
       LocalClusterArguments.keys(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
 

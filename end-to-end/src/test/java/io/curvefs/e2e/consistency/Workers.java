@@ -57,6 +57,8 @@ final class Workers {
     histories.add(history);
     List<String> command =
         LocalClusterArguments.line(
+            // On one CPU, the load must yield to a process that restarts.
+            Testbed.HAS_ONE_CPU ? List.of("nice", "-n", "19") : List.of(),
             List.of("python3", "-IS", PROGRAM, role, host.name(), String.join(",", hosts)),
             List.of(host.mountPoint(), history, seed));
     try {
