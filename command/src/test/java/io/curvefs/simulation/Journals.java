@@ -108,13 +108,7 @@ public final class Journals {
           protected void boot(SimulatedProcess started) throws IOException {
             boolean mustSucceed = scenario.isHealthy();
             try {
-              SimulatedMount mount =
-                  SimulatedMount.connect(
-                      scenario.cluster(),
-                      Scenario.FILE_SYSTEM,
-                      started,
-                      SimulatedMount.options(true, Duration.ofSeconds(15)));
-              scenario.openJournal(mount, disk);
+              scenario.mountWithJournal(started, disk);
             } catch (IOException e) {
               if (mustSucceed) {
                 throw e;

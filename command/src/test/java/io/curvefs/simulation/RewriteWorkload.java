@@ -33,6 +33,9 @@ final class RewriteWorkload implements Workload {
   private final List<ReturningHost> hosts = new ArrayList<>();
   private InodeId home = InodeId.ROOT;
 
+  /** Not the observer, because gc spares the objects of a failed write while its session lives. */
+  private SimulatedMount rewritingMount;
+
   RewriteWorkload(Scenario scenario) {
     this.scenario = scenario;
     simulation = scenario.simulation();
@@ -45,6 +48,7 @@ final class RewriteWorkload implements Workload {
   @Override
   public void setUp() throws IOException {
     home = scenario.createDirectory(HOME);
+    rewritingMount = scenario.mountInDriver();
     for (int i = 0; i < HOSTS; i++) {
       ReturningHost host = new ReturningHost("returning" + i);
       hosts.add(host);
@@ -77,6 +81,7 @@ final class RewriteWorkload implements Workload {
       observer().vfs().entries().unlink(home, ByteString.copyFromUtf8(host.name()));
     }
     observer().vfs().entries().removeDirectory(InodeId.ROOT, HOME);
+    rewritingMount.meta().close();
   }
 
   private final class ReturningHost extends Machine {
@@ -88,7 +93,7 @@ final class RewriteWorkload implements Workload {
     private final boolean crashes = simulation.chance(0.6);
     private final InodeId file;
 
-    /** The observer's handle. It predates the mark, which would make a new one wait. */
+    /** The other host's handle. It predates the mark, which would make a new one wait. */
     private final long rewriter;
 
     private @Nullable SimulatedMount mount;
@@ -101,7 +106,8 @@ final class RewriteWorkload implements Workload {
       super(scenario.simulation(), name);
       disk = new JournalDisk(simulation, "disk-of-" + name);
       file = observer().create(home, ByteString.copyFromUtf8(name), new byte[0]);
-      rewriter = observer().vfs().handles().open(file, OpenMode.WRITE).handle();
+      rewriter =
+          scenario.dataMount(rewritingMount).vfs().handles().open(file, OpenMode.WRITE).handle();
     }
 
     private byte[] content(int lengthMin) {
@@ -112,13 +118,7 @@ final class RewriteWorkload implements Workload {
     @Override
     protected void boot(SimulatedProcess started) {
       try {
-        mount =
-            SimulatedMount.connect(
-                scenario.cluster(),
-                Scenario.FILE_SYSTEM,
-                started,
-                SimulatedMount.options(true, Duration.ofSeconds(15)));
-        scenario.openJournal(mount, disk);
+        mount = scenario.mountWithJournal(started, disk);
       } catch (IOException e) {
         crash(Duration.ofSeconds(1));
         return;
@@ -177,7 +177,7 @@ final class RewriteWorkload implements Workload {
     }
 
     private void rewrite() {
-      Vfs vfs = observer().vfs();
+      Vfs vfs = scenario.dataMount(rewritingMount).vfs();
       try {
         try {
           if (truncates) {

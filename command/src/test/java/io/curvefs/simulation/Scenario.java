@@ -110,6 +110,12 @@ public final class Scenario {
     return observer;
   }
 
+  /** Connects a mount like the observer. Its owner must close it. */
+  SimulatedMount mountInDriver() throws ErrorCodeException {
+    return SimulatedMount.connect(
+        cluster, FILE_SYSTEM, driver, SimulatedMount.options(false, Duration.ofSeconds(60)));
+  }
+
   /** Returns the data path of a mount, which all workloads share. */
   public DataMount dataMount(SimulatedMount mount) {
     return dataMounts.computeIfAbsent(mount.meta(), meta -> new DataMount(mount));
@@ -118,6 +124,15 @@ public final class Scenario {
   /** Gives a new mount a data path with write-back. */
   void openJournal(SimulatedMount mount, JournalDisk disk) throws IOException {
     dataMounts.put(mount.meta(), DataMount.withJournal(mount, disk));
+  }
+
+  /** Mounts with write-back, in a process that runs no actors. */
+  SimulatedMount mountWithJournal(SimulatedProcess process, JournalDisk disk) throws IOException {
+    SimulatedMount mount =
+        SimulatedMount.connect(
+            cluster, FILE_SYSTEM, process, SimulatedMount.options(true, Duration.ofSeconds(15)));
+    openJournal(mount, disk);
+    return mount;
   }
 
   public Journals journals() {
@@ -232,9 +247,7 @@ public final class Scenario {
                     .setTrashSeconds(random.nextBoolean() ? 0 : random.nextInt(5, 40))
                     .setSmallWrites(random.nextBoolean())
                     .setBackupIntervalSeconds(random.nextBoolean() ? 0 : 60)));
-    observer =
-        SimulatedMount.connect(
-            cluster, FILE_SYSTEM, driver, SimulatedMount.options(false, Duration.ofSeconds(60)));
+    observer = mountInDriver();
     fileSystem = observer.meta().fileSystem();
   }
 
