@@ -39,6 +39,17 @@ public interface WarmupCacheAccess {
   int warmMissing(SliceBlockId id, PersistentCacheTier tier, WarmupHold hold) throws IOException;
 
   /**
+   * Like {@link #warm} for memcached, for a block that the disk needs too.
+   *
+   * @param whileLoaded runs only if the block was loaded, even if memcached has rejected it. It can
+   *     warm the disk without another transfer.
+   */
+  default int warmMemcached(SliceBlockId id, WarmupHold hold, Runnable whileLoaded)
+      throws IOException {
+    return warm(id, PersistentCacheTier.MEMCACHED, hold);
+  }
+
+  /**
    * Accounts for a block that {@link #present} has just reported. In a tier without holds, a job
    * must count the blocks it relies on, or its later writes would evict them.
    */
@@ -93,6 +104,15 @@ public interface WarmupCacheAccess {
 
   /** Returns the space that a job holds. A block that it has warmed twice may count twice. */
   HeldSpace heldBy(int job);
+
+  /**
+   * Returns false if the disk cache still has all blocks that a job holds. Holds protect against
+   * neither other processes nor failures. Costs a system call for each block.
+   */
+  boolean diskMayHaveLost(int job);
+
+  /** Returns the addresses of the memcached servers that are out of service. */
+  List<String> memcachedDown();
 
   /**
    * Removes all pins, including those of blocks that no file references any more. The unpinned

@@ -206,7 +206,7 @@ final class CacheFileWriter {
   }
 
   /** Returns whether a whole-file copy still exists, and removes it from the index if not. */
-  private boolean stillExists(WholeFileCopy copy) throws IOException {
+  boolean stillExists(WholeFileCopy copy) throws IOException {
     boolean there = hangDetector.call(copy::exists);
     if (!there) {
       dropFromIndex(copy);

@@ -541,6 +541,22 @@ final class DiskCacheDirectory implements AutoCloseable {
     return isWritable() ? index.heldBy(job) : HeldSpace.NONE;
   }
 
+  boolean mayHaveLost(int job) {
+    return !index.allHeldMatch(job, this::exists);
+  }
+
+  private boolean exists(DiskCacheEntryId unit) {
+    if (unit instanceof SliceBlockId id) {
+      return has(id);
+    }
+    WholeFileCopy copy = directory.copies().find((FileContentVersionId) unit);
+    try {
+      return copy != null && isReadable() && writer.stillExists(copy);
+    } catch (IOException e) {
+      return false;
+    }
+  }
+
   void release(int job) {
     index.release(job);
   }

@@ -18,6 +18,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -680,6 +681,19 @@ final class DiskCacheIndex {
 
   synchronized long heldBytes() {
     return heldBytes;
+  }
+
+  /** Tests a job's blocks outside the lock. Returns false if some are no longer known. */
+  boolean allHeldMatch(int job, Predicate<DiskCacheEntryId> test) {
+    List<DiskIndexEntry> blocks;
+    synchronized (this) {
+      WarmupHeldBlockList held = heldByJob.get(job);
+      if (held != null && held.hasPurged) {
+        return false;
+      }
+      blocks = held == null ? List.of() : List.copyOf(held.entries);
+    }
+    return blocks.stream().map(DiskIndexEntry::id).allMatch(test);
   }
 
   synchronized HeldSpace heldBy(int job) {

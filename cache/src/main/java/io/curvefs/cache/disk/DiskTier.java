@@ -439,6 +439,11 @@ public final class DiskTier implements AutoCloseable {
         .reduce(HeldSpace.NONE, HeldSpace::plus);
   }
 
+  /** Returns false if all blocks that a warmup job holds still exist, in directories in service. */
+  public boolean mayHaveLost(int job) {
+    return stores.all().stream().anyMatch(store -> store.mayHaveLost(job));
+  }
+
   /** Releases all holds of a warmup job, but not its pins. */
   public void release(int job) {
     stores.all().forEach(store -> store.release(job));

@@ -16,6 +16,7 @@ final class WarmupHeldBlockList {
   private static final int PURGE_SIZE_MIN = 1024;
 
   final List<DiskIndexEntry> entries = new ArrayList<>();
+  boolean hasPurged;
   private int purgeAtSize = PURGE_SIZE_MIN;
 
   /** The number of holds on each whole-file copy, which has one for each block but counts once. */
@@ -27,7 +28,7 @@ final class WarmupHeldBlockList {
   void add(DiskIndexEntry entry) {
     if (entries.size() >= purgeAtSize) {
       entries.stream().filter(held -> held.removed).forEach(held -> count(held, -1));
-      entries.removeIf(held -> held.removed);
+      hasPurged |= entries.removeIf(held -> held.removed);
       purgeAtSize = Math.max(PURGE_SIZE_MIN, 2 * entries.size());
     }
     entries.add(entry);

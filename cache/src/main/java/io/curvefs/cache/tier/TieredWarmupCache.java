@@ -93,11 +93,20 @@ final class TieredWarmupCache implements WarmupCacheAccess {
 
   @Override
   public int warm(SliceBlockId id, PersistentCacheTier tier, WarmupHold hold) throws IOException {
-    if (tier == PersistentCacheTier.MEMCACHED && memcached().contains(id)) {
-      recordPresent(id, tier, hold);
+    return switch (tier) {
+      case DISK -> warmDisk(disk(), id, hold);
+      case MEMCACHED -> warmMemcached(id, hold, () -> {});
+    };
+  }
+
+  @Override
+  public int warmMemcached(SliceBlockId id, WarmupHold hold, Runnable whileLoaded)
+      throws IOException {
+    if (memcached().contains(id)) {
+      recordPresent(id, PersistentCacheTier.MEMCACHED, hold);
       return 0;
     }
-    return warmMissing(id, tier, hold);
+    return storeInMemcached(memcached(), id, hold.job(), whileLoaded);
   }
 
   @Override
@@ -112,7 +121,7 @@ final class TieredWarmupCache implements WarmupCacheAccess {
       throws IOException {
     return switch (tier) {
       case DISK -> warmDisk(disk(), id, hold);
-      case MEMCACHED -> warmMemcached(memcached(), id, hold.job());
+      case MEMCACHED -> storeInMemcached(memcached(), id, hold.job(), () -> {});
     };
   }
 
@@ -127,17 +136,22 @@ final class TieredWarmupCache implements WarmupCacheAccess {
   }
 
   /** Stores a block in memcached, which cannot hold blocks and evicts by LRU. */
-  private int warmMemcached(MemcachedTier to, SliceBlockId id, int job) throws IOException {
+  private int storeInMemcached(MemcachedTier to, SliceBlockId id, int job, Runnable whileLoaded)
+      throws IOException {
     to.requireSpace(id, job); // avoid a wasted object store request
     try (CrossHostDownload download = new CrossHostDownload(id, to, scheduler, options)) {
       loadAndStore(
           id,
           () -> loadForMemcached(id, download),
           content -> {
-            if (download.wasDelivered()) {
-              to.recordPresent(id, job);
-            } else {
-              to.store(id, content, job);
+            try (download) { // other hosts need not wait for this host's disk
+              if (download.wasDelivered()) {
+                to.recordPresent(id, job);
+              } else {
+                to.store(id, content, job);
+              }
+            } finally {
+              whileLoaded.run();
             }
           });
     }
@@ -259,6 +273,16 @@ final class TieredWarmupCache implements WarmupCacheAccess {
   @Override
   public HeldSpace heldBy(int job) {
     return disk == null ? HeldSpace.NONE : disk.heldBy(job);
+  }
+
+  @Override
+  public boolean diskMayHaveLost(int job) {
+    return disk != null && disk.mayHaveLost(job);
+  }
+
+  @Override
+  public List<String> memcachedDown() {
+    return memcached == null ? List.of() : memcached.serversDown();
   }
 
   @Override

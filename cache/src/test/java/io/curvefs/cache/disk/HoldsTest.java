@@ -330,4 +330,16 @@ class HoldsTest {
       goOn.countDown();
     }
   }
+
+  @Test
+  void a_job_finds_out_that_another_process_has_evicted_its_block() throws Exception {
+    DiskTier tier = open(ROOM, 1000);
+    fixture.warm(tier, small(1), FIRST);
+    fixture.warm(tier, small(2), SECOND);
+
+    assertThat(open(ROOM, 1000).evict(small(1))).isTrue();
+
+    assertThat(tier.mayHaveLost(FIRST.job())).isTrue();
+    assertThat(tier.mayHaveLost(SECOND.job())).isFalse();
+  }
 }

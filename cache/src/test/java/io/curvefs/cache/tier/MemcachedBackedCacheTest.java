@@ -3,6 +3,7 @@ package io.curvefs.cache.tier;
 import static io.curvefs.cache.TestBlocks.assertContent;
 import static io.curvefs.cache.TestBlocks.readWhole;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.CacheFullException;
@@ -302,5 +303,21 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
     assertThat(memcached.roundTrips() - before).as("the store alone").isEqualTo(3);
     tiers().warm(blocks.get(250), PersistentCacheTier.MEMCACHED, HOLD);
     assertThat(memcached.roundTrips() - before).as("it was there").isEqualTo(4);
+  }
+
+  @Test
+  void a_block_for_both_tiers_is_transferred_once() throws Exception {
+    tiers()
+        .warmMemcached(
+            LARGE,
+            HOLD,
+            () ->
+                assertThatCode(() -> tiers().warm(LARGE, PersistentCacheTier.DISK, HOLD))
+                    .doesNotThrowAnyException());
+
+    assertThat(disk.contains(LARGE)).isTrue();
+    assertThat(memcached.contains(LARGE)).isTrue();
+    assertThat(source.loads(LARGE)).isEqualTo(1);
+    assertThat(cache.statistics().memcached().hits()).isZero();
   }
 }

@@ -41,6 +41,11 @@ final class RereadableList implements AutoCloseable {
     }
   }
 
+  /** Opens a list whose paths end with a newline or a NUL. */
+  static RereadableList open(String list, char separator) throws IOException {
+    return separator == '\n' ? ofLines(list) : open(list);
+  }
+
   /**
    * Like {@link #open}, for a list of lines that may have been saved by an editor on another
    * operating system.

@@ -45,7 +45,7 @@ final class WarmupAddCommand implements Callable<Integer> {
   private List<String> paths = new ArrayList<>();
 
   @Option(
-      names = "--filelist",
+      names = {"-f", "--file", "--filelist"},
       paramLabel = "FILE",
       description = "Prefetch the paths listed in FILE; '-' is standard input.")
   private @Nullable String fileList;
@@ -54,11 +54,12 @@ final class WarmupAddCommand implements Callable<Integer> {
       names = "--storage",
       paramLabel = "WHERE",
       description =
-          "Target cache: disk, memcached or both. Default: disk; memcached with --distribute")
+          "Target cache: disk, memcached or both. Default: disk, and also memcached if the"
+              + " mount uses it, whose problems then cause only a warning; memcached with --distribute")
   private @Nullable WarmupTierSelection storage;
 
   @Option(
-      names = "--threads",
+      names = {"-p", "--threads"},
       paramLabel = "N",
       description =
           "Number of download threads (1 to 1024); the mount uses as many as the link needs. Default: ${DEFAULT-VALUE}")
@@ -77,7 +78,7 @@ final class WarmupAddCommand implements Callable<Integer> {
   private boolean pin;
 
   @Option(
-      names = {"-d", "--detached"},
+      names = {"-d", "-b", "--detached", "--background"},
       description = "Print the job number and return; the job continues in the background.")
   private boolean detached;
 
@@ -112,10 +113,6 @@ final class WarmupAddCommand implements Callable<Integer> {
   @Option(names = "--json", description = "Print JSON at the end.")
   private boolean json;
 
-  private RereadableList openList(String list) throws IOException {
-    return failed.separator() == '\n' ? RereadableList.ofLines(list) : RereadableList.open(list);
-  }
-
   @Override
   public Integer call() throws IOException, InterruptedException {
     String list = list();
@@ -125,7 +122,8 @@ final class WarmupAddCommand implements Callable<Integer> {
     long windowBytes = windowBytes();
     WarmupControlClient warmups;
     int id;
-    try (RereadableList given = list == null ? null : openList(list)) {
+    try (RereadableList given =
+        list == null ? null : RereadableList.open(list, failed.separator())) {
       if (given != null && given.isEmpty() && paths.isEmpty()) {
         System.err.println("curvefs: the list is empty: nothing to warm");
         return 0;
@@ -134,26 +132,40 @@ final class WarmupAddCommand implements Callable<Integer> {
           WarmupPathTranslator.mountOf(
               paths, given == null ? null : given.newStream(), failed.separator());
       warmups = new WarmupControlClient(mount);
-      WarmupControlClient.JobSubmission request =
-          warmups.request(
-              new WarmupJobRequest(
-                  WarmupJobKind.ADD,
-                  paths.isEmpty() ? String.valueOf(list) : String.join(" ", paths),
-                  storage == null ? usual : storage,
-                  threads,
-                  bandwidth == null ? 0 : ByteSize.parse("--bandwidth", bandwidth),
-                  pin,
-                  force,
-                  share,
-                  windowBytes));
+      WarmupJobRequest named =
+          new WarmupJobRequest(
+              WarmupJobKind.ADD,
+              paths.isEmpty() ? String.valueOf(list) : String.join(" ", paths),
+              storage == null ? usual : storage,
+              threads,
+              bandwidth == null ? 0 : ByteSize.parse("--bandwidth", bandwidth),
+              pin,
+              force,
+              share,
+              windowBytes);
+      WarmupJobRequest wanted = storage == null ? named.withDefaultTiers() : named;
+      WarmupControlClient.JobSubmission request = warmups.request(wanted);
       WarmupPathTranslator translate = new WarmupPathTranslator(mount.root());
       translate.addArguments(paths, request);
       if (given != null) {
         translate.addList(given.newStream(), failed.separator(), request);
       }
       id = request.begin();
+      if (wanted.optionalTier() != null) {
+        warnIfMemcachedIsIgnored(warmups, id);
+      }
     }
     return detached ? printJobId(warmups, id) : watch(warmups, id);
+  }
+
+  private static void warnIfMemcachedIsIgnored(WarmupControlClient warmups, int id)
+      throws IOException {
+    if (warmups.job(id).filter(job -> job.request().optionalTier() == null).isPresent()
+        && warmups.mount().statistics().getOrDefault("curvefs.memcached.servers", 0.0) > 0) {
+      System.err.println(
+          "curvefs: warning: the mount runs an older version, which may not fill memcached: pass"
+              + " --storage both, or run 'curvefs upgrade' on it");
+    }
   }
 
   private @Nullable String list() {
@@ -211,6 +223,7 @@ final class WarmupAddCommand implements Callable<Integer> {
     failed.write(warmups, job);
     if (json) {
       JsonOutput.print(WarmupStatusPrinter.json(warmups, job));
+      WarmupStatusPrinter.printWarnings(job);
     } else {
       WarmupStatusPrinter.printResult(warmups, job);
     }

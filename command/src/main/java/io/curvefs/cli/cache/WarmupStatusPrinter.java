@@ -6,11 +6,13 @@ import io.curvefs.client.mount.WarmupControlClient;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.warmup.WarmupJobKind;
 import io.curvefs.client.warmup.WarmupJobScheduler.ResultPage;
 import io.curvefs.client.warmup.WarmupJobScheduler.ResultPageSource;
 import io.curvefs.client.warmup.WarmupJobState;
 import io.curvefs.client.warmup.WarmupJobStatus;
 import io.curvefs.client.warmup.WarmupSubtree;
+import io.curvefs.client.warmup.WarmupTierUsage;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -89,6 +91,21 @@ final class WarmupStatusPrinter {
             TerminalEscaper.escape(job.request().title()));
   }
 
+  static String tierLine(WarmupTierUsage usage) {
+    return "  %-9s %d files, %s"
+        .formatted(
+            usage.tier().name().toLowerCase(Locale.ROOT),
+            usage.files(),
+            ByteSize.text(usage.bytes()));
+  }
+
+  /** Prints the message of a successful job, which its exit status does not reveal. */
+  static void printWarnings(WarmupJobStatus job) {
+    if (exitStatus(job) == 0 && !job.message().isEmpty()) {
+      System.err.println("curvefs: " + TerminalEscaper.escape(job.message()));
+    }
+  }
+
   /** Returns the failure count as a suffix for other text; empty if there are no failures. */
   static String failures(WarmupJobStatus job) {
     return job.filesFailed() == 0 ? "" : ", " + job.filesFailed() + " failed";
@@ -105,6 +122,9 @@ final class WarmupStatusPrinter {
           job.filesFailed(),
           job.filesSkipped(),
           DurationFormat.formatRunTime(job.runningMillis() / (long) MILLIS));
+      if (job.request().kind() == WarmupJobKind.ADD && job.tiers().size() > 1) {
+        job.tiers().forEach(tier -> System.out.println(tierLine(tier)));
+      }
     } else {
       System.out.println(
           "job " + job.id() + " is " + state(job) + ": " + progress(job) + " were done");

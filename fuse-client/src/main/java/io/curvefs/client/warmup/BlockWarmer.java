@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Transfers blocks into cache tiers through a {@link TransferQueue}; a single thread submits them.
- * A file counts as cached when all its blocks are in every target tier. Queued blocks are limited
+ * A file counts as cached when all its blocks are in every required tier. Queued blocks are limited
  * in number, and blocks in flight are limited in bytes across all jobs.
  */
 final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
@@ -32,6 +32,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
 
   private final WarmupCacheAccess tiers;
   private final List<PersistentCacheTier> wanted;
+  private final boolean isMemcachedOptional;
   private final WarmupShare share;
 
   /**
@@ -58,6 +59,9 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
   /** Whether failed files are being retried; their cached blocks have already been counted. */
   private volatile boolean retrying;
 
+  /** Why this pass has given up on an optional memcached, which must not delay every block. */
+  private volatile String optionalProblem = "";
+
   @GuardedBy("this")
   private InodeBitmap failedFiles;
 
@@ -76,6 +80,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
       @Nullable OrderedPrefetchWindow window) {
     this.tiers = tiers;
     this.wanted = request.storage().tiers();
+    this.isMemcachedOptional = request.optionalTier() != null;
     this.share = request.share();
     this.helpedByReaders = request.bytesPerSecond() == 0;
     this.holds = holds;
@@ -138,8 +143,29 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
     failedFiles = emptySet(failedMemory);
     skippedFiles = emptySet(skippedMemory);
     retrying = false;
+    optionalProblem = "";
     memcached.invalidate();
     tiers.resetJobUsage(hold.job());
+  }
+
+  /** Returns the tiers that the job is meant to fill, including an optional one that exists now. */
+  List<PersistentCacheTier> targets() {
+    return isMemcachedOptional && tiers.exists(PersistentCacheTier.MEMCACHED)
+        ? WarmupTierSelection.BOTH.tiers()
+        : wanted;
+  }
+
+  private List<PersistentCacheTier> activeTargets() {
+    return optionalProblem.isEmpty() ? targets() : wanted;
+  }
+
+  /** Leaves out the optional tier until the next pass over all files, unless the text is empty. */
+  void setOptionalProblem(String problem) {
+    optionalProblem = problem;
+  }
+
+  String optionalProblem() {
+    return optionalProblem;
   }
 
   /** Whether the last attempt at a file failed or skipped it. */
@@ -348,7 +374,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
   }
 
   private BlockPresence inMemcached(SliceBlockId block) {
-    return wanted.contains(PersistentCacheTier.MEMCACHED)
+    return activeTargets().contains(PersistentCacheTier.MEMCACHED)
         ? memcached.presenceOf(block)
         : BlockPresence.UNKNOWN;
   }
@@ -359,21 +385,26 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
    */
   private int cacheBlock(SliceBlockId block, BlockPresence inMemcached)
       throws IOException, InterruptedException {
-    int moved = 0;
-    IOException failure = null;
+    BlockTransfer transfer = new BlockTransfer(block);
     int charged = !bandwidth.isUnlimited() && isMissing(block, inMemcached) ? block.length() : 0;
     bandwidth.throttle(charged);
     inFlight.acquire(block.length(), cancellation);
     try {
-      for (PersistentCacheTier tier : wanted) {
-        try {
-          moved = Math.max(moved, cacheBlock(block, tier, inMemcached));
-        } catch (IOException e) {
-          failure = failure == null ? e : failure;
-        }
+      if (activeTargets().contains(PersistentCacheTier.MEMCACHED)) {
+        transfer.toMemcached(inMemcached);
       }
+      transfer.toDisk();
     } finally {
       inFlight.release(block.length());
+    }
+    int moved = transfer.moved;
+    IOException failure = transfer.diskFailure;
+    if (failure == null && transfer.memcachedFailure != null) {
+      if (isMemcachedOptional) {
+        optionalProblem = WarmupFailureReasons.of(transfer.memcachedFailure);
+      } else {
+        failure = transfer.memcachedFailure;
+      }
     }
     bandwidth.throttle(Math.max(0, moved - charged)); // the block was evicted after the check
     if (failure != null) {
@@ -385,7 +416,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
 
   /** Whether a target tier is known to lack the block. */
   private boolean isMissing(SliceBlockId block, BlockPresence inMemcached) {
-    for (PersistentCacheTier tier : wanted) {
+    for (PersistentCacheTier tier : activeTargets()) {
       boolean isKnown =
           tier == PersistentCacheTier.MEMCACHED && inMemcached != BlockPresence.UNKNOWN;
       try {
@@ -401,20 +432,44 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
     return false;
   }
 
-  private int cacheBlock(SliceBlockId block, PersistentCacheTier tier, BlockPresence inMemcached)
-      throws IOException {
-    if (tier == PersistentCacheTier.DISK) {
-      return holds.warmDisk(block);
+  /** One block on its way into the tiers, which share one download. */
+  private final class BlockTransfer {
+    private final SliceBlockId block;
+    private boolean needsDisk = wanted.contains(PersistentCacheTier.DISK);
+    private int moved;
+    private @Nullable IOException diskFailure;
+    private @Nullable IOException memcachedFailure;
+
+    BlockTransfer(SliceBlockId block) {
+      this.block = block;
     }
-    return switch (inMemcached) {
-      case THERE -> {
-        if (!retrying) {
-          tiers.recordPresent(block, tier, hold);
+
+    void toMemcached(BlockPresence presence) {
+      try {
+        if (presence == BlockPresence.THERE) {
+          if (!retrying) {
+            tiers.recordPresent(block, PersistentCacheTier.MEMCACHED, hold);
+          }
+        } else if (presence == BlockPresence.ABSENT && !needsDisk) {
+          moved = tiers.warmMissing(block, PersistentCacheTier.MEMCACHED, hold);
+        } else { // hosts warm their disks with the same files, so an absence is soon outdated
+          moved = tiers.warmMemcached(block, hold, this::toDisk);
         }
-        yield 0;
+      } catch (IOException e) {
+        memcachedFailure = e;
       }
-      case ABSENT -> tiers.warmMissing(block, tier, hold);
-      case UNKNOWN -> tiers.warm(block, tier, hold);
-    };
+    }
+
+    /** Only the first call has an effect. */
+    void toDisk() {
+      if (needsDisk) {
+        needsDisk = false;
+        try {
+          moved = Math.max(moved, holds.warmDisk(block));
+        } catch (IOException e) {
+          diskFailure = e;
+        }
+      }
+    }
   }
 }

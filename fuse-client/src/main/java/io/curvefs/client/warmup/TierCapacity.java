@@ -60,6 +60,14 @@ record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, lo
 
   /** Explains why data for which {@link #fits} is false does not fit, and how to fix that. */
   String rejectionMessage(WarmupSpaceEstimate need) {
+    return shortage(need)
+        + (room.bytesMax() == 0
+            ? " (or continue with --force)"
+            : ", warm less data, or continue with --force");
+  }
+
+  /** Explains why the data does not fit, and how to make room. */
+  String shortage(WarmupSpaceEstimate need) {
     return room.bytesMax() == 0
         ? noCapacityMessage()
         : charge(need) > room.bytesObtainable() ? tooSmallFor(charge(need)) : tooFewBlocksFor(need);
@@ -82,11 +90,9 @@ record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, lo
   private String noCapacityMessage() {
     return switch (tier) {
       case DISK ->
-          "the disk cache has no usable space: see the mount's log for errors of its"
-              + " directories (or continue with --force)";
+          "the disk cache has no usable space: see the mount's log for errors of its directories";
       case MEMCACHED ->
-          "none of the memcached servers responds: check them with 'curvefs cachecluster"
-              + " list' (or continue with --force)";
+          "none of the memcached servers responds: check them with 'curvefs cachecluster list'";
     };
   }
 
@@ -95,11 +101,11 @@ record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, lo
       case DISK ->
           ("needs %s, the disk cache can take %s: mount with a larger cache_size, evict"
                   + " pinned files ('curvefs warmup unpin' removes all pins, including those of"
-                  + " deleted files), warm less data, or continue with --force")
+                  + " deleted files)")
               .formatted(text(needed), text(room.bytesObtainable()));
       case MEMCACHED ->
-          ("needs %s, the memcached servers can take %s: give them more memory or SSD space,"
-                  + " add servers, warm less data, or continue with --force")
+          ("needs %s, the memcached servers can take %s: give them more memory or SSD space"
+                  + " or add servers")
               .formatted(text(needed), text(room.bytesObtainable()));
     };
   }
@@ -107,7 +113,7 @@ record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, lo
   private String tooFewBlocksFor(WarmupSpaceEstimate need) {
     return ("needs %s files in the disk cache, which can take %s (with -o passthrough, a file"
             + " of 1 MiB or more counts as at least %s): mount with a larger cache_files, evict"
-            + " pinned files, warm less data, or continue with --force")
+            + " pinned files")
         .formatted(
             need.blocks(),
             blocksObtainable(),

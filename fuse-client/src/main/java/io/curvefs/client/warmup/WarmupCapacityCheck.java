@@ -89,6 +89,16 @@ final class WarmupCapacityCheck {
     return why.toString();
   }
 
+  /** Returns why the job's optional tier cannot take the files, or else an empty string. */
+  String optionalShortage() {
+    PersistentCacheTier tier = request.optionalTier();
+    if (tier == null || !tiers.exists(tier)) {
+      return "";
+    }
+    TierCapacity room = TierCapacity.of(tier, tiers);
+    return room.fits(inMemcached) ? "" : room.shortage(inMemcached);
+  }
+
   /**
    * Returns the average fraction of the files that is cached at once, which is less than 1 with a
    * window.

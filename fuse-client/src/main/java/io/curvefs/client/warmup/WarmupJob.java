@@ -22,13 +22,16 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs one warmup job: counts the files, checks cache capacity, processes the files, and retries
- * failures once. {@link #run} is called once; all other methods are thread-safe.
+ * Runs one warmup job: counts the files, checks cache capacity, processes the files, retries
+ * failures once, and verifies the tiers. {@link #run} is called once; all other methods are
+ * thread-safe.
  */
 final class WarmupJob {
   private static final Logger log = LoggerFactory.getLogger(WarmupJob.class);
@@ -76,6 +79,10 @@ final class WarmupJob {
   private volatile WarmupJobState state = WarmupJobState.WAITING;
   private volatile String message = "";
   private volatile long beganNanos;
+  private volatile List<WarmupTierUsage> warmed = List.of();
+
+  /** Why the optional tier cannot take the files; empty if it can. */
+  private String optionalShortage = "";
 
   /** Null unless a user has cancelled the job. */
   private volatile @Nullable String cancelReason;
@@ -188,13 +195,21 @@ final class WarmupJob {
         outcomes.filesFailed.get(),
         outcomes.filesSkipped.get(),
         withHoldNotice(text),
-        currentInspector == null ? List.of() : currentInspector.counts());
+        currentInspector == null ? warmed : currentInspector.counts());
   }
 
   private String withHoldNotice(String text) {
     WarmupHoldLimiter.JobHolds current = holds;
-    String notice = current == null ? "" : current.notice();
-    return text.isEmpty() || notice.isEmpty() ? text + notice : text + "; " + notice;
+    return join(text, current == null ? "" : current.notice());
+  }
+
+  private static String join(String... messages) {
+    return Stream.of(messages).filter(text -> !text.isEmpty()).collect(Collectors.joining("; "));
+  }
+
+  private String tierWarnings() {
+    String problems = join(warmed.stream().map(WarmupTierUsage::problem).toArray(String[]::new));
+    return problems.isEmpty() ? "" : "warning: " + problems;
   }
 
   private long millisSince(long nanos) {
@@ -223,7 +238,10 @@ final class WarmupJob {
       work();
       long unrecorded = outcomes.unrecordedCount();
       return Optional.of(
-          end(WarmupJobState.DONE, unrecorded == 0 ? refusal : unrecorded + UNRECORDED_SUFFIX));
+          end(
+              WarmupJobState.DONE,
+              join(
+                  refusal, unrecorded == 0 ? "" : unrecorded + UNRECORDED_SUFFIX, tierWarnings())));
     } catch (InterruptedException e) {
       OrderedPrefetchWindow ordered = window;
       window = null; // an interrupted job stays registered, but no longer follows its reader
@@ -329,6 +347,7 @@ final class WarmupJob {
       return "";
     }
     awaitTierScans();
+    optionalShortage = room.optionalShortage();
     return room.rejectionMessage(context.holds, owner.uid(), this::held);
   }
 
@@ -350,7 +369,7 @@ final class WarmupJob {
   private boolean count(Attributes file, WarmupCapacityCheck room) {
     // less than the length for a sparse file
     long stored = Math.min(file.allocated(), file.length());
-    long part = request.share().bytesOf(file.id(), file.length());
+    long part = request.share().bytesOf(file);
     long shared = stored == file.length() || part <= 0 ? part : partOf(stored, part, file.length());
     room.add(file, stored, shared);
     if (shared < 0) {
@@ -472,6 +491,7 @@ final class WarmupJob {
                 cancellation,
                 window)) {
       holds = limited;
+      warmer.setOptionalProblem(optionalShortage);
       int filesPerRequest = ordered ? ORDERED_FILES_PER_REQUEST : FILES_PER_REQUEST;
       BlockListFetcher parts = fetcher(filesPerRequest, warmer);
       passAndRetry(parts, warmer);
@@ -479,31 +499,67 @@ final class WarmupJob {
         log.info(
             "warmup job {}: the set of memcached servers changed; checking all files again", id);
         generation = generation();
-        state = WarmupJobState.RETRYING;
-        warmer.beginRepeatPass();
-        outcomes.restart();
-        passAndRetry(parts, warmer);
+        repeat(parts, warmer);
       }
-      if (!ordered && request.storage().tiers().contains(PersistentCacheTier.MEMCACHED)) {
-        verifyAndRepair(parts, warmer);
+      if (!ordered) {
+        warmed = verifyAndRepair(parts, warmer);
       }
     }
   }
 
-  /** Stores again what memcached has evicted meanwhile. What is missing in the end has failed. */
-  private void verifyAndRepair(BlockListFetcher parts, BlockWarmer warmer)
+  private void repeat(BlockListFetcher parts, BlockWarmer warmer)
       throws IOException, InterruptedException {
-    for (int times = 0; findsLoss(warmer) && times < REPEATS_MAX; times++) {
+    state = WarmupJobState.RETRYING;
+    warmer.beginRepeatPass();
+    outcomes.restart();
+    passAndRetry(parts, warmer);
+  }
+
+  /** Stores again what memcached has lost meanwhile, and returns what the tiers hold in the end. */
+  private List<WarmupTierUsage> verifyAndRepair(BlockListFetcher parts, BlockWarmer warmer)
+      throws IOException, InterruptedException {
+    if (!warmer.targets().contains(PersistentCacheTier.MEMCACHED)
+        && !hasLostHolds()
+        && !context.tiers.diskMayHaveLost(id)) {
+      // saves reading the metadata of all files again
+      return List.of(
+          new WarmupTierUsage(
+              PersistentCacheTier.DISK, outcomes.filesCached.get(), outcomes.bytesDone.get(), ""));
+    }
+    WarmupVerifier found = verify(warmer);
+    for (int times = 0; found.foundLoss() && times < REPEATS_MAX; times++) {
       log.info("warmup job {}: memcached has lost some files; storing them again", id);
       retry(parts, warmer);
+      found = verify(warmer);
     }
+    if (found.isIncomplete(PersistentCacheTier.MEMCACHED)
+        && optionalShortage.isEmpty()
+        && !found.isIncomplete(PersistentCacheTier.DISK)) {
+      log.info("warmup job {}: memcached lacks some files; copying them from the disk", id);
+      repeat(parts, warmer);
+      found = verify(warmer);
+    }
+    return found.usage(warmer.optionalProblem());
   }
 
-  private boolean findsLoss(BlockWarmer warmer) throws IOException, InterruptedException {
+  private boolean hasLostHolds() {
+    return !Objects.requireNonNull(holds).notice().isEmpty();
+  }
+
+  private WarmupVerifier verify(BlockWarmer warmer) throws IOException, InterruptedException {
+    boolean requiresMemcached = request.storage().tiers().contains(PersistentCacheTier.MEMCACHED);
     WarmupVerifier verifier =
-        new WarmupVerifier(context.tiers, warmer::isUncached, outcomes, cancellation);
-    pass(fetcher(FILES_PER_REQUEST, verifier), uncounted());
-    return verifier.foundLoss();
+        new WarmupVerifier(
+            context.tiers,
+            warmer.targets(),
+            requiresMemcached,
+            warmer::isUncached,
+            outcomes,
+            cancellation);
+    WarmupResults withoutBlocks = uncounted();
+    pass(fetcher(FILES_PER_REQUEST, verifier), withoutBlocks);
+    verifier.addEmptyFiles(withoutBlocks.filesCached.get());
+    return verifier;
   }
 
   private void passAndRetry(BlockListFetcher parts, BlockWarmer warmer)
@@ -604,7 +660,7 @@ final class WarmupJob {
     @Override
     public void file(ByteString path, Attributes attributes) throws InterruptedException {
       cancellation.throwIfCancelled();
-      if (request.share().bytesOf(attributes.id(), attributes.length()) < 0) {
+      if (request.share().bytesOf(attributes) < 0) {
         return;
       }
       if (attributes.length() == 0

@@ -1,6 +1,7 @@
 package io.curvefs.client.warmup;
 
 import com.fasterxml.jackson.annotation.JsonInclude;
+import com.fasterxml.jackson.annotation.JsonProperty;
 import io.curvefs.cache.PersistentCacheTier;
 import org.jspecify.annotations.Nullable;
 
@@ -14,6 +15,8 @@ import org.jspecify.annotations.Nullable;
  * @param force whether to start even if the data does not fit
  * @param windowBytes the maximum distance to prefetch ahead of a reader that follows the list's
  *     order, evicting files once they are read; 0 if the order is irrelevant
+ * @param optionalTier memcached, if a job for the disk also fills it where the mount has it. Its
+ *     problems cause only warnings. Release 0.6 and earlier ignore it.
  * @param subtree the directory to which the job is confined; null for the whole mount
  */
 public record WarmupJobRequest(
@@ -26,6 +29,8 @@ public record WarmupJobRequest(
     boolean force,
     WarmupShare share,
     long windowBytes,
+    @JsonInclude(JsonInclude.Include.NON_NULL) @JsonProperty("optional_tier")
+        @Nullable PersistentCacheTier optionalTier,
     @JsonInclude(JsonInclude.Include.NON_NULL) @Nullable WarmupSubtree subtree) {
   public static final int THREADS_DEFAULT = 128;
   public static final int THREADS_MAX = 1024;
@@ -50,6 +55,13 @@ public record WarmupJobRequest(
       throw new IllegalArgumentException(
           "option --pin requires the disk cache: memcached cannot pin data");
     }
+    if (optionalTier != null
+        && (optionalTier != PersistentCacheTier.MEMCACHED
+            || storage != WarmupTierSelection.DISK
+            || windowBytes > 0)) {
+      throw new IllegalArgumentException(
+          "only memcached can be optional, in an unordered job for the disk");
+    }
     title = title.length() <= TITLE_MAX ? title : title.substring(0, TITLE_MAX);
   }
 
@@ -64,12 +76,40 @@ public record WarmupJobRequest(
       boolean force,
       WarmupShare share,
       long windowBytes) {
-    this(kind, title, storage, threads, bytesPerSecond, pin, force, share, windowBytes, null);
+    this(kind, title, storage, threads, bytesPerSecond, pin, force, share, windowBytes, null, null);
   }
 
   public WarmupJobRequest withSubtree(@Nullable WarmupSubtree directory) {
     return new WarmupJobRequest(
-        kind, title, storage, threads, bytesPerSecond, pin, force, share, windowBytes, directory);
+        kind,
+        title,
+        storage,
+        threads,
+        bytesPerSecond,
+        pin,
+        force,
+        share,
+        windowBytes,
+        optionalTier,
+        directory);
+  }
+
+  /** Returns the request for a user who has named no tier, which also fills memcached if it can. */
+  public WarmupJobRequest withDefaultTiers() {
+    return storage != WarmupTierSelection.DISK || windowBytes > 0
+        ? this
+        : new WarmupJobRequest(
+            kind,
+            title,
+            storage,
+            threads,
+            bytesPerSecond,
+            pin,
+            force,
+            share,
+            windowBytes,
+            PersistentCacheTier.MEMCACHED,
+            subtree);
   }
 
   /** Creates a request with default options. */

@@ -14,8 +14,9 @@ import java.util.List;
  * @param filesCached the number of files cached or, for a check or eviction, examined
  * @param bytesDone the size of the blocks that are now in their target tiers
  * @param bytesMoved the bytes that had to be transferred
- * @param message why the job was rejected or failed, or what it is waiting for; otherwise empty
- * @param tiers the per-tier results of a check or eviction
+ * @param message why the job was rejected or failed, what it is waiting for, or its warnings;
+ *     otherwise empty
+ * @param tiers the per-tier results; a warmup has them once it is done, unless it is ordered
  */
 public record WarmupJobStatus(
     int id,

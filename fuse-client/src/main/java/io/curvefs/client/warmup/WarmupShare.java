@@ -1,5 +1,6 @@
 package io.curvefs.client.warmup;
 
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.id.InodeId;
 import io.curvefs.slice.ChunkLayout;
 
@@ -70,6 +71,12 @@ public record WarmupShare(int host, int hosts) {
       }
     }
     return any ? sum : -1;
+  }
+
+  /** A file with pending write-back data is in every share, because its length will change. */
+  long bytesOf(Attributes file) {
+    long committed = bytesOf(file.id(), file.length());
+    return file.pending().isEmpty() ? committed : Math.max(0, committed);
   }
 
   @Override

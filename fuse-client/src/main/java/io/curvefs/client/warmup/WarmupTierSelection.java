@@ -7,7 +7,6 @@ import java.util.List;
 public enum WarmupTierSelection {
   DISK,
   MEMCACHED,
-  /** Disk first: memcached is then filled from there. */
   BOTH;
 
   public List<PersistentCacheTier> tiers() {

@@ -8,7 +8,7 @@ import java.util.Objects;
  *
  * @param files the number of fully cached files; for an eviction, of files with any cached block
  * @param bytes the total size of the blocks
- * @param problem why the counts are incomplete; empty if they are complete
+ * @param problem why the counts of a check are incomplete, or the warning of a warmup; else empty
  */
 public record WarmupTierUsage(PersistentCacheTier tier, long files, long bytes, String problem) {
   /** Defaults {@code problem} to empty, because a mount running an older version omits it. */

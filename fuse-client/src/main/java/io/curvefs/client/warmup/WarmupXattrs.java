@@ -164,11 +164,10 @@ public final class WarmupXattrs {
         case "list" -> uploadList(owner, inode, upload, mounted);
         default -> throw invalid("the second line must be single or list");
       }
+      WarmupJobRequest request =
+          WarmupJobRequest.of(WarmupJobKind.ADD, fields.get(2).toStringUtf8(), storage);
       jobs.add(
-          WarmupJobRequest.of(WarmupJobKind.ADD, fields.get(2).toStringUtf8(), storage),
-          owner,
-          upload.token(),
-          inode);
+          fields.size() > 3 ? request : request.withDefaultTiers(), owner, upload.token(), inode);
     } finally {
       jobs.discardUpload(upload);
     }

@@ -85,6 +85,23 @@ final class FakeTiers implements WarmupCacheAccess {
   /** How many more times a block of the slice is evicted as soon as it is stored. */
   final Map<Long, Integer> evictions = new HashMap<>();
 
+  /** How many more blocks memcached rejects. */
+  volatile int memcachedRejections;
+
+  volatile List<String> memcachedDown = List.of();
+
+  @Override
+  public List<String> memcachedDown() {
+    return memcachedDown;
+  }
+
+  private volatile boolean hasEvicted;
+
+  @Override
+  public boolean diskMayHaveLost(int job) {
+    return hasEvicted;
+  }
+
   private volatile long generation;
 
   /** A tier loses all it has. */
@@ -130,6 +147,9 @@ final class FakeTiers implements WarmupCacheAccess {
     }
     synchronized (this) {
       asked.add(id);
+      if (tier == PersistentCacheTier.MEMCACHED && memcachedRejections-- > 0) {
+        throw new IOException("out of memory");
+      }
       Integer fails = failures.get(id.slice());
       if (fails != null && fails > 0) {
         failures.put(id.slice(), fails - 1);
@@ -146,6 +166,8 @@ final class FakeTiers implements WarmupCacheAccess {
       }
       if (evictions.merge(id.slice(), -1, Integer::sum) < 0) {
         there.put(id, hold);
+      } else {
+        hasEvicted = true;
       }
       used.merge(tier, (long) id.length(), Long::sum);
       return id.length();

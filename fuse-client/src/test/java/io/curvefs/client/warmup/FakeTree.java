@@ -11,7 +11,9 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.slice.ChunkLayout;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -122,6 +124,18 @@ final class FakeTree implements WarmupNamespace {
     return id;
   }
 
+  /** A file that is empty until somebody waits for its upload. */
+  synchronized InodeId pendingFile(InodeId parent, String name, long length) {
+    InodeId id = file(parent, name, 0);
+    Inode.Builder marked =
+        Inode.newBuilder()
+            .setId(id.value())
+            .setType(FileType.REGULAR)
+            .addPending(PendingWrite.newBuilder().setLength(length));
+    inodes.put(id.value(), Attributes.of(marked.build()));
+    return id;
+  }
+
   /** One more name of a file. */
   synchronized void hardLink(InodeId parent, String name, InodeId file) {
     directories.get(parent.value()).put(name, file.value());
@@ -227,7 +241,7 @@ final class FakeTree implements WarmupNamespace {
     for (InodeId file : files) {
       if (file.value() >= 1_000_000) {
         parts.add(part(file, 10));
-      } else if (inodes.containsKey(file.value())) {
+      } else if (inodes.containsKey(file.value()) && attributes(file).pending().isEmpty()) {
         parts.add(part(file, 0, 2, share));
       }
     }
@@ -239,6 +253,9 @@ final class FakeTree implements WarmupNamespace {
       throws ErrorCodeException {
     if (!inodes.containsKey(file.value())) {
       throw new ErrorCodeException(ErrorCode.ENOENT);
+    }
+    for (PendingWrite mark : attributes(file).pending()) {
+      inodes.put(file.value(), attributes(file.value(), FileType.REGULAR, mark.getLength(), "", 1));
     }
   }
 
