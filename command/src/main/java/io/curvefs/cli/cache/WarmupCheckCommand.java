@@ -9,13 +9,11 @@ import io.curvefs.client.warmup.WarmupJobStatus;
 import io.curvefs.client.warmup.WarmupTierSelection;
 import io.curvefs.client.warmup.WarmupTierUsage;
 import java.io.IOException;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Locale;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
 
 /** Counts how many of the given files and bytes are cached. */
 @Command(
@@ -27,16 +25,14 @@ import picocli.CommandLine.Parameters;
 final class WarmupCheckCommand implements Callable<Integer> {
   private static final double PERCENT = 100;
 
-  @Parameters(paramLabel = "PATH", arity = "1..*", description = "Files or directories in a mount.")
-  private List<String> paths = new ArrayList<>();
+  @Mixin private BlockingWarmupJob files;
 
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    WarmupCommand.MountJob done =
-        BlockingWarmupJob.run(paths, WarmupJobKind.CHECK, WarmupTierSelection.BOTH);
+    WarmupCommand.MountJob done = files.run(WarmupJobKind.CHECK, WarmupTierSelection.BOTH);
     WarmupJobStatus job = done.job();
     if (json) {
       JsonOutput.print(values(job));
@@ -44,11 +40,7 @@ final class WarmupCheckCommand implements Callable<Integer> {
       System.out.printf("%d files, %s%n", job.filesCached(), ByteSize.text(job.bytesDone()));
       for (WarmupTierUsage count : job.tiers()) {
         System.out.printf(
-            "  %-9s %d files, %s, %.1f %%%n",
-            count.tier().name().toLowerCase(Locale.ROOT),
-            count.files(),
-            ByteSize.text(count.bytes()),
-            percent(job, count));
+            "%s, %.1f %%%n", WarmupStatusPrinter.tierLine(count), percent(job, count));
         if (!count.problem().isEmpty()) {
           System.err.println(
               "curvefs: the counts are incomplete: " + TerminalEscaper.escape(count.problem()));

@@ -23,8 +23,11 @@ import picocli.CommandLine.Command;
           + " memcached servers, or both.",
       "Jobs run in the mount process: they continue after this command exits, and"
           + " resume after a remount or a crash. Every user can warm and check the"
-          + " files that they may read."
+          + " files that they may read.",
+      "'curvefs warmup PATH' is short for 'curvefs warmup add PATH', and --check or --evict"
+          + " selects that command instead."
     },
+    preprocessor = WarmupShorthand.class,
     synopsisSubcommandLabel = "COMMAND",
     subcommands = {
       WarmupAddCommand.class,

@@ -7,19 +7,16 @@ import io.curvefs.client.warmup.WarmupJobStatus;
 import io.curvefs.client.warmup.WarmupTierSelection;
 import io.curvefs.client.warmup.WarmupTierUsage;
 import java.io.IOException;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Locale;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
 
 /** Evicts files from the caches. */
 @Command(name = "evict", description = "Evict files from the caches, even if they are pinned.")
 final class WarmupEvictCommand implements Callable<Integer> {
-  @Parameters(paramLabel = "PATH", arity = "1..*", description = "Files or directories in a mount.")
-  private List<String> paths = new ArrayList<>();
+  @Mixin private BlockingWarmupJob files;
 
   @Option(
       names = "--storage",
@@ -32,7 +29,7 @@ final class WarmupEvictCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    WarmupCommand.MountJob done = BlockingWarmupJob.run(paths, WarmupJobKind.EVICT, storage);
+    WarmupCommand.MountJob done = files.run(WarmupJobKind.EVICT, storage);
     WarmupJobStatus job = done.job();
     if (json) {
       JsonOutput.print(WarmupStatusPrinter.json(done.mount(), job));

@@ -17,6 +17,7 @@ import java.util.Objects;
 import java.util.stream.Stream;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.IParameterPreprocessor;
 import picocli.CommandLine.Model.CommandSpec;
 
 /** Parses the command line and runs a subcommand of a program. */
@@ -93,10 +94,14 @@ public final class SubcommandRunner {
 
   /** Adds --help, --version and --fs to the commands, which share one version. */
   private static CommandLine withStandardOptions(CommandLine command) {
+    IParameterPreprocessor own = command.getCommandSpec().preprocessor();
     command
         .getCommandSpec()
         .mixinStandardHelpOptions(true)
-        .preprocessor(new FileSystemOption())
+        .preprocessor(
+            (arguments, spec, matched, info) ->
+                own.preprocess(arguments, spec, matched, info)
+                    || new FileSystemOption().preprocess(arguments, spec, matched, info))
         .versionProvider(SubcommandRunner::version);
     CommandList.install(command);
     command.getSubcommands().values().stream()

@@ -428,7 +428,8 @@ class WarmupTest {
   }
 
   @Test
-  void hosts_warm_their_shares_into_memcached_and_another_reads_without_an_object() {
+  void hosts_warm_their_shares_into_memcached_and_another_reads_without_an_object()
+      throws IOException {
     String name = SharedCluster.newFileSystem();
     try (Memcached server = Memcached.start("-m", "512")) {
       cluster.cacheCluster("add", "warm", server.address()).ok();
@@ -472,10 +473,36 @@ class WarmupTest {
       check = json(warmup("check", first.path("f1"), "--json").ok());
       assertThat(check.at("/tiers/memcached/files").asInt()).isEqualTo(1);
       assertThat(check.at("/tiers/disk/files").asInt()).isEqualTo(1);
+      assertDefaultFillsBothTiers(first, hosts.get(1));
       hosts.forEach(Mount::unmount);
       cluster.cacheCluster("unbind", "--fs", name).ok();
       cluster.cacheCluster("remove", "warm").ok();
     }
+  }
+
+  /** Warms a cold file of three blocks, and a large and a small one that were just written. */
+  private static void assertDefaultFillsBothTiers(Mount writer, Mount other) throws IOException {
+    Shell.bash(
+        writer.root(),
+        "mkdir new; mv large new; head -c 1M /dev/urandom > new/shard; echo cat > new/label");
+    String stored = "curvefs.cache.bytes.stored{tier=memcached}";
+    double bytes = writer.counted(stored);
+
+    Shell.Result warmed = warmup(writer.path("new")).ok();
+
+    assertThat(warmed.out()).contains("disk      3 files", "memcached 3 files");
+    assertThat(warmed.err()).doesNotContain("warning");
+    assertThat(writer.counted(stored) - bytes).as("each block once").isEqualTo((13 << 20) + 4);
+    double gets = other.distinctGets();
+    Shell.bash(other.path("new"), "cat shard label > /dev/null");
+    assertThat(other.distinctGets()).isEqualTo(gets);
+
+    Path list =
+        Files.writeString(
+            cluster.directory().resolve("to-check"), writer.path("new/shard") + "\r\n");
+    assertThat(warmup("--evict", "-f", list).ok().out()).contains("disk: 1 files");
+    assertThat(warmup("check", "--filelist", list).ok().out())
+        .contains("disk      0 files", "memcached 1 files");
   }
 
   @Test
