@@ -33,7 +33,8 @@ def list_keys(port: int, directory: Path) -> Path:
         server.sendall(b"lru_crawler metadump hash\r\n")
         for line in itertools.takewhile(lambda line: line.startswith("key="), server.makefile()):
             key = urllib.parse.unquote(line.split()[0].removeprefix("key="))
-            blocks[key.rpartition(":")[0]].append(key)
+            if not key.startswith("cfs:"):  # an admission record
+                blocks[key.rpartition(":")[0]].append(key)
     path.write_text("".join(" ".join(sorted(keys)) + "\n" for keys in blocks.values()))
     return path
 

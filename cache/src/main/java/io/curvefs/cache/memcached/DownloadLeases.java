@@ -113,9 +113,15 @@ public final class DownloadLeases implements AutoCloseable {
       this.key = key;
     }
 
+    /** Whether another host has asked for the block since the lease was taken. */
+    boolean isAwaited() {
+      String polls = ask(server, key, "incr " + key + " 0");
+      return isCount(polls) && !polls.equals("0");
+    }
+
     /** Releases the lease after an attempt to store the block. */
-    public void finish(boolean stored) {
-      if (!stored) {
+    public void finish(boolean succeeded) {
+      if (!succeeded) {
         pausedUntil = System.nanoTime() + STORE_RETRY.toNanos();
       }
       release();
@@ -149,8 +155,12 @@ public final class DownloadLeases implements AutoCloseable {
     }
     String key = keyOf.apply(id);
     String answer = ask(server, key, "add %s 0 %d 1\r\n0".formatted(key, TTL_SECONDS));
+    if (answer.equals("NOT_STORED")) {
+      boolean unused = isHeld(id); // tells the holder at once that the block is awaited
+      return NoLease.HELD_ELSEWHERE;
+    }
     if (!answer.equals("STORED")) {
-      return answer.equals("NOT_STORED") ? NoLease.HELD_ELSEWHERE : NoLease.UNAVAILABLE;
+      return NoLease.UNAVAILABLE;
     }
     Lease lease = new Lease(server, key);
     held.add(lease);

@@ -7,8 +7,11 @@ import java.net.InetSocketAddress;
 import java.net.SocketTimeoutException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
@@ -19,6 +22,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 import net.rubyeye.xmemcached.command.Command;
 import net.rubyeye.xmemcached.command.CommandType;
 import org.jspecify.annotations.Nullable;
@@ -46,6 +50,9 @@ final class MemcachedConnection implements AutoCloseable {
 
   /** Null unless the server uses extstore. */
   private volatile @Nullable ExtstoreWritePacer pacer;
+
+  /** Null until {@link #configure}. */
+  private volatile @Nullable MemcachedEvictionControl evictionControl;
 
   /** Latches of the threads currently waiting for responses. */
   private final Set<CountDownLatch> waiting = ConcurrentHashMap.newKeySet();
@@ -116,6 +123,7 @@ final class MemcachedConnection implements AutoCloseable {
     try {
       Map<String, String> settings = stats("stats settings");
       capacity = MemcachedServerCapacity.of(stats("stats"), settings);
+      evictionControl = new MemcachedEvictionControl(this, settings, capacity.hasSsd());
       String itemBytesMax = settings.get("item_size_max");
       if (itemBytesMax != null && Long.parseLong(itemBytesMax) < MemcachedTier.ITEM_BYTES_MIN) {
         throw new MemcachedUnavailableException(
@@ -134,10 +142,30 @@ final class MemcachedConnection implements AutoCloseable {
     return MemcachedSlabUsage.of(stats("stats"), stats("stats slabs"));
   }
 
-  private Map<String, String> stats(String request) throws IOException {
-    MemcachedStatsCommand command = new MemcachedStatsCommand(request, this::onBytesReceived);
-    exchange(List.of(command), command.getLatch());
-    return command.values();
+  /** Sends the requests in one round trip, and merges their responses. */
+  Map<String, String> stats(String... requests) throws IOException {
+    CountDownLatch answered = new CountDownLatch(requests.length);
+    List<MemcachedStatsCommand> commands =
+        Stream.of(requests)
+            .map(request -> new MemcachedStatsCommand(request, answered, this::onBytesReceived))
+            .toList();
+    exchange(commands, answered);
+    Map<String, String> values = new HashMap<>();
+    commands.forEach(command -> values.putAll(command.values()));
+    return values;
+  }
+
+  /** See {@link MemcachedAdmission.Server#victimIdleMillis}. */
+  OptionalLong victimIdleMillis() throws IOException {
+    return Objects.requireNonNull(evictionControl).victimIdleMillis();
+  }
+
+  /** Stores short-lived values of this size, as far as the server accepts them. */
+  void storeFillers(List<String> keys, int bytes) throws IOException {
+    String rest = " 0 10 " + bytes + "\r\n" + "0".repeat(bytes);
+    CountDownLatch answered = new CountDownLatch(keys.size());
+    exchange(
+        keys.stream().map(key -> command(key, "set " + key + rest, answered)).toList(), answered);
   }
 
   /** Fetches all the parts in one request; each part records its own outcome. */
@@ -161,6 +189,9 @@ final class MemcachedConnection implements AutoCloseable {
     CountDownLatch answered = new CountDownLatch(count);
     List<MemcachedLineReplyCommand> commands = new ArrayList<>();
     for (int part = 0; part < count; part++) {
+      Objects.requireNonNull(evictionControl)
+          .makeRoom(
+              MemcachedOccupancy.itemBytes(format.key(id, part), format.valueBytes(id, part)));
       List<ByteBuffer> piece = MemcachedPartLayout.slice(content, part);
       commands.add(
           MemcachedLineReplyCommand.set(format, id, part, piece, answered, this::onBytesReceived));

@@ -25,8 +25,8 @@ final class MemcachedStatsCommand extends Command {
    * @param request such as {@code stats slabs}
    * @param onBytes called whenever data has arrived
    */
-  MemcachedStatsCommand(String request, Runnable onBytes) {
-    super(request, CommandType.STATS, new CountDownLatch(1));
+  MemcachedStatsCommand(String request, CountDownLatch answered, Runnable onBytes) {
+    super(request, CommandType.STATS, answered);
     this.onBytes = onBytes;
     setIoBuffer(IoBuffer.wrap((request + "\r\n").getBytes(StandardCharsets.US_ASCII)));
   }

@@ -6,6 +6,7 @@ import io.curvefs.cache.CacheTierCounters;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.TierStatistics;
+import io.curvefs.cache.memcached.MemcachedAdmission.Source;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.page.PagesExhaustedException;
@@ -28,6 +29,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
+import java.util.function.LongPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -62,6 +65,7 @@ public final class MemcachedTier implements AutoCloseable {
   private final MemcachedServerPool servers;
   private final TierWriteQueue storeQueue;
   private final DownloadLeases leases;
+  private final MemcachedAdmissionClient admission;
 
   /** Blocks queued in {@link #storeQueue}, to avoid queuing one twice. */
   private final Set<SliceBlockId> offered = ConcurrentHashMap.newKeySet();
@@ -100,6 +104,7 @@ public final class MemcachedTier implements AutoCloseable {
             FILL_THREADS,
             Math.max(options.fillBytesMax(), burstBytes));
     this.writeThrough = new MemcachedWriteThrough(options.storeWaitMax(), counters);
+    this.admission = new MemcachedAdmissionClient(namespace);
     this.servers = new MemcachedServerPool(options);
     this.leases = new DownloadLeases(this, this::nodeOf, id -> format.leaseKey(id), leaseTimeouts);
   }
@@ -112,6 +117,12 @@ public final class MemcachedTier implements AutoCloseable {
    */
   public void setServers(Collection<WeightedMemcachedAddress> wanted) {
     servers.setServers(Set.copyOf(wanted));
+    admission.retain(servers.all());
+  }
+
+  /** Lets new blocks replace a removed dataset at once. The test of an inode may block. */
+  public void findRemovedFilesWith(LongPredicate isRemoved) {
+    admission.findRemovedFilesWith(isRemoved);
   }
 
   /**
@@ -275,25 +286,40 @@ public final class MemcachedTier implements AutoCloseable {
       throw new MemcachedPartMissException("incomplete data for block " + id);
     }
     pages.forEach(page -> page.position(page.limit()));
+    if (first == 0) { // once for a block that is read in ranges
+      admission.recordUse(node, id);
+    }
+  }
+
+  /** Records a miss, and returns whether the block would be stored if it were downloaded now. */
+  public boolean wouldStore(SliceBlockId id, Source source) {
+    try {
+      return leases.canStore(id) && admission.admits(serverOf(id), id, source, () -> false);
+    } catch (IOException e) {
+      counters.errors.increment();
+      return false;
+    }
   }
 
   /**
-   * Queues a block for a background store, or drops it if no server is in service or the queue is
-   * full. Never blocks. The caller keeps its own reference.
+   * Queues a block for a background store, or drops it if no server is in service, the queue is
+   * full or it is not {@linkplain MemcachedAdmission admitted}. Never blocks. The caller keeps its
+   * own reference.
    */
-  public void offer(SliceBlockId id, PagedBytes content) {
+  public void offer(SliceBlockId id, PagedBytes content, Source source) {
     if (nodeOf(id) == null) {
       if (isEnabled()) {
         counters.drops.increment();
       }
-    } else if (offered.add(id) && !storeQueue.offer(content, () -> storeOffered(id, content))) {
+    } else if (offered.add(id)
+        && !storeQueue.offer(content, () -> storeOffered(id, content, source, () -> false))) {
       offered.remove(id);
       counters.drops.increment();
     }
   }
 
   /**
-   * Stores a block that is being uploaded. Never blocks.
+   * Stores a block that is being uploaded, if it is admitted. Never blocks.
    *
    * @param content must stay valid until the future completes
    * @return completes normally once the block is stored or given up
@@ -309,28 +335,44 @@ public final class MemcachedTier implements AutoCloseable {
     return writeThrough.submit(
         () -> {
           try {
-            store(serverOf(id), id, views);
+            storeIfAdmitted(id, views, Source.WRITER, () -> false);
           } catch (MemcachedUnavailableException e) {
-            store(serverOf(id), id, views); // readers now look for it on the next server
+            // Readers now look for it on the next server.
+            storeIfAdmitted(id, views, Source.WRITER, () -> false);
           }
         });
   }
 
   /**
-   * Stores a block that was downloaded under a lease, and releases the lease. If the queue is full,
-   * the calling thread stores it: a host that lags behind would download a dropped block again.
+   * Stores a block that was downloaded under a lease, if it is admitted, and releases the lease. If
+   * the queue is full, the calling thread stores it: a host that lags behind would download a
+   * dropped block again.
    */
-  public void offer(SliceBlockId id, PagedBytes content, DownloadLeases.Lease lease) {
-    Runnable store = () -> lease.finish(storeOffered(id, content));
+  public void offer(
+      SliceBlockId id, PagedBytes content, Source source, DownloadLeases.Lease lease) {
+    Runnable store = () -> lease.finish(storeOffered(id, content, source, lease::isAwaited));
     if (!storeQueue.offer(content, store)) {
       store.run();
     }
   }
 
+  private void storeIfAdmitted(
+      SliceBlockId id, List<ByteBuffer> content, Source source, BooleanSupplier awaited)
+      throws IOException {
+    MemcachedNode node = serverOf(id);
+    if (admission.admits(node, id, source, awaited)) {
+      store(node, id, content);
+    } else {
+      counters.drops.increment();
+    }
+  }
+
+  /** Returns false if the server failed. */
   @CanIgnoreReturnValue
-  private boolean storeOffered(SliceBlockId id, PagedBytes content) {
+  private boolean storeOffered(
+      SliceBlockId id, PagedBytes content, Source source, BooleanSupplier awaited) {
     try {
-      store(serverOf(id), id, content.buffers());
+      storeIfAdmitted(id, content.buffers(), source, awaited);
       return true;
     } catch (IOException e) {
       counters.errors.increment();
@@ -387,6 +429,7 @@ public final class MemcachedTier implements AutoCloseable {
           warmupUsage.add(job, node, id.length());
           try {
             store(node, id, content.buffers());
+            admission.recordUse(node, id);
             return id;
           } catch (Throwable e) {
             warmupUsage.subtract(job, node, id.length());
@@ -532,6 +575,7 @@ public final class MemcachedTier implements AutoCloseable {
     writeThrough.close();
     storeQueue.close();
     leases.close();
+    admission.close();
     servers.close();
   }
 }

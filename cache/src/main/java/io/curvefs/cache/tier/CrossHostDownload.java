@@ -4,6 +4,7 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.memcached.DownloadLeases.Claim;
 import io.curvefs.cache.memcached.DownloadLeases.Lease;
 import io.curvefs.cache.memcached.DownloadLeases.NoLease;
+import io.curvefs.cache.memcached.MemcachedAdmission.Source;
 import io.curvefs.cache.memcached.MemcachedTier;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
@@ -80,13 +81,13 @@ final class CrossHostDownload implements AutoCloseable {
   }
 
   /** Stores the downloaded block in the background, which then releases the lease. */
-  void offer(PagedBytes content) {
+  void offer(PagedBytes content, Source source) {
     Lease mine = lease;
     lease = null;
     if (mine == null) {
-      memcached.offer(id, content);
+      memcached.offer(id, content, source);
     } else {
-      memcached.offer(id, content, mine);
+      memcached.offer(id, content, source, mine);
     }
   }
 

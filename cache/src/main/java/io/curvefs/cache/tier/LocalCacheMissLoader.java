@@ -3,6 +3,7 @@ package io.curvefs.cache.tier;
 import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.memcached.DownloadLeases.NoLease;
+import io.curvefs.cache.memcached.MemcachedAdmission.Source;
 import io.curvefs.cache.memcached.MemcachedTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
@@ -92,7 +93,11 @@ final class LocalCacheMissLoader {
     return options.distantSource()
         && options.loadedToMemcached()
         && memcached != null
-        && memcached.leases().canStore(id);
+        && memcached.wouldStore(id, sourceKind());
+  }
+
+  private Source sourceKind() {
+    return options.distantSource() ? Source.DISTANT_STORE : Source.STORE;
   }
 
   private boolean acquireWidenedBytes(SliceBlockId id) throws InterruptedIOException {
@@ -139,7 +144,7 @@ final class LocalCacheMissLoader {
       if (content == null) {
         content = loadFromSource(id);
         if (options.loadedToMemcached()) {
-          download.offer(content);
+          download.offer(content, sourceKind());
         }
       }
       return content;

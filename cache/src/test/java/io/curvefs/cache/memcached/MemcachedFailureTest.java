@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
+import io.curvefs.cache.memcached.MemcachedAdmission.Source;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.testing.TestSeed;
@@ -299,7 +300,7 @@ class MemcachedFailureTest {
     for (int i = 0; i < 40; i++) {
       SliceBlockId id = new SliceBlockId(2, i, 1 << 20);
       PagedBytes content = TestBlocks.content(pool, id);
-      tier.offer(id, content);
+      tier.offer(id, content, Source.STORE);
       content.release();
     }
     assertThat(tier.statistics().drops()).isEqualTo(40 - 8);
@@ -463,7 +464,7 @@ class MemcachedFailureTest {
     switch (random.nextInt(4)) {
       case 0 -> {
         PagedBytes content = TestBlocks.content(pool, id);
-        tier.offer(id, content);
+        tier.offer(id, content, Source.STORE);
         content.release();
       }
       case 1 -> {

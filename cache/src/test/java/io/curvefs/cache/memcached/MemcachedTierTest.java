@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
+import io.curvefs.cache.memcached.MemcachedAdmission.Source;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
@@ -113,6 +114,7 @@ class MemcachedTierTest {
   void every_part_is_stored_by_one_request_that_never_expires() throws IOException {
     store(BLOCK);
     assertThat(server.requests("set"))
+        .filteredOn(request -> !request.startsWith("set cfs:")) // admission records
         .containsExactly(
             "set " + key(BLOCK, 0) + " 0 0 " + (MemcachedPartLayout.BYTES + 56),
             "set " + key(BLOCK, 1) + " 0 0 " + (MemcachedPartLayout.BYTES + 56),
@@ -282,7 +284,7 @@ class MemcachedTierTest {
   @Test
   void an_offered_block_is_stored_in_the_background() throws IOException {
     PagedBytes content = TestBlocks.content(pool, BLOCK);
-    tier.offer(BLOCK, content);
+    tier.offer(BLOCK, content, Source.STORE);
     content.release();
     TestOptions.untilIdle(tier);
     assertAndRelease(tier.read(BLOCK), BLOCK);
@@ -296,7 +298,7 @@ class MemcachedTierTest {
     assertThat(tier.isEnabled()).isFalse();
     assertThat(tier.read(BLOCK)).isNull();
     PagedBytes content = TestBlocks.content(pool, BLOCK);
-    tier.offer(BLOCK, content);
+    tier.offer(BLOCK, content, Source.STORE);
     content.release();
     assertThat(pool.inUse()).isZero();
     assertThat(tier.capacity().bytesMax()).isZero();

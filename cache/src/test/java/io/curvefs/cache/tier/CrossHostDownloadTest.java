@@ -298,9 +298,15 @@ class CrossHostDownloadTest {
     Host host = new Host();
     host.source.open();
     long before = host.memcached.roundTrips();
-    readWhole(host.cache, new SliceBlockId(3, 0, 200_000));
-    TestOptions.untilIdle(host.memcached);
-    assertThat(host.memcached.roundTrips() - before).as("the miss and the store").isEqualTo(2);
+    for (int file = 0; file < 100; file++) {
+      readWhole(host.cache, new SliceBlockId(10 + file, 0, 20_000));
+      TestOptions.untilIdle(host.memcached);
+    }
+    assertThat(host.memcached.roundTrips() - before)
+        .as("the miss and the store of each, and a few for admission")
+        .isBetween(200L, 250L);
+    readWhole(host.cache, new SliceBlockId(4, 0, 200_000));
+    assertThat(host.leases().acquired()).isZero();
   }
 
   private Host hostAtSite() {

@@ -299,10 +299,16 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
     Set<SliceBlockId> there = tiers().present(PersistentCacheTier.MEMCACHED, blocks);
     assertThat(there).isEqualTo(Set.copyOf(blocks.subList(0, 200)));
     assertThat(memcached.roundTrips() - before).as("one of each server").isEqualTo(2);
-    tiers().warmMissing(blocks.get(250), PersistentCacheTier.MEMCACHED, HOLD);
-    assertThat(memcached.roundTrips() - before).as("the store alone").isEqualTo(3);
+    before = memcached.roundTrips();
+    for (SliceBlockId id : blocks.subList(200, 300)) {
+      tiers().warmMissing(id, PersistentCacheTier.MEMCACHED, HOLD);
+    }
+    assertThat(memcached.roundTrips() - before)
+        .as("the stores, and statistics once a second")
+        .isBetween(100L, 130L);
+    before = memcached.roundTrips();
     tiers().warm(blocks.get(250), PersistentCacheTier.MEMCACHED, HOLD);
-    assertThat(memcached.roundTrips() - before).as("it was there").isEqualTo(4);
+    assertThat(memcached.roundTrips() - before).as("it was there").isOne();
   }
 
   @Test

@@ -228,6 +228,7 @@ class CacheClusterTest {
               new InputStreamReader(socket.getInputStream(), StandardCharsets.US_ASCII))
           .lines()
           .takeWhile(line -> line.startsWith("key="))
+          .filter(line -> !line.startsWith("key=cfs%3A")) // admission records
           .toList();
     }
   }
@@ -339,7 +340,7 @@ class CacheClusterTest {
     }
     register(first, second);
     awaitFilled(reader);
-    long stored = first.counted("curr_items") + second.counted("curr_items");
+    long stored = first.parts() + second.parts();
 
     after(
         () ->
@@ -348,11 +349,9 @@ class CacheClusterTest {
         Map.of(reader, large.address() + "=200"));
     Await.until("blocks on the new server", FOLLOW_MAX, () -> coldEpoch(reader) > 0);
     awaitFilled(reader);
-    long taken = large.counted("curr_items");
+    long taken = large.parts();
     assertThat(taken).isBetween(files * 3L / 10, files * 7L / 10);
-    assertThat(first.counted("curr_items") + second.counted("curr_items"))
-        .as("stored again on the others")
-        .isEqualTo(stored);
+    assertThat(first.parts() + second.parts()).as("stored again on the others").isEqualTo(stored);
     assertThat(cluster.cacheCluster("list", "--json").ok().out())
         .containsPattern("\"weight\" ?: ?200");
 

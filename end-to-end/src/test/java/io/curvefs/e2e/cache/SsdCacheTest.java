@@ -138,7 +138,7 @@ class SsdCacheTest {
       Files.write(set.resolve(Integer.toString(file)), content(file));
     }
     Memcached victim = servers.get(0);
-    long itemsBefore = victim.counted("curr_items");
+    long itemsBefore = victim.parts();
 
     Concurrently.forEach(List.of(0, 1, 2), SsdCacheTest::warmShare);
 
@@ -147,7 +147,7 @@ class SsdCacheTest {
     assertThat(read(order)).as("GETs of the first epoch").isZero();
     assertThat(servers).allMatch(server -> server.counted("get_extstore") > 0);
 
-    long share = (victim.counted("curr_items") - itemsBefore) / PARTS_PER_FILE;
+    long share = (victim.parts() - itemsBefore) / PARTS_PER_FILE;
     reader.dropCaches();
     Collections.shuffle(order, new Random(SEED + 1));
     long hitsBefore = victim.counted("get_hits");
