@@ -25,14 +25,15 @@ public final class SiblingReadAhead implements AutoCloseable {
   /** They mostly wait for the metaservers, which may be far away. */
   private static final int THREADS = 16;
 
-  private static final int WAITING_MAX = 128;
+  private static final int WAITING_MAX = 512;
 
   private final NamespaceClient namespace;
   private final Consumer<FileChunks> fetch;
   private final ThreadPoolExecutor threads;
   private final DirectoryPrefetcher directories;
 
-  private final SiblingReadPredictor order = new SiblingReadPredictor();
+  private final SiblingReadPredictor order =
+      new SiblingReadPredictor(SiblingReadPredictor.namesMaxFor(Runtime.getRuntime().maxMemory()));
 
   /**
    * @param fetch loads a file's blocks into the cache in the background

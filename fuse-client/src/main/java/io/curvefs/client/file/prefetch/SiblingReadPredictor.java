@@ -1,14 +1,16 @@
 package io.curvefs.client.file.prefetch;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.Deque;
+import java.util.Iterator;
+import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.atomic.AtomicLong;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.LongUnaryOperator;
-import org.jspecify.annotations.Nullable;
+import java.util.stream.Stream;
 
 /**
  * Predicts which files to prefetch from the order in which files are read. Once a few files of a
@@ -38,21 +40,32 @@ final class SiblingReadPredictor {
   /** The maximum number of bytes prefetched at once. */
   static final long BYTES_MAX = 8 << 20;
 
-  private static final int RUNS_MAX = 8;
-  private static final int DIRECTORIES_MAX = 16;
+  /** So many runs are tracked in any directory, and need only {@link #STEPS_MIN} steps. */
+  private static final int FEW_RUNS = 8;
 
-  /** The maximum number of entries across all directories, at 16 to 32 bytes each. */
-  private static final int NAMES_MAX = 1 << 19;
+  private static final int RUNS_MAX = 512;
+  private static final int NAMES_PER_RUN = 8;
+
+  /** The accepted probability that shuffled reads form a run. */
+  private static final double COINCIDENCE_MAX = 1e-6;
+
+  /** Directories are indexed by ranges of this many inode numbers, which are mostly consecutive. */
+  private static final int RANGE_INODES = 32;
+
+  /** A range and a directory take as much memory as this many entries. */
+  private static final int RANGE_WEIGHT = 3;
+
+  private static final int DIRECTORY_WEIGHT = 64;
 
   private static final class TrackedDirectory {
     final long inode;
 
-    /** The value of {@link #clock} at the last listing or read. */
-    volatile long lastUse;
+    /** Whether it was read since eviction last passed it. */
+    volatile boolean wasRead;
 
     final ListedDirectory order = new ListedDirectory();
 
-    /** Most recently used last. */
+    /** Most recently used first. */
     final Deque<SequentialRun> runs = new ArrayDeque<>();
 
     TrackedDirectory(long inode) {
@@ -66,6 +79,9 @@ final class SiblingReadPredictor {
 
     int steps;
 
+    /** The most runs, itself included, that were used between two of its reads. */
+    int concurrentRuns;
+
     /** All entries before this position have been considered for prefetching. */
     int fetchedTo;
 
@@ -76,10 +92,29 @@ final class SiblingReadPredictor {
     }
   }
 
-  private final List<TrackedDirectory> directories = new CopyOnWriteArrayList<>();
+  private final int namesMax;
 
-  /** Advances with each listing, because only a listing evicts. */
-  private final AtomicLong clock = new AtomicLong();
+  /** By inode, in the order of eviction. */
+  @GuardedBy("this")
+  private final Map<Long, TrackedDirectory> directories = new LinkedHashMap<>();
+
+  /** The directories that have a file in each range of inodes. The lists are immutable. */
+  private final Map<Long, List<TrackedDirectory>> byRange = new ConcurrentHashMap<>();
+
+  @GuardedBy("this")
+  private long names;
+
+  /**
+   * @param namesMax the maximum number of entries across all directories, at 16 to 32 bytes each
+   */
+  SiblingReadPredictor(int namesMax) {
+    this.namesMax = namesMax;
+  }
+
+  /** Returns how many entries fit into 1/64 of the heap, or into 16 MiB if that is more. */
+  static int namesMaxFor(long heapBytes) {
+    return (int) Math.min(1 << 26, Math.max(16 << 20, heapBytes / 64) / 32);
+  }
 
   /**
    * Records part of a listing.
@@ -88,43 +123,91 @@ final class SiblingReadPredictor {
    * @param inodes the inodes by position; 0 for an entry that is not a regular file
    */
   synchronized void listed(long directory, int first, long[] inodes) {
-    if (inodes.length == 0 || first + inodes.length > NAMES_MAX) {
+    if (inodes.length == 0 || (long) first + inodes.length > namesMax) {
       return;
     }
-    TrackedDirectory known =
-        directories.stream()
-            .filter(each -> each.inode == directory)
-            .findAny()
-            .orElseGet(() -> new TrackedDirectory(directory));
-    known.lastUse = clock.incrementAndGet();
+    TrackedDirectory known = directories.remove(directory);
+    if (known == null) {
+      if (first > 0) {
+        return; // the preceding entries were evicted
+      }
+      known = new TrackedDirectory(directory);
+    }
+    directories.put(directory, known);
     ListedDirectory order = known.order;
     if (first > order.size() || order.hasAt(first, inodes)) {
-      return; // the preceding entries were evicted, or these are already recorded
-    }
-    if (!directories.contains(known)) {
-      directories.add(known);
+      return;
     }
     synchronized (known) {
       if (first < order.size()) {
+        unindex(known);
         order.truncate(first);
         known.runs.clear();
+        index(known, 0);
       }
       order.append(inodes);
     }
-    evictOldest(known);
+    index(known, first);
+    evictOthers(known);
   }
 
-  private void evictOldest(TrackedDirectory kept) {
-    long names = directories.stream().mapToLong(d -> d.order.size()).sum();
-    while (directories.size() > DIRECTORIES_MAX || (names > NAMES_MAX && directories.size() > 1)) {
-      TrackedDirectory oldest =
-          directories.stream()
-              .filter(d -> d.inode != kept.inode)
-              .min(Comparator.comparingLong(d -> d.lastUse))
-              .orElseThrow();
-      names -= oldest.order.size();
-      directories.remove(oldest);
+  @GuardedBy("this")
+  private void index(TrackedDirectory directory, int from) {
+    names += directory.order.size() - from;
+    for (int position = from; position < directory.order.size(); position++) {
+      long inode = directory.order.at(position);
+      List<TrackedDirectory> others = candidatesFor(inode);
+      if (inode != 0 && !others.contains(directory)) {
+        // Only hard links and renames can exceed the limit.
+        byRange.put(
+            inode / RANGE_INODES,
+            Stream.concat(Stream.of(directory), others.stream()).limit(RANGE_INODES).toList());
+      }
     }
+  }
+
+  @GuardedBy("this")
+  private void unindex(TrackedDirectory directory) {
+    names -= directory.order.size();
+    for (int position = 0; position < directory.order.size(); position++) {
+      long inode = directory.order.at(position);
+      List<TrackedDirectory> all = candidatesFor(inode);
+      if (all.equals(List.of(directory))) {
+        byRange.remove(inode / RANGE_INODES);
+      } else if (all.contains(directory)) {
+        byRange.put(
+            inode / RANGE_INODES,
+            all.stream().filter(each -> each.inode != directory.inode).toList());
+      }
+    }
+  }
+
+  private List<TrackedDirectory> candidatesFor(long inode) {
+    return byRange.getOrDefault(inode / RANGE_INODES, List.of());
+  }
+
+  /** Evicts in the order of listing, with a second chance for directories that are being read. */
+  @GuardedBy("this")
+  private void evictOthers(TrackedDirectory kept) {
+    for (int chances = directories.size();
+        directories.size() > 1 && weight() > namesMax;
+        chances--) {
+      TrackedDirectory oldest = directories.values().iterator().next();
+      directories.remove(oldest.inode);
+      if (oldest.inode == kept.inode || (oldest.wasRead && chances > 0)) {
+        oldest.wasRead = false;
+        directories.put(oldest.inode, oldest);
+      } else {
+        unindex(oldest);
+      }
+    }
+  }
+
+  @GuardedBy("this")
+  private long weight() {
+    return names
+        + (long) RANGE_WEIGHT * byRange.size()
+        + (long) DIRECTORY_WEIGHT * directories.size();
   }
 
   /**
@@ -134,10 +217,10 @@ final class SiblingReadPredictor {
    * @return the inodes to prefetch, in the order in which they will be read
    */
   List<Long> onRead(long inode, LongUnaryOperator lengths) {
-    for (TrackedDirectory directory : directories) {
+    for (TrackedDirectory directory : candidatesFor(inode)) {
       if (directory.order.positionOf(inode) >= 0) {
         synchronized (directory) {
-          directory.lastUse = clock.get();
+          directory.wasRead = true;
           int position = directory.order.positionOf(inode);
           return position < 0 ? List.of() : onRead(directory, position, lengths);
         }
@@ -148,34 +231,39 @@ final class SiblingReadPredictor {
 
   private static List<Long> onRead(
       TrackedDirectory directory, int position, LongUnaryOperator lengths) {
-    SequentialRun run = runOf(directory, position);
-    if (run == null) {
-      directory.runs.addLast(new SequentialRun(position));
-      if (directory.runs.size() > RUNS_MAX) {
-        directory.runs.removeFirst();
-      }
-      return List.of();
+    int size = directory.order.size();
+    SequentialRun run = takeRun(directory, position);
+    directory.runs.addFirst(run);
+    if (directory.runs.size() > Math.min(RUNS_MAX, Math.max(FEW_RUNS, size / NAMES_PER_RUN))) {
+      directory.runs.removeLast();
     }
-    directory.runs.remove(run);
-    directory.runs.addLast(run);
     if (position <= run.at) {
       return List.of();
     }
     run.at = position;
     run.steps++;
-    return run.steps < STEPS_MIN ? List.of() : next(directory.order, run, lengths);
+    return isInOrder(run, size) ? next(directory.order, run, lengths) : List.of();
   }
 
-  private static @Nullable SequentialRun runOf(TrackedDirectory directory, int position) {
-    SequentialRun nearest = null;
-    for (SequentialRun run : directory.runs) {
-      boolean continuesRun = position <= run.at + STEP_MAX && position >= run.at - LAG_MAX;
-      if (continuesRun
-          && (nearest == null || Math.abs(position - run.at) < Math.abs(position - nearest.at))) {
-        nearest = run;
+  /** Among many runs in a small directory, a run needs more steps to rule out a coincidence. */
+  private static boolean isInOrder(SequentialRun run, int size) {
+    double chanceOfStep = (double) STEP_MAX * run.concurrentRuns / size;
+    return run.steps >= STEPS_MIN
+        && (run.concurrentRuns <= FEW_RUNS || Math.pow(chanceOfStep, run.steps) <= COINCIDENCE_MAX);
+  }
+
+  /** Removes and returns the most recent run that a read continues, or else returns a new run. */
+  private static SequentialRun takeRun(TrackedDirectory directory, int position) {
+    Iterator<SequentialRun> runs = directory.runs.iterator();
+    for (int rank = 1; runs.hasNext(); rank++) {
+      SequentialRun run = runs.next();
+      if (position <= run.at + STEP_MAX && position >= run.at - LAG_MAX) {
+        runs.remove();
+        run.concurrentRuns = Math.max(run.concurrentRuns, rank);
+        return run;
       }
     }
-    return nearest;
+    return new SequentialRun(position);
   }
 
   private static List<Long> next(

@@ -264,7 +264,7 @@ class DirectoryPrefetcherTest {
   void a_shuffled_tenth_of_an_image_dataset_fetches_at_most_a_fifth_more() throws Exception {
     for (int perClass : new int[] {20, 50, 250, 1300}) {
       for (int seed = 0; seed < 10; seed++) {
-        SiblingReadPredictor order = new SiblingReadPredictor();
+        SiblingReadPredictor order = new SiblingReadPredictor(1 << 19);
         List<Long> images = new ArrayList<>();
         for (long directory = 1; directory <= 100; directory++) {
           long[] inodes =

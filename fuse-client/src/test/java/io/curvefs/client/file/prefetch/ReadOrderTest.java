@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.HashSet;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Random;
 import java.util.Set;
@@ -19,12 +20,14 @@ import java.util.stream.IntStream;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 class ReadOrderTest {
   private static final long DIRECTORY = 1;
   private static final LongUnaryOperator SMALL = inode -> 10_000;
 
-  private final SiblingReadPredictor order = new SiblingReadPredictor();
+  private final SiblingReadPredictor order = new SiblingReadPredictor(1 << 19);
 
   /** Inodes of a directory's files in the order of their names: not that of their numbers. */
   private static long[] files(int directory, int count) {
@@ -123,6 +126,32 @@ class ReadOrderTest {
     for (int worker = 0; worker < 8; worker++) {
       assertThat(fetched).contains(files[worker * 125 + 60]);
     }
+  }
+
+  @ParameterizedTest
+  @CsvSource({"8,1", "32,1", "128,1", "32,32", "128,32", "128,128"})
+  void each_of_many_workers_waits_only_for_its_first_files(int workers, int directories) {
+    int each = 200;
+    List<Iterator<Long>> shares = new ArrayList<>();
+    for (int directory = 1; directory <= directories; directory++) {
+      long[] files = files(directory, workers / directories * each);
+      list(directory, files);
+      for (int from = 0; from < files.length; from += each) {
+        shares.add(Arrays.stream(files, from, from + each).iterator());
+      }
+    }
+    Random random = new Random(1);
+    Set<Long> fetched = new HashSet<>();
+    int waits = 0;
+    for (int i = 0; i < each; i++) {
+      Collections.shuffle(shares, random);
+      for (Iterator<Long> share : shares) {
+        long file = share.next();
+        waits += fetched.contains(file) ? 0 : 1;
+        fetched.addAll(order.onRead(file, SMALL));
+      }
+    }
+    assertThat(waits).isLessThanOrEqualTo(workers * (STEPS_MIN + 2));
   }
 
   @Test
