@@ -25,6 +25,11 @@ public record FileContentVersionId(long id, long version, long length) implement
   }
 
   @Override
+  public long inode() {
+    return id;
+  }
+
+  @Override
   public long bytes() {
     return length;
   }

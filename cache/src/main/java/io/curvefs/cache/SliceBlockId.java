@@ -9,19 +9,27 @@ import org.jspecify.annotations.Nullable;
  * @param slice id of the slice that the block belongs to, 0 or more
  * @param index position of the block within its slice, 0 or more
  * @param length size of the whole block in bytes, 1 to {@link #BYTES_MAX}
- * @param origin where the {@link CacheMissBlockLoader} finds a block that is not in the bucket. Not
- *     part of the identity, because a slice id stands for one version of one object.
+ * @param origin the file that uses the block, and where its data comes from. Not part of the
+ *     identity, because clones share blocks, and a slice id stands for one version of one object.
  */
 public record SliceBlockId(long slice, int index, int length, @Nullable Origin origin)
     implements DiskCacheEntryId {
   /** Maximum block size: 4 MiB. */
   public static final int BYTES_MAX = 4 << 20;
 
-  /** A place other than the file system's bucket. */
-  public sealed interface Origin {}
+  /** Where a file gets a block from. */
+  public sealed interface Origin {
+    long inode();
+  }
+
+  /** The file system's bucket. */
+  public record InBucket(long inode) implements Origin {}
+
+  /** A write on this host. */
+  public record Written(long inode) implements Origin {}
 
   /** The object of an imported slice. */
-  public record Imported(ImportedObject object) implements Origin {}
+  public record Imported(long inode, ImportedObject object) implements Origin {}
 
   /** The file whose Raft group has a small block until it is uploaded. */
   public record OfInode(long inode) implements Origin {}
@@ -39,6 +47,16 @@ public record SliceBlockId(long slice, int index, int length, @Nullable Origin o
   /** Returns the object of an imported slice; null for other slices. */
   public @Nullable ImportedObject imported() {
     return origin instanceof Imported source ? source.object : null;
+  }
+
+  /** Returns this id for a block that was just written to a file, whose inode is 0 if unknown. */
+  public SliceBlockId writtenTo(long inode) {
+    return new SliceBlockId(slice, index, length, new Written(inode));
+  }
+
+  @Override
+  public long inode() {
+    return origin == null ? 0 : origin.inode();
   }
 
   @Override

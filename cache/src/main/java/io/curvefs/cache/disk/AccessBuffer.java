@@ -30,7 +30,7 @@ final class AccessBuffer {
     MISS
   }
 
-  record Access(DiskCacheEntryId id, Outcome outcome) {}
+  record Access(DiskCacheEntryId id, Outcome outcome, int minute) {}
 
   private final Queue<Access> accesses = new ConcurrentLinkedQueue<>();
 
@@ -45,12 +45,12 @@ final class AccessBuffer {
 
   /** Returns false if the buffer is full. */
   @CanIgnoreReturnValue
-  boolean add(DiskCacheEntryId id, Outcome outcome) {
+  boolean add(DiskCacheEntryId id, Outcome outcome, int minute) {
     if (size.get() >= CAPACITY) {
       return false;
     }
     int count = size.incrementAndGet();
-    accesses.add(new Access(id, outcome));
+    accesses.add(new Access(id, outcome, minute));
     if (count % BATCH == 0) {
       requestDrain.run();
     }

@@ -22,6 +22,7 @@ import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
 import java.nio.file.attribute.PosixFileAttributes;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
@@ -43,6 +44,7 @@ import org.jspecify.annotations.Nullable;
  *       the name is free. It is owner-writable unless it is pinned.
  *   <li>{@code mounts/<uuid>}: a process that uses the directory, see {@link MountHeartbeatFile}.
  *   <li>{@code files/}: whole-file copies, see {@link WholeFileCopyRegistry}.
+ *   <li>{@code last-use}: an empty file, whose mtime is that of the latest hit or write.
  * </ul>
  *
  * Other processes may add and remove files at any time. Thread-safe.
@@ -53,6 +55,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class CacheDirectory {
   static final String TEMPORARY_SUFFIX = ".tmp";
+  static final String LAST_USE = "last-use";
 
   /** Pseudo shard number for the directory of {@link WholeFileCopyRegistry}. */
   static final int COPIES_SHARD = CacheDirectoryScanner.SHARDS;
@@ -467,6 +470,20 @@ final class CacheDirectory {
   /** Deletes the block's file; returns whether it existed. */
   boolean delete(SliceBlockId id) throws IOException {
     return Files.deleteIfExists(pathOf(id));
+  }
+
+  /**
+   * Returns the time that {@link #saveLastUse} saved; now if there is none or it is in the future.
+   */
+  long lastUseMillis(long nowMillis) {
+    long saved = root.resolve(LAST_USE).toFile().lastModified();
+    return saved == 0 ? nowMillis : Math.min(saved, nowMillis);
+  }
+
+  void saveLastUse(long millis) throws IOException {
+    Path file = root.resolve(LAST_USE);
+    FileChannel.open(file, Set.of(CREATE, WRITE), LocalFiles.OWNER_ONLY_FILE).close();
+    Files.setLastModifiedTime(file, FileTime.fromMillis(millis));
   }
 
   /** Tests the disk by writing, syncing, reading and deleting a file. */

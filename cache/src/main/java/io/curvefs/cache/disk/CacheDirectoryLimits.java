@@ -41,6 +41,7 @@ final class CacheDirectoryLimits {
   private final AtomicInteger filesSinceScan = new AtomicInteger();
   private volatile int otherProcesses;
   private volatile long lastRoomBytes = Long.MAX_VALUE;
+  private volatile long lastRoomFiles = Long.MAX_VALUE;
   private volatile boolean warnedOfFileLimit;
 
   /**
@@ -135,7 +136,13 @@ final class CacheDirectoryLimits {
 
   /** Returns the current limit on the number of files, given the disk's free inodes. */
   int fileLimit() throws IOException {
-    return (int) Math.min(filesMax(), (long) index.files() + spareInodes());
+    lastRoomFiles = (long) index.files() + spareInodes();
+    return lastKnownFileLimit();
+  }
+
+  /** Like {@link #fileLimit}, with the free inodes that its last call found. */
+  int lastKnownFileLimit() {
+    return (int) Math.min(filesMax(), lastRoomFiles);
   }
 
   private int spareInodes() throws IOException {

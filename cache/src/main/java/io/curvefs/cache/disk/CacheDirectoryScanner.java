@@ -115,11 +115,13 @@ final class CacheDirectoryScanner {
 
   @GuardedBy("this")
   private void scanFirst(long nowMillis) throws IOException {
+    long startMillis = clock.millis();
+    long lastUseMillis = hangDetector.call(() -> directory.lastUseMillis(startMillis));
     List<DiskCacheEntryId> ids = new ArrayList<>();
     List<Path> temporaries = new ArrayList<>();
     Consumer<DiskCacheEntryId> add =
         id -> {
-          index.addPreexisting(id, ids.size());
+          index.addPreexisting(id, ids.size(), lastUseMillis);
           ids.add(id);
           listing.recordProgress(ids.size());
         };

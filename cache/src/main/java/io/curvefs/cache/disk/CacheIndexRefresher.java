@@ -55,6 +55,7 @@ final class CacheIndexRefresher implements AutoCloseable {
   private static final PeerMounts UNKNOWN = new PeerMounts(1, 0, 0, 0);
 
   private final CacheDirectory directory;
+  private final DiskCacheIndex index;
   private final CacheDirectoryScanner scanner;
   private final CacheFileWriter writer;
   private final CacheDirectoryLimits limits;
@@ -84,17 +85,22 @@ final class CacheIndexRefresher implements AutoCloseable {
   @GuardedBy("scanLock")
   private boolean failing;
 
+  /** Used only by the heartbeat thread. */
+  private long savedLastUseMillis;
+
   /**
    * @param onError called for each failed scan
    */
   CacheIndexRefresher(
       CacheDirectory directory,
+      DiskCacheIndex index,
       CacheDirectoryScanner scanner,
       CacheFileWriter writer,
       CacheDirectoryLimits limits,
       DiskHangDetector hangDetector,
       Runnable onError) {
     this.directory = directory;
+    this.index = index;
     this.scanner = scanner;
     this.writer = writer;
     this.limits = limits;
@@ -146,9 +152,23 @@ final class CacheIndexRefresher implements AutoCloseable {
       while (true) {
         TimeUnit.NANOSECONDS.sleep(PERIOD.toNanos());
         heartbeat();
+        saveLastUse();
       }
     } catch (InterruptedException e) {
+      saveLastUse();
       leave();
+    }
+  }
+
+  private void saveLastUse() {
+    long millis = index.lastUseMillis();
+    try {
+      if (millis != savedLastUseMillis) {
+        hangDetector.run(null, () -> directory.saveLastUse(millis));
+        savedLastUseMillis = millis;
+      }
+    } catch (IOException e) {
+      // Retried with the next heartbeat.
     }
   }
 

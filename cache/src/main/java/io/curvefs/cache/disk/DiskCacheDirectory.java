@@ -55,6 +55,7 @@ final class DiskCacheDirectory implements AutoCloseable {
   private final PagePool pool;
   private final Duration pageWaitMax;
   private final DiskCacheIndex index;
+  private final InitialListing listing = new InitialListing();
 
   /**
    * Its queue is lock-free, and gets one task for each batch of the bounded {@link AccessBuffer}.
@@ -90,6 +91,7 @@ final class DiskCacheDirectory implements AutoCloseable {
       InstantSource clock,
       LongSupplier nanoTime,
       DiskHeadroom freeSpace,
+      RemovedFiles removedFiles,
       CacheTierCounters counters)
       throws IOException {
     this.device = (long) Files.getAttribute(directory.root(), "unix:dev");
@@ -99,7 +101,7 @@ final class DiskCacheDirectory implements AutoCloseable {
     this.pool = pool;
     this.pageWaitMax = options.pageWaitMax();
     indexThread.setRejectedExecutionHandler(new ThreadPoolExecutor.DiscardPolicy());
-    this.index = new DiskCacheIndex(options.filesMaxEach(), indexThread);
+    this.index = new DiskCacheIndex(options.filesMaxEach(), indexThread, clock, removedFiles);
     this.hangDetector =
         new DiskHangDetector(
             "the disk of " + directory.root(), options.retryAfter(), nanoTime, directory::probe);
@@ -108,7 +110,6 @@ final class DiskCacheDirectory implements AutoCloseable {
     this.writeBreaker =
         new CircuitBreaker("writing " + directory.root(), options.retryAfter(), clock);
     this.limits = new CacheDirectoryLimits(options, directory, index, hangDetector, freeSpace);
-    InitialListing listing = new InitialListing();
     this.writer =
         new CacheFileWriter(options, directory, index, hangDetector, limits, listing, counters);
     this.queue =
@@ -124,6 +125,7 @@ final class DiskCacheDirectory implements AutoCloseable {
     this.monitor =
         new CacheIndexRefresher(
             directory,
+            index,
             new CacheDirectoryScanner(directory, index, hangDetector, listing, clock),
             writer,
             limits,
@@ -309,6 +311,13 @@ final class DiskCacheDirectory implements AutoCloseable {
   /** Records that a block assigned to this directory was not found in any directory. */
   void recordMiss(SliceBlockId id) {
     index.recordMiss(id);
+  }
+
+  /** See {@link DiskTier#wouldAdmit}. */
+  boolean wouldAdmit(SliceBlockId id) {
+    return expects(id)
+        || (listing.hasEnded()
+            && index.wouldAdmit(id, limits.lastKnownLimit(), limits.lastKnownFileLimit()));
   }
 
   /** Queues a block for a background write, or drops it if the queue is full. */

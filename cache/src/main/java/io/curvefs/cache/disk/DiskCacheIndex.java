@@ -9,6 +9,7 @@ import io.curvefs.cache.WarmupHold;
 import io.curvefs.cache.disk.AccessBuffer.Access;
 import io.curvefs.cache.disk.AccessBuffer.Outcome;
 import java.io.InterruptedIOException;
+import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -17,6 +18,8 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -28,9 +31,7 @@ import org.jspecify.annotations.Nullable;
  * Operations take constant time (amortized for holds), except for {@link #release}, {@link
  * #releaseHold} and {@link #removeUnseen}.
  *
- * <p>Evictable blocks are in an LRU queue; held and pinned blocks are not. The least recently used
- * block is evicted for a new one only if it is overdue or accessed less often ({@link
- * FrequencySketch}); otherwise the new block is not admitted.
+ * <p>Evictable blocks are queued in the {@link DiskEvictionPolicy}; held and pinned blocks are not.
  *
  * <p>Readers do not take the lock: they look entries up in concurrent maps, and append to an {@link
  * AccessBuffer}. Every method whose outcome depends on accesses applies the buffer first, so it
@@ -74,13 +75,6 @@ final class DiskCacheIndex {
   @GuardedBy("this")
   private int files;
 
-  /**
-   * Sentinel of the circular LRU queue: its {@code older} link is the newest entry, its {@code
-   * newer} link the oldest.
-   */
-  @GuardedBy("this")
-  private final DiskIndexEntry sentinel = new DiskIndexEntry(null);
-
   @GuardedBy("this")
   private final Map<Integer, WarmupHeldBlockList> heldByJob = new HashMap<>();
 
@@ -89,11 +83,18 @@ final class DiskCacheIndex {
   private final Set<DiskCacheEntryId> inFlight = new HashSet<>();
 
   @GuardedBy("this")
-  private final FrequencySketch sketch;
+  private final DiskEvictionPolicy policy;
 
-  /** The most recently requested block; consecutive reads of one block count as one access. */
+  /** Called without the lock, because it waits for the metaservers. */
+  private final RemovedBlockFinder removedBlocks;
+
+  private final AtomicBoolean isSearchQueued = new AtomicBoolean();
+  private final Executor background;
+  private final InstantSource clock;
+
+  /** The time of the latest hit or write; 0 before the first. */
   @GuardedBy("this")
-  private @Nullable DiskCacheEntryId latest;
+  private int lastUseMinute;
 
   private final AtomicInteger scanNumber = new AtomicInteger();
 
@@ -116,14 +117,26 @@ final class DiskCacheIndex {
    * Creates an empty index.
    *
    * @param filesMax approximate maximum number of blocks
-   * @param background applies batches of buffered accesses
+   * @param background applies batches of buffered accesses, and searches for removed files
    */
-  DiskCacheIndex(int filesMax, Executor background) {
+  DiskCacheIndex(
+      int filesMax, Executor background, InstantSource clock, RemovedFiles removedFiles) {
+    this.background = background;
+    this.clock = clock;
     this.accesses = new AccessBuffer(() -> background.execute(this::applyAccesses));
-    this.sketch = new FrequencySketch(filesMax);
+    this.policy = new DiskEvictionPolicy(filesMax);
     for (int shard = 0; shard <= CacheDirectory.COPIES_SHARD; shard++) {
       shards.add(new ConcurrentHashMap<>());
     }
+    this.removedBlocks = new RemovedBlockFinder(shards, removedFiles, this::markRemoved, clock);
+  }
+
+  private int minute() {
+    return minuteOf(clock.millis());
+  }
+
+  private static int minuteOf(long millis) {
+    return (int) TimeUnit.MILLISECONDS.toMinutes(millis);
   }
 
   /** Returns how many files the unit counts as against the directory's file limit. */
@@ -153,7 +166,7 @@ final class DiskCacheIndex {
   // ---- accesses ----
 
   void recordHit(DiskCacheEntryId id) {
-    accesses.add(id, Outcome.HIT);
+    accesses.add(id, Outcome.HIT, minute());
   }
 
   /** Records a hit that also has the effect of {@link #markPlain}. */
@@ -165,7 +178,7 @@ final class DiskCacheIndex {
       return;
     }
     bufferedPlain.add(id);
-    if (!accesses.add(id, Outcome.PLAIN_HIT)) {
+    if (!accesses.add(id, Outcome.PLAIN_HIT, minute())) {
       bufferedPlain.remove(id);
     }
   }
@@ -175,13 +188,13 @@ final class DiskCacheIndex {
     if (contains(id)) {
       remove(id);
     } else {
-      accesses.add(id, Outcome.ABSENT); // cancels a buffered hit
+      accesses.add(id, Outcome.ABSENT, minute()); // cancels a buffered hit
     }
   }
 
   /** Records a miss. The block may nevertheless be in the index. */
   void recordMiss(DiskCacheEntryId id) {
-    accesses.add(id, Outcome.MISS);
+    accesses.add(id, Outcome.MISS, minute());
   }
 
   private synchronized void applyAccesses() {
@@ -191,42 +204,28 @@ final class DiskCacheIndex {
   private synchronized void apply(Access access) {
     DiskCacheEntryId id = access.id();
     switch (access.outcome()) {
-      case HIT -> applyHit(id);
+      case HIT -> applyHit(id, access.minute());
       case PLAIN_HIT -> {
-        applyHit(id);
+        applyHit(id, access.minute());
         markPlain(id);
         bufferedPlain.remove(id);
       }
       case ABSENT -> removeEntry(id);
-      case MISS -> countUse(id);
+      case MISS -> policy.recordAccess(id, blocks, access.minute());
     }
   }
 
   @GuardedBy("this")
-  private void applyHit(DiskCacheEntryId id) {
+  private void applyHit(DiskCacheEntryId id, int minute) {
+    lastUseMinute = minute;
     DiskIndexEntry known = find(id);
     if (known == null) {
-      countUse(id);
-      add(id);
-    } else if (countUse(id)) {
-      sketch.recordReuse(sketch.now() - known.lastUse, blocks);
-      known.lastUse = sketch.now();
-      if (known.isInQueue()) {
-        known.unlink();
-        known.linkOlderThan(sentinel);
-      }
+      policy.recordAccess(id, blocks, minute);
+      add(id, minute);
+    } else {
+      known.rememberFileOf(id);
+      policy.recordHit(known, blocks, minute);
     }
-  }
-
-  /** Records an access; returns false if it only continues the previous one. */
-  @GuardedBy("this")
-  private boolean countUse(DiskCacheEntryId id) {
-    if (id.equals(latest)) {
-      return false;
-    }
-    latest = id;
-    sketch.recordAccess(id, blocks);
-    return true;
   }
 
   // ---- plain files ----
@@ -255,11 +254,11 @@ final class DiskCacheIndex {
 
   /** Adds an entry as the most recently used. */
   @GuardedBy("this")
-  private DiskIndexEntry add(DiskCacheEntryId id) {
+  private DiskIndexEntry add(DiskCacheEntryId id, int minute) {
     DiskIndexEntry entry = new DiskIndexEntry(id.asKey());
-    entry.lastUse = sketch.now();
+    entry.rememberFileOf(id);
     entry.lastSeenScan = scanNumber.get();
-    entry.linkOlderThan(sentinel);
+    policy.add(entry, id, minute);
     shardOf(id).put(entry.id(), entry);
     blocks++;
     files += weight(id);
@@ -269,12 +268,66 @@ final class DiskCacheIndex {
 
   /**
    * Requests space for a block that is about to be written. Waits while another thread writes or
-   * deletes the block.
+   * deletes the block. Searches for the blocks of removed files before it refuses.
    *
    * @param force whether to bypass the admission policy and evict anything that is not held; if
    *     nothing is evictable yet, also waits for in-flight writes and deletes
    */
-  synchronized SpaceClaimResult claim(
+  SpaceClaimResult claim(DiskCacheEntryId id, long bytesMax, int filesMax, boolean force)
+      throws InterruptedIOException {
+    SpaceClaimResult claim = awaitClaim(id, bytesMax, filesMax, force);
+    boolean maySearch = !force;
+    while (claim == SpaceClaimResult.REFUSED && maySearch && canFit(id, bytesMax, filesMax)) {
+      maySearch = removedBlocks.search();
+      claim = awaitClaim(id, bytesMax, filesMax, force);
+    }
+    return claim;
+  }
+
+  private synchronized boolean markRemoved(DiskIndexEntry entry) {
+    return !entry.removed && policy.markRemoved(entry);
+  }
+
+  /**
+   * Returns whether the block is cached, fits, or could replace an unused one. If not, searches for
+   * the blocks of removed files in the background. Ignores access counts, which differ by chance
+   * among blocks that are read in many samples.
+   */
+  boolean wouldAdmit(DiskCacheEntryId id, long bytesMax, int filesMax) {
+    if (contains(id) || hasFreeOrUnusedSpace(id, bytesMax, filesMax)) {
+      return true;
+    }
+    if (isSearchQueued.compareAndSet(false, true)) {
+      background.execute(
+          () -> {
+            try {
+              removedBlocks.search();
+            } finally {
+              isSearchQueued.set(false);
+            }
+          });
+    }
+    return false;
+  }
+
+  private synchronized boolean hasFreeOrUnusedSpace(
+      DiskCacheEntryId id, long bytesMax, int filesMax) {
+    applyAccesses();
+    int minute = minute();
+    DiskIndexEntry victim = policy.victim(blocks, minute);
+    return hasFreeSpace(id, bytesMax, filesMax)
+        || (victim != null
+            && canFit(id, bytesMax, filesMax)
+            && policy.isUnused(victim, blocks, minute));
+  }
+
+  @GuardedBy("this")
+  private boolean hasFreeSpace(DiskCacheEntryId id, long bytesMax, int filesMax) {
+    return bytes + claimedBytes + chargedBytes(id) <= bytesMax
+        && files + claimedFiles + weight(id) <= filesMax;
+  }
+
+  private synchronized SpaceClaimResult awaitClaim(
       DiskCacheEntryId id, long bytesMax, int filesMax, boolean force)
       throws InterruptedIOException {
     try {
@@ -299,28 +352,25 @@ final class DiskCacheIndex {
   private @Nullable SpaceClaimResult claimNow(
       DiskCacheEntryId id, long bytesMax, int filesMax, boolean force) {
     applyAccesses();
-    long charge = chargedBytes(id);
-    DiskIndexEntry oldest = sentinel.newer;
     if (inFlight.contains(id)) {
       return null;
     }
     if (find(id) != null) {
       return SpaceClaimResult.KNOWN;
     }
-    if (!sketch.wasAccessed(id)) { // newly written, so no access has been recorded yet
-      countUse(id);
-    }
-    if (bytes + claimedBytes + charge <= bytesMax
-        && files + claimedFiles + weight(id) <= filesMax) {
-      claimedBytes += charge;
+    int minute = minute();
+    policy.recordOffer(id, blocks, minute);
+    DiskIndexEntry victim = policy.victim(blocks, minute);
+    if (hasFreeSpace(id, bytesMax, filesMax)) {
+      claimedBytes += chargedBytes(id);
       claimedFiles += weight(id);
       inFlight.add(id);
       return SpaceClaimResult.GRANTED;
     } else if (!canFit(id, bytesMax, filesMax)) {
       return SpaceClaimResult.REFUSED;
-    } else if (oldest == sentinel) {
+    } else if (victim == null) {
       return force && !inFlight.isEmpty() ? null : SpaceClaimResult.REFUSED;
-    } else if (force || sketch.isOverdue(oldest.lastUse) || sketch.isUsedMore(id, oldest.id())) {
+    } else if (force || policy.mayReplace(id, victim, blocks, minute)) {
       return SpaceClaimResult.EVICT_FIRST;
     } else {
       return SpaceClaimResult.REFUSED;
@@ -349,8 +399,9 @@ final class DiskCacheIndex {
   synchronized void recordWritten(DiskCacheEntryId id, @Nullable WarmupHold hold) {
     applyAccesses();
     unclaim(id);
+    lastUseMinute = minute();
     if (find(id) == null) {
-      add(id);
+      add(id, minute());
     }
     if (hold != null) {
       hold(id, hold.job());
@@ -363,12 +414,12 @@ final class DiskCacheIndex {
   /** Returns the next victim, which the caller must delete, or null if all blocks are held. */
   synchronized @Nullable DiskCacheEntryId takeVictim() {
     applyAccesses();
-    DiskIndexEntry oldest = sentinel.newer;
-    if (oldest == sentinel) {
+    DiskIndexEntry victim = policy.victim(blocks, minute());
+    if (victim == null) {
       return null;
     }
-    markDeleting(oldest);
-    return oldest.id();
+    markDeleting(victim);
+    return victim.id();
   }
 
   /**
@@ -410,7 +461,7 @@ final class DiskCacheIndex {
       if (!stays) {
         removeEntry(id);
       } else if (!known.isHeld() && !known.isInQueue()) {
-        known.linkOlderThan(sentinel);
+        policy.makeNewest(known, minute());
       }
     }
     endModification(id);
@@ -456,7 +507,7 @@ final class DiskCacheIndex {
     blocks = 0;
     files = 0;
     heldByJob.clear();
-    sentinel.unlink();
+    policy.clear();
     bytes = 0;
     heldBytes = 0;
     heldFiles = 0;
@@ -475,7 +526,8 @@ final class DiskCacheIndex {
       return false;
     }
     DiskIndexEntry known = find(id);
-    DiskIndexEntry entry = known == null ? add(id) : known;
+    DiskIndexEntry entry = known == null ? add(id, minute()) : known;
+    entry.rememberFileOf(id);
     takeFromQueue(entry);
     entry.holds++;
     heldByJob.computeIfAbsent(job, key -> new WarmupHeldBlockList()).add(entry);
@@ -506,8 +558,7 @@ final class DiskCacheIndex {
     if (!known.isHeld()) {
       addHeld(id, -1);
       if (!known.deleting) {
-        known.lastUse = Math.min(known.lastUse, sentinel.newer.lastUse);
-        known.linkOlderThan(sentinel.newer);
+        policy.makeOldest(known);
       }
     }
     return true;
@@ -571,7 +622,7 @@ final class DiskCacheIndex {
     if (!entry.isHeld() && !entry.removed) {
       addHeld(entry.id(), -1);
       if (!entry.deleting) {
-        entry.linkOlderThan(sentinel);
+        policy.makeNewest(entry, minute());
       }
     }
   }
@@ -601,9 +652,9 @@ final class DiskCacheIndex {
    *
    * @param age how many such files count as more recent
    */
-  synchronized void addPreexisting(DiskCacheEntryId id, int age) {
+  synchronized void addPreexisting(DiskCacheEntryId id, int age, long lastUseMillis) {
     if (find(id) == null) {
-      makeOldest(add(id), age);
+      policy.makeOldest(add(id, minuteOf(lastUseMillis)), -age);
     }
   }
 
@@ -611,28 +662,21 @@ final class DiskCacheIndex {
   synchronized void reorderPreexisting(DiskCacheEntryId id, int age) {
     DiskIndexEntry known = find(id);
     if (known != null && known.lastUse <= 0 && known.isInQueue()) {
-      makeOldest(known, age);
+      policy.makeOldest(known, -age);
     }
-  }
-
-  @GuardedBy("this")
-  private void makeOldest(DiskIndexEntry entry, int age) {
-    entry.lastUse = -age;
-    entry.unlink();
-    entry.linkOlderThan(sentinel.newer);
   }
 
   /** Assumes that the files found at startup are a dataset that is read repeatedly. */
   synchronized void assumeReuseOf(int found) {
     applyAccesses();
-    sketch.recordReuse(found, blocks);
+    policy.assumeReuseOf(found, blocks);
   }
 
   /** Adds a file that another process has written since the last scan. */
   synchronized void addWrittenByOthers(DiskCacheEntryId id) {
     applyAccesses();
     if (find(id) == null) {
-      add(id);
+      add(id, minute());
     }
   }
 
@@ -677,6 +721,12 @@ final class DiskCacheIndex {
   synchronized long bytes() {
     applyAccesses();
     return bytes;
+  }
+
+  /** Returns the time of the latest hit or write, to the minute; 0 before the first. */
+  synchronized long lastUseMillis() {
+    applyAccesses();
+    return TimeUnit.MINUTES.toMillis(lastUseMinute);
   }
 
   synchronized long heldBytes() {

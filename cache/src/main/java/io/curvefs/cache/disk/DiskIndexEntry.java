@@ -9,7 +9,15 @@ import org.jspecify.annotations.Nullable;
  */
 final class DiskIndexEntry {
   final @Nullable DiskCacheEntryId id;
+
+  /** In the logical time of {@link FrequencySketch}. */
   long lastUse;
+
+  int lastUseMinute;
+
+  /** The file that used it last; 0 if that is unknown, as after a restart. */
+  volatile long inode;
+
   int holds;
   boolean pinned;
   volatile boolean plain;
@@ -35,6 +43,12 @@ final class DiskIndexEntry {
       throw new IllegalStateException("the ends of the queue are no block");
     }
     return id;
+  }
+
+  void rememberFileOf(DiskCacheEntryId used) {
+    if (used.inode() != 0) {
+      inode = used.inode();
+    }
   }
 
   boolean isHeld() {

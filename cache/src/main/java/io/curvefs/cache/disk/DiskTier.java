@@ -73,13 +73,22 @@ public final class DiskTier implements AutoCloseable {
    * background scan finds them.
    *
    * @param pool supplies the pages for reads
-   * @param clock clock for retrying failed disks and for timing out the wait for the initial scan
+   * @param clock clock for the age of blocks, retrying failed disks, and the wait for the initial
+   *     scan
    * @throws IOException with a user-facing message, if a directory is a symbolic link, or belongs
    *     to or is writable by another user; not if its disk fails
    */
+  public static DiskTier open(
+      DiskTierOptions options, PagePool pool, InstantSource clock, RemovedFiles removedFiles)
+      throws IOException {
+    return open(
+        options, pool, clock, removedFiles, System::nanoTime, StatvfsHeadroom.provider(options));
+  }
+
+  /** Opens a tier that does not learn of removed files. */
   public static DiskTier open(DiskTierOptions options, PagePool pool, InstantSource clock)
       throws IOException {
-    return open(options, pool, clock, System::nanoTime, StatvfsHeadroom.provider(options));
+    return open(options, pool, clock, RemovedFiles.NONE);
   }
 
   /**
@@ -94,6 +103,17 @@ public final class DiskTier implements AutoCloseable {
       LongSupplier nanoTime,
       FreeSpaceProvider freeSpaces)
       throws IOException {
+    return open(options, pool, clock, RemovedFiles.NONE, nanoTime, freeSpaces);
+  }
+
+  private static DiskTier open(
+      DiskTierOptions options,
+      PagePool pool,
+      InstantSource clock,
+      RemovedFiles removedFiles,
+      LongSupplier nanoTime,
+      FreeSpaceProvider freeSpaces)
+      throws IOException {
     CacheTierCounters counters = new CacheTierCounters();
     CacheDirectorySet stores =
         CacheDirectorySet.open(
@@ -105,7 +125,7 @@ public final class DiskTier implements AutoCloseable {
               CacheDirectory directory = CacheDirectory.open(path, options.namespace());
               DiskHeadroom freeSpace = freeSpaces.of(directory.root());
               return new DiskCacheDirectory(
-                  options, directory, pool, clock, nanoTime, freeSpace, counters);
+                  options, directory, pool, clock, nanoTime, freeSpace, removedFiles, counters);
             });
     return new DiskTier(stores, counters, clock);
   }
@@ -334,6 +354,18 @@ public final class DiskTier implements AutoCloseable {
         .findFirst()
         .or(() -> ranked.stream().findFirst()) // so that the drop is counted
         .ifPresent(store -> store.offer(id, content));
+  }
+
+  /**
+   * Returns whether the block is worth loading for this cache: it is cached, fits, or could replace
+   * an unused one. Performs no I/O and records no access, but briefly locks an index.
+   */
+  public boolean wouldAdmit(SliceBlockId id) {
+    return ranked(id).stream()
+        .filter(DiskCacheDirectory::isWritable)
+        .findFirst()
+        .map(store -> store.wouldAdmit(id))
+        .orElse(false);
   }
 
   /** Like {@link #offer}, but on the calling thread. Returns whether the block is on disk now. */

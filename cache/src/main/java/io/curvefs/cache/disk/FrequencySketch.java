@@ -26,6 +26,9 @@ final class FrequencySketch {
   /** The counters are halved after this many accesses per cached block. */
   private static final int USES_PER_BLOCK = 10;
 
+  /** Bounds the counters halved per access, while a large cache is nearly empty. */
+  private static final int HALVINGS_PER_USE_MAX = 1024;
+
   private static final int BLOCKS_MIN = 64;
 
   /**
@@ -37,6 +40,12 @@ final class FrequencySketch {
   /** The sample covers datasets of up to this many times the cache size. */
   private static final int DATASET_RATIO_MAX = 8;
 
+  /** Reuse within one part in this many of the cached blocks is no sign of an epoch. */
+  private static final int SHORT_REUSE_DIVISOR = 16;
+
+  private record Use(long access, int minute) {}
+
+  private final ReuseTimes reuseTimes;
   private final byte[] counts;
   private long now;
   private long usesUntilHalved = (long) USES_PER_BLOCK * BLOCKS_MIN;
@@ -47,15 +56,20 @@ final class FrequencySketch {
   private long previousMaxReuseDistance;
   private long hitsInWindow;
 
+  /** The time of the latest hit, or of the latest return to a sampled block. */
+  private long lastReuse;
+
   /** Last access time of each sampled block, oldest first. */
-  private final Map<DiskCacheEntryId, Long> lastUses = new LinkedHashMap<>();
+  private final Map<DiskCacheEntryId, Use> lastUses = new LinkedHashMap<>();
 
   /**
    * Creates an empty sketch.
    *
    * @param blocksMax maximum number of cached blocks; each costs 4 to 8 bytes
+   * @param reuseTimes receives those of the sampled blocks
    */
-  FrequencySketch(int blocksMax) {
+  FrequencySketch(int blocksMax, ReuseTimes reuseTimes) {
+    this.reuseTimes = reuseTimes;
     int sketched = Math.max(BLOCKS_MIN, Math.min(blocksMax, 1 << 24));
     counts = new byte[Integer.highestOneBit(sketched * ROWS - 1) << 1];
   }
@@ -70,7 +84,7 @@ final class FrequencySketch {
    *
    * @param blocks number of blocks currently cached
    */
-  void recordAccess(DiskCacheEntryId id, int blocks) {
+  void recordAccess(DiskCacheEntryId id, int blocks, int minute) {
     now++;
     int count = countOf(id);
     for (int row = 0; row < ROWS && count < COUNT_MAX; row++) {
@@ -81,13 +95,16 @@ final class FrequencySketch {
     }
     int oneIn = Integer.highestOneBit(Math.max(1, blocks / SAMPLES));
     if ((hash(id, ROWS) & (oneIn - 1)) == 0) {
-      sample(id, DATASET_RATIO_MAX * Math.max(BLOCKS_MIN, blocks / oneIn));
+      sample(id, blocks, minute, DATASET_RATIO_MAX * Math.max(BLOCKS_MIN, blocks / oneIn));
     }
     if (--usesUntilHalved <= 0) {
       for (int i = 0; i < counts.length; i++) {
         counts[i] >>= 1;
       }
-      usesUntilHalved = (long) USES_PER_BLOCK / 2 * Math.max(BLOCKS_MIN, blocks);
+      usesUntilHalved =
+          Math.max(
+              counts.length / HALVINGS_PER_USE_MAX,
+              (long) USES_PER_BLOCK / 2 * Math.max(BLOCKS_MIN, blocks));
     }
   }
 
@@ -96,14 +113,18 @@ final class FrequencySketch {
    * is scanned repeatedly in the same order and every block is admitted, only uncached blocks are
    * ever reused.
    */
-  private void sample(DiskCacheEntryId id, int samplesMax) {
-    Long last = lastUses.remove(id);
+  private void sample(DiskCacheEntryId id, int blocks, int minute, int samplesMax) {
+    Use last = lastUses.remove(id);
     if (last != null) {
-      maxReuseDistance = Math.max(maxReuseDistance, now - last);
+      maxReuseDistance = Math.max(maxReuseDistance, now - last.access);
+      reuseTimes.record(last.minute, minute);
+      if (now - last.access > blocks / SHORT_REUSE_DIVISOR) {
+        lastReuse = now;
+      }
     } else if (lastUses.size() >= samplesMax) {
       lastUses.remove(lastUses.keySet().iterator().next());
     }
-    lastUses.put(id.asKey(), now);
+    lastUses.put(id.asKey(), new Use(now, minute));
   }
 
   /**
@@ -113,6 +134,7 @@ final class FrequencySketch {
    * @param blocks number of blocks currently cached
    */
   void recordReuse(long after, int blocks) {
+    lastReuse = now;
     maxReuseDistance = Math.max(maxReuseDistance, after);
     if (++hitsInWindow >= Math.max(BLOCKS_MIN, blocks) / 8) {
       previousMaxReuseDistance = maxReuseDistance;
@@ -123,11 +145,13 @@ final class FrequencySketch {
 
   /**
    * Returns whether a block last accessed at {@code lastUse} has been idle well beyond the usual
-   * reuse distance.
+   * reuse distance. Once there are epochs, accesses after the latest reuse do not count, so a scan
+   * makes no block overdue.
    */
-  boolean isOverdue(long lastUse) {
+  boolean isOverdue(long lastUse, int blocks) {
     long usual = Math.max(maxReuseDistance, previousMaxReuseDistance);
-    return now - lastUse > usual + usual / 2;
+    long until = usual > blocks / SHORT_REUSE_DIVISOR ? lastReuse : now;
+    return until - lastUse > usual + usual / 2;
   }
 
   /** Returns whether a block is accessed clearly more often than another. */

@@ -30,6 +30,10 @@ final class InitialListing {
     endedOrLong.countDown();
   }
 
+  boolean hasEnded() {
+    return ended.getCount() == 0;
+  }
+
   /**
    * Waits for a limited time and returns whether the listing has ended.
    *
@@ -46,6 +50,6 @@ final class InitialListing {
       Thread.currentThread().interrupt();
       throw new InterruptedIOException("interrupted while the disk cache was being listed");
     }
-    return ended.getCount() == 0;
+    return hasEnded();
   }
 }

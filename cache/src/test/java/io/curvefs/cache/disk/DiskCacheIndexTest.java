@@ -24,7 +24,8 @@ class DiskCacheIndexTest {
   private static final long ROOM = 2 * 4096;
   private static final int JOB = 1;
 
-  private final DiskCacheIndex index = new DiskCacheIndex(1000, Runnable::run);
+  private final DiskCacheIndex index =
+      new DiskCacheIndex(1000, Runnable::run, new MovableClock(), RemovedFiles.NONE);
 
   private void write(SliceBlockId id) throws Exception {
     assertThat(index.claim(id, ROOM, 1000, false)).isEqualTo(SpaceClaimResult.GRANTED);
@@ -207,7 +208,8 @@ class DiskCacheIndexTest {
 
   @Test
   void accesses_beyond_the_capacity_of_the_buffer_are_dropped() {
-    DiskCacheIndex stalled = new DiskCacheIndex(1000, task -> {});
+    DiskCacheIndex stalled =
+        new DiskCacheIndex(1000, task -> {}, new MovableClock(), RemovedFiles.NONE);
     for (int i = 0; i < AccessBuffer.CAPACITY + 10; i++) {
       stalled.recordHit(small(i));
     }

@@ -11,6 +11,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.attribute.FileTime;
+import java.time.Duration;
 import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.Test;
 
@@ -82,6 +83,22 @@ class DiskTierRoomTest extends OneDirectoryFixture {
     }
     assertThat(tier.statistics().entries()).isEqualTo(10);
     assertThat(tier.statistics().evictions()).isEqualTo(40);
+  }
+
+  @Test
+  void blocks_become_idle_after_a_day_across_restarts() throws Exception {
+    for (int i = 0; i < 20; i++) {
+      store(small(i));
+    }
+    clock.move(Duration.ofHours(23));
+    reopen(20 * 4096, 1000);
+    assertThat(tier.wouldAdmit(small(20))).isFalse();
+
+    clock.move(Duration.ofHours(1));
+    reopen(20 * 4096, 1000);
+    assertThat(tier.wouldAdmit(small(20))).isTrue();
+    store(small(20));
+    assertThat(tier.contains(small(20))).isTrue();
   }
 
   @Test

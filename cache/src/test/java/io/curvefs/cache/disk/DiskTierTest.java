@@ -107,6 +107,7 @@ class DiskTierTest extends OneDirectoryFixture {
     try (Stream<Path> all = Files.walk(parent)) {
       assertThat(
               all.filter(Files::isRegularFile)
+                  .filter(file -> !file.equals(root.resolve(CacheDirectory.LAST_USE)))
                   .filter(file -> !file.startsWith(root.resolve("mounts"))))
           .containsExactly(fileOf(BLOCK));
     }

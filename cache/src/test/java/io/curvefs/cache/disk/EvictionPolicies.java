@@ -40,7 +40,8 @@ final class EvictionPolicies {
   }
 
   static Policy diskIndex(int room) {
-    DiskCacheIndex index = new DiskCacheIndex(room, Runnable::run);
+    DiskCacheIndex index =
+        new DiskCacheIndex(room, Runnable::run, new MovableClock(), RemovedFiles.NONE);
     return block -> {
       SliceBlockId id = new SliceBlockId(block, 0, 4096);
       if (index.contains(id)) {
@@ -55,7 +56,7 @@ final class EvictionPolicies {
     };
   }
 
-  private static boolean claim(DiskCacheIndex index, SliceBlockId id, int room) {
+  static boolean claim(DiskCacheIndex index, SliceBlockId id, int room) {
     try {
       DiskCacheIndex.SpaceClaimResult claim = index.claim(id, Long.MAX_VALUE, room, false);
       while (claim == DiskCacheIndex.SpaceClaimResult.EVICT_FIRST) {

@@ -135,7 +135,8 @@ class LargeDirectoryTest {
   @Test
   void limited_rescans_list_their_share_and_cover_the_directory_in_turn() throws Exception {
     CacheDirectory directory = CacheDirectory.open(cache, TierFixture.NAMESPACE);
-    DiskCacheIndex index = new DiskCacheIndex(1000, Runnable::run);
+    DiskCacheIndex index =
+        new DiskCacheIndex(1000, Runnable::run, new MovableClock(), RemovedFiles.NONE);
     DiskHangDetector detector = new DiskHangDetector("disk", TierFixture.RETRY, () -> 0, () -> {});
     CacheDirectoryScanner scanner =
         new CacheDirectoryScanner(directory, index, detector, new InitialListing(), fixture.clock);

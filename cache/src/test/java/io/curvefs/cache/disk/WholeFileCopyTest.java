@@ -301,7 +301,7 @@ class WholeFileCopyTest {
         new DiskHangDetector("the disk", TierFixture.RETRY, makingOne, () -> {});
     new CacheDirectoryScanner(
             directory,
-            new DiskCacheIndex(1000, Runnable::run),
+            new DiskCacheIndex(1000, Runnable::run, new MovableClock(), RemovedFiles.NONE),
             hangs,
             new InitialListing(),
             fixture.clock)

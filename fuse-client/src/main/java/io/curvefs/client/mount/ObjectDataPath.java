@@ -4,6 +4,7 @@ import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.disk.DiskTierOptions;
+import io.curvefs.cache.disk.RemovedFiles;
 import io.curvefs.cache.memcached.DownloadLeases;
 import io.curvefs.cache.memcached.MemcachedOptions;
 import io.curvefs.cache.memcached.MemcachedTier;
@@ -145,7 +146,10 @@ final class ObjectDataPath implements DataPath {
       this.memcached = new MemcachedTier(MemcachedOptions.defaults(uuid), pool, leases);
       Duration pageWaitMax = options.objectStoreMax().plus(PAGE_WAIT_MARGIN);
       DiskTierOptions onDisk = options.diskCache().tier(uuid, budget.diskQueueBytes(), pageWaitMax);
-      this.disk = onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system());
+      RemovedFiles removed =
+          inodes -> namespace.meta().reads().unlinked(inodes, RemovedFiles.TIMEOUT);
+      this.disk =
+          onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system(), removed);
       this.bucket = opened(new BucketBlockLoader(namespace, objects, WallClock.SYSTEM));
       CacheMissBlockLoader source =
           store.throttleImports(

@@ -59,7 +59,7 @@ class ThrottledObjectStoreTest {
           .throttleImports((id, offset, length, into) -> {})
           .load(
               new SliceBlockId(
-                  2, 0, MIB, new SliceBlockId.Imported(ImportedObject.getDefaultInstance())),
+                  2, 0, MIB, new SliceBlockId.Imported(1, ImportedObject.getDefaultInstance())),
               0,
               MIB,
               mib(1));

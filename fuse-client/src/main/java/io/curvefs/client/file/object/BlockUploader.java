@@ -107,7 +107,7 @@ public final class BlockUploader implements BlockSink {
     if (good && window.isDense()) {
       PagedBytes content = PagedBytes.adopt(pages, block.id().length(), checksums);
       try {
-        store.cache().offer(block.id(), content);
+        store.cache().offer(block.id().writtenTo(inode.value()), content);
       } finally {
         content.release();
         store.buffer().handOver(pages.size());

@@ -10,7 +10,6 @@ import io.curvefs.slice.VisibleExtents;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.BiConsumer;
-import org.jspecify.annotations.Nullable;
 
 /** Maps extents to the blocks that hold their data. */
 final class ExtentBlocks {
@@ -26,13 +25,13 @@ final class ExtentBlocks {
         origin(inode, extent));
   }
 
-  private static SliceBlockId.@Nullable Origin origin(InodeId inode, Extent extent) {
+  private static SliceBlockId.Origin origin(InodeId inode, Extent extent) {
     if (extent.hasImported()) {
-      return new SliceBlockId.Imported(extent.getImported());
+      return new SliceBlockId.Imported(inode.value(), extent.getImported());
     }
     return extent.getSliceLength() <= InlineBlocks.COMMIT_BYTES_MAX
         ? new SliceBlockId.OfInode(inode.value())
-        : null;
+        : new SliceBlockId.InBucket(inode.value());
   }
 
   /** Returns the file range that a block of an extent would cover if no newer extent hid it. */

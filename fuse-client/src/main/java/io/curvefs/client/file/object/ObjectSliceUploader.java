@@ -101,7 +101,7 @@ final class ObjectSliceUploader implements SliceUploader {
               store.buffer().sendCompleted(pages.size());
               try {
                 if (failure == null) {
-                  store.cache().offer(block, content);
+                  store.cache().offer(block.writtenTo(0), content);
                 }
               } finally {
                 content.release();

@@ -176,7 +176,7 @@ final class JournaledBlockUploader
   @Override
   public void cacheUploaded(SliceBlockId id, PagedBytes content) {
     if (isCachedAfterUpload(id)) {
-      store.cache().offer(id, content);
+      store.cache().offer(id.writtenTo(inode.value()), content);
     }
   }
 

@@ -36,7 +36,9 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BiFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -152,27 +154,45 @@ public final class MetadataReader {
   public List<FetchedAttributes> inodes(Collection<InodeId> ids, Duration max)
       throws ErrorCodeException {
     Deadline deadline = Deadline.in(scheduler, max);
-    List<CompletableFuture<ReadResponse>> replies = new ArrayList<>();
-    byGroup(ids)
-        .forEach(
-            (group, all) -> {
-              for (int i = 0; i < all.size(); i += INODES_PER_REQUEST) {
-                List<Long> some = all.subList(i, Math.min(all.size(), i + INODES_PER_REQUEST));
-                replies.add(
-                    readLeased(
-                        group,
-                        ReadRequest.newBuilder()
-                            .setGetInodes(GetInodes.newBuilder().addAllIds(some)),
-                        0,
-                        deadline));
-              }
-            });
     List<FetchedAttributes> found = new ArrayList<>();
-    for (CompletableFuture<ReadResponse> reply : replies) {
-      ReadResponse response = RpcFutures.await(scheduler, reply);
+    for (ReadResponse response :
+        getInodes(ids, (group, get) -> readLeased(group, get, 0, deadline))) {
       response.reply().getInodesList().forEach(inode -> found.add(response.fetched(inode)));
     }
     return found;
+  }
+
+  /** Returns those of the inodes that are in the trash, orphaned or deleted. Takes no leases. */
+  public Set<Long> unlinked(Set<Long> inodes, Duration max) throws ErrorCodeException {
+    Deadline deadline = Deadline.in(scheduler, max);
+    List<InodeId> ids = inodes.stream().map(InodeId::new).toList();
+    Set<Long> unlinked = new HashSet<>(inodes);
+    for (ReadReply reply : getInodes(ids, (group, get) -> send(group, get, 0, deadline))) {
+      reply.getInodesList().stream()
+          .filter(inode -> inode.getNlink() > 0)
+          .forEach(inode -> unlinked.remove(inode.getId()));
+    }
+    return unlinked;
+  }
+
+  private <R> List<R> getInodes(
+      Collection<InodeId> ids,
+      BiFunction<RaftGroupId, ReadRequest.Builder, CompletableFuture<R>> sender)
+      throws ErrorCodeException {
+    List<CompletableFuture<R>> pending = new ArrayList<>();
+    for (Map.Entry<RaftGroupId, List<Long>> group : byGroup(ids).entrySet()) {
+      List<Long> all = group.getValue();
+      for (int i = 0; i < all.size(); i += INODES_PER_REQUEST) {
+        List<Long> some = all.subList(i, Math.min(all.size(), i + INODES_PER_REQUEST));
+        GetInodes.Builder get = GetInodes.newBuilder().addAllIds(some);
+        pending.add(sender.apply(group.getKey(), ReadRequest.newBuilder().setGetInodes(get)));
+      }
+    }
+    List<R> replies = new ArrayList<>();
+    for (CompletableFuture<R> reply : pending) {
+      replies.add(RpcFutures.await(scheduler, reply));
+    }
+    return replies;
   }
 
   /**
