@@ -55,6 +55,7 @@ final class CacheDirectoryScanner {
   private final DiskHangDetector hangDetector;
   private final InitialListing listing;
   private final InstantSource clock;
+  private final long startMillis;
 
   /** The last known mtime of each subdirectory. */
   @GuardedBy("this")
@@ -84,6 +85,7 @@ final class CacheDirectoryScanner {
     this.hangDetector = hangDetector;
     this.listing = listing;
     this.clock = clock;
+    this.startMillis = clock.millis();
   }
 
   /**
@@ -115,7 +117,6 @@ final class CacheDirectoryScanner {
 
   @GuardedBy("this")
   private void scanFirst(long nowMillis) throws IOException {
-    long startMillis = clock.millis();
     long lastUseMillis = hangDetector.call(() -> directory.lastUseMillis(startMillis));
     List<DiskCacheEntryId> ids = new ArrayList<>();
     List<Path> temporaries = new ArrayList<>();

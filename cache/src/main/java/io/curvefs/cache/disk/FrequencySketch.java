@@ -145,12 +145,12 @@ final class FrequencySketch {
 
   /**
    * Returns whether a block last accessed at {@code lastUse} has been idle well beyond the usual
-   * reuse distance. Once there are epochs, accesses after the latest reuse do not count, so a scan
-   * makes no block overdue.
+   * reuse distance. Once there are epochs, accesses after the latest reuse do not age earlier
+   * blocks, so a scan makes only its own blocks overdue.
    */
   boolean isOverdue(long lastUse, int blocks) {
     long usual = Math.max(maxReuseDistance, previousMaxReuseDistance);
-    long until = usual > blocks / SHORT_REUSE_DIVISOR ? lastReuse : now;
+    long until = usual > blocks / SHORT_REUSE_DIVISOR && lastUse <= lastReuse ? lastReuse : now;
     return until - lastUse > usual + usual / 2;
   }
 

@@ -247,7 +247,8 @@ final class SiblingReadPredictor {
 
   /** Among many runs in a small directory, a run needs more steps to rule out a coincidence. */
   private static boolean isInOrder(SequentialRun run, int size) {
-    double chanceOfStep = (double) STEP_MAX * run.concurrentRuns / size;
+    // Doubled, because reads just behind a run also keep it alive.
+    double chanceOfStep = 2.0 * STEP_MAX * run.concurrentRuns / size;
     return run.steps >= STEPS_MIN
         && (run.concurrentRuns <= FEW_RUNS || Math.pow(chanceOfStep, run.steps) <= COINCIDENCE_MAX);
   }
