@@ -17,7 +17,6 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.BooleanSupplier;
-import java.util.function.LongPredicate;
 
 /** Runs a {@link MemcachedAdmission} for each server, and sends its requests. Thread-safe. */
 final class MemcachedAdmissionClient implements AutoCloseable {
@@ -34,15 +33,15 @@ final class MemcachedAdmissionClient implements AutoCloseable {
   private final ThreadPoolExecutor removalChecker =
       AbandonableCallRunner.pool("curvefs-memcached-removals", 1, new ArrayBlockingQueue<>(2));
 
-  private volatile LongPredicate removedFiles = inode -> false;
+  private volatile MemcachedTier.RemovalCheck removalCheck = inode -> false;
 
   MemcachedAdmissionClient(UUID namespace) {
     this.namespace = namespace;
     recorder.setRejectedExecutionHandler(new ThreadPoolExecutor.DiscardPolicy());
   }
 
-  void findRemovedFilesWith(LongPredicate isRemoved) {
-    removedFiles = isRemoved;
+  void findRemovedFilesWith(MemcachedTier.RemovalCheck check) {
+    removalCheck = check;
   }
 
   /** Forgets all other servers. */
@@ -73,7 +72,7 @@ final class MemcachedAdmissionClient implements AutoCloseable {
   }
 
   private Block block(SliceBlockId id) {
-    return new Block(MemcachedPartLayout.hash(namespace, id), id.length(), 0);
+    return new Block(MemcachedPartLayout.hash(namespace, id), id.length(), id.inode());
   }
 
   private MemcachedAdmission admissionTo(MemcachedNode node) {
@@ -87,7 +86,7 @@ final class MemcachedAdmissionClient implements AutoCloseable {
   private boolean isRemoved(long inode) {
     try {
       return removalChecker
-          .submit(() -> removedFiles.test(inode))
+          .submit(() -> removalCheck.isRemoved(inode))
           .get(REMOVAL_CHECK_MILLIS_MAX, TimeUnit.MILLISECONDS);
     } catch (ExecutionException | TimeoutException | RejectedExecutionException e) {
       return false; // asked again soon

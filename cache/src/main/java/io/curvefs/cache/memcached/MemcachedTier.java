@@ -30,7 +30,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
-import java.util.function.LongPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -120,9 +119,15 @@ public final class MemcachedTier implements AutoCloseable {
     admission.retain(servers.all());
   }
 
-  /** Lets new blocks replace a removed dataset at once. The test of an inode may block. */
-  public void findRemovedFilesWith(LongPredicate isRemoved) {
-    admission.findRemovedFilesWith(isRemoved);
+  /** Asks whether a file has been removed. Thread-safe, repeatable, and may block. */
+  @FunctionalInterface
+  public interface RemovalCheck {
+    boolean isRemoved(long inode) throws IOException;
+  }
+
+  /** Lets new blocks replace a removed dataset at once. */
+  public void findRemovedFilesWith(RemovalCheck check) {
+    admission.findRemovedFilesWith(check);
   }
 
   /**

@@ -48,6 +48,7 @@ import java.time.InstantSource;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
@@ -148,6 +149,7 @@ final class ObjectDataPath implements DataPath {
       DiskTierOptions onDisk = options.diskCache().tier(uuid, budget.diskQueueBytes(), pageWaitMax);
       RemovedFiles removed =
           inodes -> namespace.meta().reads().unlinked(inodes, RemovedFiles.TIMEOUT);
+      memcached.findRemovedFilesWith(inode -> removed.among(Set.of(inode)).contains(inode));
       this.disk =
           onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system(), removed);
       this.bucket = opened(new BucketBlockLoader(namespace, objects, WallClock.SYSTEM));
