@@ -9,7 +9,7 @@ import java.util.List;
  * extent is at least twice as long, so an appended byte is copied a logarithmic number of times.
  *
  * @param kept the extents that stay in their objects
- * @param copied the extents to merge, in the order of their offsets
+ * @param copied the extents to merge and the holes to fill, in the order of their offsets
  * @param extentsAfter the number of extents that remain, both kept and merged
  */
 public record ExtentMergePlan(List<Extent> kept, List<Extent> copied, int extentsAfter) {
@@ -20,18 +20,27 @@ public record ExtentMergePlan(List<Extent> kept, List<Extent> copied, int extent
   private static final int BYTES_PER_EXTENT = 128 << 10;
 
   /**
-   * Plans the merge.
+   * Plans a merge that keeps all holes.
    *
    * @param visible ordered by offset, without overlap
    */
   public static ExtentMergePlan of(List<Extent> visible) {
+    return plan(visible, 0);
+  }
+
+  /** Plans a merge across {@link SmallHoles}, for all visible extents of a chunk. */
+  public static ExtentMergePlan fillingSmallHoles(List<Extent> visible) {
+    return plan(visible, SmallHoles.BYTES_MAX);
+  }
+
+  private static ExtentMergePlan plan(List<Extent> visible, int holeBytesMax) {
     List<Extent> kept = new ArrayList<>();
     List<Extent> copied = new ArrayList<>();
     int merged = 0;
     int first = 0;
     for (int next = 1; next <= visible.size(); next++) {
       if (next == visible.size()
-          || visible.get(next).getChunkOffset() != end(visible.get(next - 1))) {
+          || visible.get(next).getChunkOffset() - end(visible.get(next - 1)) > holeBytesMax) {
         merged += select(visible.subList(first, next), kept, copied);
         first = next;
       }
@@ -40,7 +49,7 @@ public record ExtentMergePlan(List<Extent> kept, List<Extent> copied, int extent
   }
 
   /**
-   * Divides contiguous extents into kept and copied ones, and returns the number of merged extents.
+   * Divides a run of extents into kept and copied ones, and returns the number of merged extents.
    * Each level of the recursion at least halves the bytes.
    */
   private static int select(List<Extent> range, List<Extent> kept, List<Extent> copied) {
@@ -55,7 +64,7 @@ public record ExtentMergePlan(List<Extent> kept, List<Extent> copied, int extent
         return before + select(range.subList(i + 1, range.size()), kept, copied);
       }
     }
-    copied.addAll(range);
+    copied.addAll(SmallHoles.filled(range));
     return 1;
   }
 

@@ -26,7 +26,10 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
-/** Copies the visible extents of a chunk into one new slice, for compaction. Thread-safe. */
+/**
+ * Copies the visible extents of a chunk into one new slice, for compaction. An extent of slice 0 is
+ * written as zeros. Thread-safe.
+ */
 public final class SliceCopier {
   /** Limits on the source objects that one copy fetches in parallel and holds in memory. */
   private static final int BATCH_OBJECTS = 64;
@@ -179,7 +182,9 @@ public final class SliceCopier {
       while (done < piece.getLength()) {
         int from = piece.getSliceOffset() + done;
         int count = Math.min(piece.getLength() - done, block.remaining());
-        if (piece.hasImported()) {
+        if (piece.getSlice() == 0) {
+          block.put(new byte[count]);
+        } else if (piece.hasImported()) {
           imported.read(piece.getImported(), from, List.of(block.slice(block.position(), count)));
           block.position(block.position() + count);
         } else {
@@ -250,9 +255,12 @@ public final class SliceCopier {
       Set<Source> next = new LinkedHashSet<>();
       int bytes = 0;
       for (Extent piece : remaining) {
+        if (piece.getSlice() == 0 || piece.hasImported()) {
+          continue;
+        }
         int first = next.isEmpty() ? firstIndex : piece.getSliceOffset() / ChunkLayout.BLOCK_BYTES;
         int last = (piece.getSliceOffset() + piece.getLength() - 1) / ChunkLayout.BLOCK_BYTES;
-        for (int index = first; index <= last && !piece.hasImported(); index++) {
+        for (int index = first; index <= last; index++) {
           Source source = source(piece, index);
           bytes += next.contains(source) ? 0 : source.length;
           if (bytes > BATCH_BYTES || next.size() == BATCH_OBJECTS) {

@@ -30,6 +30,7 @@ import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.ImportedExtents;
 import io.curvefs.slice.ReferencedObjectSet;
+import io.curvefs.slice.SmallHoles;
 import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -44,10 +45,10 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Rewrites each chunk of a tree into the fewest objects that hold its visible data. The data passes
- * through this host, and the metaservers delete the old objects. Concurrent writes take precedence
- * over the compacted data. Imported data stays in its source unless it is materialized. Not
- * thread-safe; single use.
+ * Rewrites each chunk of a tree into the fewest objects that hold its visible data and {@link
+ * SmallHoles}. The data passes through this host, and the metaservers delete the old objects.
+ * Concurrent writes take precedence over the compacted data. Imported data stays in its source
+ * unless it is materialized. Not thread-safe; single use.
  */
 public final class TreeChunkCompactor {
   /** The maximum number of failures that are listed individually. All are counted. */
@@ -235,18 +236,24 @@ public final class TreeChunkCompactor {
     List<Extent> extents = chunk.getChunk().getExtentsList();
     List<Extent> visible = VisibleExtents.of(extents).flattened();
     boolean dropsImported = options.materialize && extents.stream().anyMatch(Extent::hasImported);
-    List<Extent> compacted = dropsImported ? visible : ImportedExtents.own(visible);
+    List<Extent> underlay = dropsImported ? List.of() : ImportedExtents.underlay(extents);
+    List<Extent> data = dropsImported ? visible : ImportedExtents.own(visible);
+    // A gap may show imported data, and metaservers before 0.7 reject a filled hole.
+    boolean keepsHoles =
+        !underlay.isEmpty() || isInSnapshot || !reads.reader().routing().getRewrites();
+    List<Extent> compacted = keepsHoles ? data : SmallHoles.filled(data);
+    boolean fillsHoles = compacted.size() > data.size();
     long bytes = length(compacted);
     long imported = bytes - length(ImportedExtents.own(compacted));
     ObjectCount now = ObjectCount.of(extents);
     ObjectCount least =
         new ObjectCount((bytes + ChunkLayout.BLOCK_BYTES - 1) / ChunkLayout.BLOCK_BYTES, bytes);
-    boolean needsCopy = imported > 0 || !ObjectCount.of(compacted).equals(least);
+    boolean needsCopy = imported > 0 || fillsHoles || !ObjectCount.of(compacted).equals(least);
     NamespaceClient changing = namespace;
     ChunkCompactionResult expected =
         new ChunkCompactionResult(
             ChunkOutcome.REWRITTEN, now, least, needsCopy ? bytes : 0, imported, null);
-    if (!dropsImported && (isInSnapshot || now.equals(least))) {
+    if (!dropsImported && !fillsHoles && (isInSnapshot || now.equals(least))) {
       count(ChunkCompactionResult.unchanged(ChunkOutcome.COMPACT, now));
       return;
     }
@@ -258,7 +265,7 @@ public final class TreeChunkCompactor {
             .setInode(file.value())
             .setIndex(chunk.getIndex())
             .addAllBefore(extents)
-            .addAllAfter(dropsImported ? List.of() : ImportedExtents.underlay(extents));
+            .addAllAfter(underlay);
     line.add(
         () -> {
           if (mayBeShared && reads.isSharedWithOthers(file, compacted)) {

@@ -9,6 +9,7 @@ import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.s3.SourceBuckets;
@@ -103,6 +104,27 @@ class TreeChunkCompactorTest extends InspectionFixture {
     awaitThat(() -> Collections.disjoint(stored(), old));
     assertThat(read(file)).isEqualTo(content);
     assertThat(curvefs("compact", fileSystem, "/tree").out()).contains("nothing was rewritten");
+  }
+
+  @Test
+  void holes_smaller_than_a_page_are_filled_with_zeros() throws IOException {
+    content = random(1, BLOCK + 20_000);
+    InodeId file = write(root, "file", content);
+    long handle = vfs.handles().open(file, OpenMode.WRITE).handle();
+    for (int[] hole : new int[][] {{1022, 2}, {BLOCK - 10, 4095}}) {
+      vfs.space().punchHole(handle, hole[0], hole[1]);
+      Arrays.fill(content, hole[0], hole[0] + hole[1], (byte) 0);
+    }
+    vfs.handles().release(handle);
+    Inode before = reads.inode(file);
+
+    assertThat(compactWhile(file, () -> true).chunks(ChunkOutcome.REWRITTEN)).isOne();
+
+    assertThat(reads.chunks(file, 0, 1).get(0).getChunk().getExtentsCount()).isOne();
+    assertThat(reads.inode(file))
+        .isEqualTo(before.toBuilder().setAllocated(content.length).build());
+    assertThat(Arrays.mismatch(read(file), content)).isEqualTo(-1);
+    assertThat(compactWhile(file, () -> true).chunks(ChunkOutcome.COMPACT)).isOne();
   }
 
   @Test
@@ -214,17 +236,26 @@ class TreeChunkCompactorTest extends InspectionFixture {
   }
 
   @Test
-  void the_metaserver_refuses_a_compaction_that_would_lose_bytes() throws IOException {
+  void the_metaserver_refuses_a_compaction_that_would_lose_bytes_or_extend_the_data()
+      throws IOException {
     InodeId file = inPieces(root, "file");
     List<Extent> extents = reads.chunks(file, 0, 1).get(0).getChunk().getExtentsList();
-    ReplaceExtents.Builder shorter =
-        ReplaceExtents.newBuilder()
-            .setInode(file.value())
-            .addAllBefore(extents)
-            .addAfter(extents.get(1));
+    Extent hole = Extent.newBuilder().setChunkOffset(5).setLength(2).build();
+    Extent pastEnd = extents.get(1).toBuilder().setChunkOffset(content.length).build();
 
-    assertThatThrownBy(() -> mount.namespace.compact(shorter, mount.meta.session()))
-        .hasMessageContaining("data and holes");
+    for (List<Extent> after :
+        List.of(
+            List.of(extents.get(1)),
+            List.of(extents.get(0), hole),
+            List.of(extents.get(0), pastEnd))) {
+      ReplaceExtents.Builder replace =
+          ReplaceExtents.newBuilder()
+              .setInode(file.value())
+              .addAllBefore(extents)
+              .addAllAfter(after);
+      assertThatThrownBy(() -> mount.namespace.compact(replace, mount.meta.session()))
+          .hasMessageContaining("data and holes");
+    }
     assertThat(read(file)).isEqualTo(content);
   }
 }

@@ -140,6 +140,27 @@ class WritebackConflictTest extends WritebackFixture {
   }
 
   @Test
+  void a_returning_journal_writes_into_a_hole_that_compaction_has_filled() throws Exception {
+    byte[] expected = Arrays.copyOf(NEW, 40 * 1024 - 2);
+    overwrite(file, 0, Arrays.copyOf(OLD, expected.length));
+    for (int at = 0; at < expected.length; at += 1024) {
+      other.vfs.writes().writeFully(theirs, at, ByteBuffer.wrap(NEW, at, 1022));
+      if (at > 0) {
+        System.arraycopy(OLD, at - 2, expected, at - 2, 2);
+      }
+    }
+    other.vfs.writes().flush(theirs);
+    awaitThat(
+        "the holes are filled",
+        () -> other.meta.reads().chunks(file, 0, 1).getInodes(0).getAllocated() == expected.length);
+    assertThat(staged().blocks()).isOne();
+
+    crash(false);
+
+    assertEndsAs(expected);
+  }
+
+  @Test
   void unmarked_data_heals_beside_that_of_another_rank() throws Exception {
     journalWithoutFsync();
     writeElsewhere(false, OLD.length);

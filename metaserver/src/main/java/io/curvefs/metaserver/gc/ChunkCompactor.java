@@ -80,7 +80,10 @@ final class ChunkCompactor {
     List<Extent> underlay = ImportedExtents.underlay(chunk.getExtentsList());
     Compaction work = new Compaction(group, leadership, fileSystem, touched, chunk, underlay);
     if (chunk.getExtentsCount() >= EXTENTS_MIN) {
-      ExtentMergePlan plan = ExtentMergePlan.of(visible);
+      // A gap may show imported data, and each clone or snapshot would get its own copy.
+      boolean keepsHoles = !underlay.isEmpty() || chunk.getShared();
+      ExtentMergePlan plan =
+          keepsHoles ? ExtentMergePlan.of(visible) : ExtentMergePlan.fillingSmallHoles(visible);
       if (plan.isCheapFor(chunk.getExtentsCount())
           && 2 * (underlay.size() + plan.extentsAfter()) <= chunk.getExtentsCount()) {
         rewrite(work, plan);

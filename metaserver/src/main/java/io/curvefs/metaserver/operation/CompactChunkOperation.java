@@ -9,6 +9,7 @@ import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReplaceExtents;
+import io.curvefs.slice.SmallHoles;
 import io.curvefs.slice.VisibleExtents;
 import java.util.ArrayList;
 import java.util.List;
@@ -50,18 +51,21 @@ public final class CompactChunkOperation {
     for (Extent extent : replace.getAfterList()) {
       CommitObjectDataOperation.check(extent);
     }
-    if (!ranges(replace.getBeforeList()).equals(ranges(replace.getAfterList()))) {
+    List<Extent> before = VisibleExtents.of(replace.getBeforeList()).flattened();
+    List<Integer> after = ranges(VisibleExtents.of(replace.getAfterList()).flattened());
+    if (!after.equals(ranges(before)) && !after.equals(ranges(SmallHoles.filled(before)))) {
       throw new ErrorCodeException(
-          ErrorCode.EINVAL, "a compaction must leave data and holes where they are");
+          ErrorCode.EINVAL,
+          "a compaction must leave data and holes where they are, or fill all small holes");
     }
     InlineBlockChecks.check(replace.getInlineBlocksList(), List.of(replace.getAfterList()));
     return MutationPlan.of(id, Effect.newBuilder().setReplaceExtents(replace));
   }
 
   /** Returns the alternating start and end offsets of the ranges that hold data. */
-  private static List<Integer> ranges(List<Extent> extents) {
+  private static List<Integer> ranges(List<Extent> visible) {
     List<Integer> bounds = new ArrayList<>();
-    for (Extent piece : VisibleExtents.of(extents).flattened()) {
+    for (Extent piece : visible) {
       int last = bounds.size() - 1;
       if (last >= 0 && bounds.get(last) == piece.getChunkOffset()) {
         bounds.remove(last);

@@ -34,6 +34,7 @@ import io.curvefs.proto.InsertInode;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Mutation;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.ShareChunks;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.InlineBlocks;
@@ -417,10 +418,68 @@ class ChunkCompactorTest {
         };
     truncate(0);
     for (int i = 0; i < ChunkCompactor.EXTENTS_MIN; i++) {
-      commit(2 * i);
+      write(i * (LENGTH + 4096), new byte[LENGTH]);
     }
     compact();
     assertThat(chunk().getExtentsCount()).isEqualTo(ChunkCompactor.EXTENTS_MIN);
+  }
+
+  /** Replaces the file with 32 extents that are up to 4095 bytes apart. */
+  private byte[] writeWithSmallHoles() throws Exception {
+    truncate(0);
+    Random random = new Random(3);
+    byte[] expected = new byte[0];
+    for (int i = 0; i < ChunkCompactor.EXTENTS_MIN; i++) {
+      byte[] bytes = new byte[LENGTH];
+      random.nextBytes(bytes);
+      int offset = expected.length + (i == 1 ? 4095 : i);
+      write(offset, bytes);
+      expected = Arrays.copyOf(expected, offset + LENGTH);
+      System.arraycopy(bytes, 0, expected, offset, LENGTH);
+    }
+    return expected;
+  }
+
+  private Inode inode() {
+    return new NamespaceRows(local.group().rows(), LocalGroup.FILE_SYSTEM).inode(FILE);
+  }
+
+  @Test
+  void small_holes_are_filled_beneath_a_concurrent_write() throws Exception {
+    byte[] expected = writeWithSmallHoles();
+    whenWritten = () -> write(100, new byte[] {7});
+    expected[100] = 7;
+
+    compact();
+
+    assertThat(chunk().getExtentsList())
+        .extracting(Extent::getLength)
+        .containsExactly(expected.length, 1);
+    assertThat(contents(expected.length)).isEqualTo(expected);
+    assertThat(inode().getAllocated()).isEqualTo(expected.length);
+  }
+
+  @Test
+  void a_hole_in_which_the_file_is_truncated_meanwhile_is_not_filled() throws Exception {
+    int length = writeWithSmallHoles().length;
+    whenWritten = () -> truncate(length - LENGTH - 1);
+
+    compact();
+
+    assertThat(inode().getLength()).isEqualTo(length - LENGTH - 1);
+    assertThat(inode().getAllocated()).isEqualTo((ChunkCompactor.EXTENTS_MIN - 1) * LENGTH);
+  }
+
+  @Test
+  void a_shared_chunk_is_not_copied_to_fill_its_holes() throws Exception {
+    writeWithSmallHoles();
+    local.apply(
+        Effect.newBuilder()
+            .setShareChunks(ShareChunks.newBuilder().setInode(FILE.value()).addIndexes(0)));
+
+    compact();
+
+    assertThat(traffic).isZero();
   }
 
   @Test
