@@ -69,6 +69,7 @@ final class Rules {
             new Rule(store && isAtDownloadLimit(), this::downloadLimit),
             new Rule(store && isLinkSaturated(), this::saturatedLink),
             new Rule(!run.memcachedDown.isEmpty(), this::memcachedDown),
+            new Rule(waitsForQuarantine(), this::quarantine),
             new Rule(mountCpu, this::mountCpuLimit),
             new Rule(!mountCpu && isJobOutOfCpu(), this::jobCpuLimit),
             new Rule(store && isCacheFull(), this::cacheTooSmall),
@@ -113,10 +114,13 @@ final class Rules {
         && seconds * (1 - job.lockShare()) > TIER_SHARE_MIN * job.total().waitSeconds();
   }
 
-  /** Whether most of the waiting was for requests that have not completed. */
   private boolean isStalled() {
-    return run.last.job(job.key).inFlight() > 0
-        && job.total().waitSeconds()
+    return run.last.job(job.key).inFlight() > 0 && waitsForUnfinishedRequests();
+  }
+
+  /** Whether most of the waiting was for requests that did not complete within the phase. */
+  private boolean waitsForUnfinishedRequests() {
+    return job.total().waitSeconds()
             < (job.perThread.waitSeconds() - job.perThread.lockSeconds()) / 2
         && job.lockShare() < 1 - TIER_SHARE_MIN;
   }
@@ -215,6 +219,25 @@ final class Rules {
         "Check the store and the network; the mount's log has the error. The job continues when the store is back.");
   }
 
+  /** The counter includes other jobs. */
+  private double spaceWaitSeconds() {
+    return mount.increase("curvefs.volume.space.wait.seconds");
+  }
+
+  private boolean waitsForQuarantine() {
+    return (waitsFor(ServiceTier.WRITES) || (waitsForMount() && waitsForUnfinishedRequests()))
+        && spaceWaitSeconds() > TIER_SHARE_MIN * job.perThread.waitSeconds();
+  }
+
+  private Finding quarantine() {
+    return new Finding(
+        "volume_quarantine",
+        "Writes wait for freed space to leave the quarantine",
+        "The volumes had no free blocks for %.0f s. The space of removed or replaced files is reused only after the quarantine period, which the mount's log names."
+            .formatted(spaceWaitSeconds()),
+        "Leave room for all that is written in one period: save less often, remove files, or add space with 'curvefs volume add' or 'curvefs volume expand'.");
+  }
+
   private boolean isThrottled() {
     return mount.increase("curvefs.s3.throttled")
         > THROTTLED_REQUEST_SHARE_MIN * mount.increase("curvefs.s3.requests");
@@ -227,8 +250,7 @@ final class Rules {
         "It answered %.0f of %.0f requests with HTTP 429 or 503."
             .formatted(
                 mount.increase("curvefs.s3.throttled"), mount.increase("curvefs.s3.requests")),
-        "Raise the store's request limit, share downloads between hosts with 'curvefs cachecluster', or cache the data before the job: "
-            + warmup);
+        "Raise the store's request limit" + orShareDownloads() + orCache());
   }
 
   private boolean isAtDownloadLimit() {
@@ -250,7 +272,8 @@ final class Rules {
                 percent(downloads.busyShare(), 1),
                 ByteSize.text(downloads.bytesPerSecond()),
                 ByteSize.text(downloads.bytesPerSecondOfRequest())),
-        "More readers would only share this bandwidth. Check the network and the store's bandwidth limit, share downloads between hosts with 'curvefs cachecluster'"
+        "More readers would only share this bandwidth. Check the network and the store's bandwidth limit"
+            + orShareDownloads()
             + orCache());
   }
 
@@ -262,7 +285,7 @@ final class Rules {
             .formatted(
                 ByteSize.text(downloads.bytesPerSecond()),
                 ByteSize.text(run.setting("download_limit"))),
-        "Raise the mount option download_limit, or cache the data before the job: " + warmup);
+        "Raise the mount option download_limit" + orCache());
   }
 
   private Finding memcachedDown() {
@@ -403,16 +426,33 @@ final class Rules {
   private Finding coldReads() {
     return new Finding(
         "cold_reads",
-        "The data is not cached",
+        isOnVolumes() ? "The job waits for the volumes" : "The data is not cached",
         storeReads(),
         "Add readers until the network is saturated, pack small files into shards" + orCache());
   }
 
+  /** Volumes have no caches, warmup, snapshots, write-back or bandwidth limits. */
+  private boolean isOnVolumes() {
+    return run.last.metrics().containsKey("curvefs.volume.reads");
+  }
+
+  private boolean hasDiskCache() {
+    return !isOnVolumes() && !"0".equals(run.last.settings().get("cache_size"));
+  }
+
+  private boolean hasSharedCache() {
+    return run.peak("curvefs.memcached.servers") > 0;
+  }
+
+  private String orShareDownloads() {
+    return hasSharedCache() ? "" : ", share downloads between hosts with 'curvefs cachecluster'";
+  }
+
   private String orCache() {
-    if (!run.last.metrics().containsKey("curvefs.s3.bytes.received")) {
-      return "."; // volumes have no disk cache
+    if (isOnVolumes()) {
+      return ".";
     }
-    return "0".equals(run.last.settings().get("cache_size"))
+    return !hasDiskCache() && !hasSharedCache()
         ? ", or enable the disk cache with the mount option cache_size."
         : ", or cache the data before the job: " + warmup;
   }
@@ -431,7 +471,13 @@ final class Rules {
         "The job waits for metadata",
         "%s The mount sent %.0f requests to the metaservers."
             .formatted(requests(ServiceTier.METADATA), mount.increase("curvefs.meta.requests")),
-        "List the files only once, and keep known_files above their number. Read a dataset from a snapshot, or pack small files into shards.");
+        "List the files only once, and keep known_files above their number. Pack small files into shards"
+            + orSnapshot()
+            + ".");
+  }
+
+  private String orSnapshot() {
+    return isOnVolumes() ? "" : ", or read a dataset from a snapshot";
   }
 
   private Finding slowWrites() {
@@ -439,15 +485,21 @@ final class Rules {
         "slow_writes",
         "The job waits for its writes",
         requests(ServiceTier.WRITES),
-        "Write several files in parallel, or "
-            + (run.setting("upload_limit") > 0
-                ? "raise upload_limit."
-                : run.isOn("writeback")
-                    ? "put writeback_dir on a faster disk and raise writeback_size."
-                    : "run 'curvefs writeback enable DIR' if this host may hold the only copy until it is uploaded"
-                        + (run.isOn("allow_writeback")
-                            ? "."
-                            : "; the mount needs -o allow_writeback.")));
+        "Write several files in parallel, or " + fasterWrites());
+  }
+
+  private String fasterWrites() {
+    if (isOnVolumes()) {
+      return "check the speed of the volumes and of the network to them.";
+    }
+    if (run.setting("upload_limit") > 0) {
+      return "raise upload_limit.";
+    }
+    if (run.isOn("writeback")) {
+      return "put writeback_dir on a faster disk and raise writeback_size.";
+    }
+    return "run 'curvefs writeback enable DIR' if this host may hold the only copy until it is uploaded"
+        + (run.isOn("allow_writeback") ? "." : "; the mount needs -o allow_writeback.");
   }
 
   private Finding cachedReads() {
@@ -457,7 +509,9 @@ final class Rules {
         "The job reads as fast as the local caches respond",
         "They served %s/s, at %s per request."
             .formatted(ByteSize.text((double) local.bytes() / mount.seconds()), latency(local)),
-        "Add readers, or read a dataset from a snapshot, on a mount with -o passthrough.");
+        "Add readers"
+            + orSnapshot()
+            + (hasDiskCache() ? ", with -o passthrough on Linux 6.9 or later." : "."));
   }
 
   private String storeReads() {

@@ -343,6 +343,57 @@ class DiagnosisTest {
   }
 
   @Test
+  void a_wait_for_quarantined_space_is_named_before_and_after_it_ends() {
+    JobActivity stuck =
+        new JobActivity(COMMAND, Map.of(), 10, 1, 1, new ThreadTimes(10, 0, 0), UNLIMITED);
+    metrics.put("curvefs.volume.space.wait.seconds", 0.5);
+    assertThat(findings(waitingFor(ServiceTier.WRITES))).containsExactly("slow_writes");
+
+    metrics.put("curvefs.volume.space.wait.seconds", 8.0);
+    assertThat(findings(stuck)).containsExactly("volume_quarantine");
+    assertThat(findings(waitingFor(ServiceTier.WRITES))).containsExactly("volume_quarantine");
+    assertThat(findings(waitingFor(ServiceTier.STORE))).containsExactly("few_readers");
+  }
+
+  /** Returns the findings of jobs with few and many threads that wait for each of the tiers. */
+  private String advice(ServiceTier... tiers) {
+    return Stream.of(tiers)
+        .flatMap(tier -> Stream.of(waitingFor(tier), job(COMMAND, tier, 64, 9, 0)))
+        .flatMap(job -> diagnose(job).findings().stream())
+        .toList()
+        .toString();
+  }
+
+  @Test
+  void features_of_buckets_are_not_advised_on_volumes() {
+    ServiceTier[] tiers = {
+      ServiceTier.MEMORY, ServiceTier.STORE, ServiceTier.METADATA, ServiceTier.WRITES
+    };
+    String[] features = {"writeback", "snapshot", "passthrough", "warmup", "not cached"};
+    assertThat(advice(tiers)).contains(features);
+
+    metrics.put("curvefs.volume.reads", 0.0);
+    assertThat(advice(tiers)).doesNotContain(features);
+    settings.put("upload_limit", "1000");
+    settings.put("cache_size", "0");
+    assertThat(advice(tiers)).doesNotContain("upload_limit", "cache_size");
+  }
+
+  @Test
+  void the_advice_fits_the_caches_of_the_mount() {
+    metrics.put("curvefs.s3.bytes.received", 10e6);
+    metrics.put("curvefs.s3.throttled", 50.0);
+    settings.put("download_limit", "1048576");
+    settings.put("cache_size", "0");
+    assertThat(advice(ServiceTier.STORE, ServiceTier.MEMORY))
+        .contains("cache_size", "cachecluster")
+        .doesNotContain("warmup", "passthrough");
+
+    metrics.put("curvefs.memcached.servers", 2.0);
+    assertThat(advice(ServiceTier.STORE)).contains("warmup").doesNotContain("cachecluster");
+  }
+
+  @Test
   void a_journal_in_memory_is_noted() {
     assertThat(ReportText.render(diagnose(waitingFor(ServiceTier.STORE)))).doesNotContain("tmpfs");
     metrics.put("curvefs.writeback.journal.volatile", 1.0);

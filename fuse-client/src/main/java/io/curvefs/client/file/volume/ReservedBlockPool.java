@@ -54,6 +54,7 @@ final class ReservedBlockPool {
   private final Duration reclaimWaitMax;
   private final Executor background;
   private final Runnable shortage;
+  private final SpaceWaitReporter waits;
   private final LongSupplier nanoTime;
   private final ReservedBlockQuarantine abandoned;
 
@@ -119,6 +120,7 @@ final class ReservedBlockPool {
       Duration reclaimWaitMax,
       Executor background,
       Runnable shortage,
+      SpaceWaitReporter waits,
       LongSupplier nanoTime) {
     this.meta = meta;
     this.group = group;
@@ -126,6 +128,7 @@ final class ReservedBlockPool {
     this.reclaimWaitMax = reclaimWaitMax;
     this.background = background;
     this.shortage = shortage;
+    this.waits = waits;
     this.nanoTime = nanoTime;
     this.abandoned = new ReservedBlockQuarantine(meta, group, nanoTime);
   }
@@ -404,6 +407,9 @@ final class ReservedBlockPool {
       }
       shortage.run();
       spaceWait.pause();
+      if (e.errorCode() == ErrorCode.SPACE_QUARANTINED) {
+        waits.record(poolSet, spaceWait.begun);
+      }
     } finally {
       finishRequest();
     }

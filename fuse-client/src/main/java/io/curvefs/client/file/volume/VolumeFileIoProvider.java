@@ -46,6 +46,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
   private final VolumeDevices devices;
   private final Duration quarantine;
   private final Duration reclaimWaitMax;
+  private final SpaceWaitReporter spaceWaits;
   private final ExecutorService background;
   private final ExecutorService transfers;
 
@@ -93,6 +94,10 @@ public final class VolumeFileIoProvider implements FileIoProvider {
         Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("volume-timer", true));
     this.quarantine = RegisteredVolumeOpener.quarantineOf(namespace.meta().fileSystem());
     this.reclaimWaitMax = quarantine.multipliedBy(2).plus(RECLAIM_WAIT_MARGIN);
+    this.spaceWaits =
+        new SpaceWaitReporter(
+            () -> RegisteredVolumeOpener.quarantineOf(namespace.meta().fileSystem()),
+            Scheduler.SYSTEM::bootNanos);
     BlockMapTtl freshness = new BlockMapTtl(quarantine, Scheduler.SYSTEM::bootNanos);
     this.devices =
         new VolumeDevices(number -> volumes.open(number, freshness.transferTimeout()), meters);
@@ -150,6 +155,10 @@ public final class VolumeFileIoProvider implements FileIoProvider {
     return pools.values().stream().mapToLong(ReservedBlockPool::blocks).sum();
   }
 
+  double spaceWaitSeconds() {
+    return spaceWaits.waitedSeconds();
+  }
+
   private ReservedBlockPool pool(InodeId inode) throws ErrorCodeException {
     return pools.computeIfAbsent(
         new PoolKey(meta.groupOf(inode), meta.poolSetOf(inode)),
@@ -161,6 +170,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
                 reclaimWaitMax,
                 background,
                 this::scheduleSpaceRelease,
+                spaceWaits,
                 Scheduler.SYSTEM::bootNanos));
   }
 

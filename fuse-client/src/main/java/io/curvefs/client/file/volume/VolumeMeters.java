@@ -22,6 +22,9 @@ public final class VolumeMeters {
     counter(registry, "curvefs.volume.bytes.written", bytesWritten);
     counter(registry, "curvefs.volume.flushes", flushes);
     counter(registry, "curvefs.volume.bytes.discarded", bytesDiscarded);
+    FunctionCounter.builder(
+            "curvefs.volume.space.wait.seconds", contents, VolumeFileIoProvider::spaceWaitSeconds)
+        .register(registry);
     Gauge.builder("curvefs.volume.blocks.reserved", contents, VolumeFileIoProvider::blocksReserved)
         .register(registry);
   }

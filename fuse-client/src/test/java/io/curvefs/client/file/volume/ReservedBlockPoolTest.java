@@ -4,6 +4,9 @@ import static io.curvefs.client.file.volume.VolumeFixture.INODE;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import ch.qos.logback.classic.Logger;
+import ch.qos.logback.classic.spi.ILoggingEvent;
+import ch.qos.logback.core.read.ListAppender;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import java.time.Duration;
@@ -14,6 +17,7 @@ import java.util.concurrent.Future;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.slf4j.LoggerFactory;
 
 @Timeout(120)
 class ReservedBlockPoolTest {
@@ -27,7 +31,14 @@ class ReservedBlockPoolTest {
 
   private ReservedBlockPool poolOn(FakeVolumeMeta meta, Runnable shortage) {
     return new ReservedBlockPool(
-        meta, 2, "default", VolumeFixture.QUARANTINE, on.background, shortage, on.nanos::get);
+        meta,
+        2,
+        "default",
+        VolumeFixture.QUARANTINE,
+        on.background,
+        shortage,
+        on.spaceWaits,
+        on.nanos::get);
   }
 
   private static int promise(ReservedBlockPool from, int count) throws ErrorCodeException {
@@ -174,6 +185,37 @@ class ReservedBlockPoolTest {
     ReservedBlockPool other = poolOn(full, () -> full.grow(10));
     promise(other, 10);
     assertThat(other.take(10, 0).ranges()).hasSize(1);
+  }
+
+  @Test
+  void waits_for_quarantined_blocks_are_counted_and_a_long_one_is_logged_once_a_minute()
+      throws ErrorCodeException {
+    Logger logger = (Logger) LoggerFactory.getLogger(SpaceWaitReporter.class);
+    ListAppender<ILoggingEvent> events = new ListAppender<>();
+    events.start();
+    logger.addAppender(events);
+    List<Integer> warnings = new ArrayList<>();
+    try {
+      for (int seconds : List.of(1, 5, 5, 60)) {
+        FakeVolumeMeta full = new FakeVolumeMeta(0);
+        full.rests = true;
+        Runnable release =
+            () -> {
+              on.advance(Duration.ofSeconds(seconds));
+              full.grow(1);
+            };
+        on.advance(Duration.ofSeconds(10));
+        promise(poolOn(full, release), 1);
+        warnings.add(events.list.size());
+      }
+    } finally {
+      logger.detachAppender(events);
+    }
+
+    assertThat(on.spaceWaits.waitedSeconds()).isEqualTo(71);
+    assertThat(warnings).containsExactly(0, 1, 1, 2);
+    assertThat(events.list.get(0).getFormattedMessage())
+        .contains("'default'", "quarantine for " + VolumeFixture.QUARANTINE.toSeconds() + " s");
   }
 
   @Test

@@ -50,6 +50,7 @@ final class VolumeFixture implements AutoCloseable {
   private final Set<Integer> opened = ConcurrentHashMap.newKeySet();
   final VolumeDevices devices;
   final ReservedBlockPool pool;
+  final SpaceWaitReporter spaceWaits;
   final VolumeReadAheadCache readAhead;
   final VolumeIoContext store;
   final VolumeFile file;
@@ -62,7 +63,10 @@ final class VolumeFixture implements AutoCloseable {
   VolumeFixture(UnaryOperator<BlockDevice> wrapper) {
     faults = new FaultyDevice(wrapper.apply(device));
     devices = new VolumeDevices(this::open, new VolumeMeters());
-    pool = new ReservedBlockPool(meta, 1, "default", QUARANTINE, background, () -> {}, nanos::get);
+    spaceWaits = new SpaceWaitReporter(() -> QUARANTINE, nanos::get);
+    pool =
+        new ReservedBlockPool(
+            meta, 1, "default", QUARANTINE, background, () -> {}, spaceWaits, nanos::get);
     readAhead = new VolumeReadAheadCache(pages, transfers, nanos::get);
     store = store(inode -> pool);
     meta.create(INODE);
