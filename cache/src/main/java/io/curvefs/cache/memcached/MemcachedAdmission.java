@@ -1,5 +1,6 @@
 package io.curvefs.cache.memcached;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.OptionalLong;
@@ -90,7 +91,9 @@ public final class MemcachedAdmission {
   private volatile long reuseMillis;
 
   private volatile long refreshedAt = -REFRESH_MILLIS;
-  private volatile long removalCheckedAt = -REFRESH_MILLIS;
+
+  @GuardedBy("this")
+  private long removalCheckedAt = -REFRESH_MILLIS;
 
   /** Whether the last sampled download was of a block that had been used an epoch before. */
   private volatile boolean repeatsDownloads;
@@ -190,10 +193,13 @@ public final class MemcachedAdmission {
     return inUse && !withdrawIfRemoved() ? idle : OptionalLong.empty();
   }
 
-  /** The hosts take turns, so that the load on the metaservers does not grow with their number. */
-  private boolean withdrawIfRemoved() throws IOException {
+  /**
+   * The hosts take turns, so that the load on the metaservers does not grow with their number. This
+   * host's other downloads wait for the answer.
+   */
+  private synchronized boolean withdrawIfRemoved() throws IOException {
     if (!isStale(removalCheckedAt)) {
-      return false;
+      return reuseMillis == 0;
     }
     removalCheckedAt = wallClockMillis.getAsLong();
     if (server.get(removalCheckKey).isPresent()) {
