@@ -169,6 +169,7 @@ public final class HandleOperations {
   public void beginPassthrough(long handle) throws ErrorCodeException {
     OpenFiles.FileHandle open = files.get(handle);
     kernelCache.passthrough().add(open.data.inode(), open.length, open.version);
+    open.progress().markRead(); // the mount sees none of its reads
   }
 
   public void endPassthrough(InodeId inode) {

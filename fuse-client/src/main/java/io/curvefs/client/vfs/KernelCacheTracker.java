@@ -97,6 +97,10 @@ public final class KernelCacheTracker implements FileDataListener {
     return passthrough;
   }
 
+  boolean mayHavePages(InodeId inode) {
+    return versionsOf(inode).pages != NONE;
+  }
+
   CachedVersions versionsOf(InodeId inode) {
     return orNothing(versions.get(inode));
   }

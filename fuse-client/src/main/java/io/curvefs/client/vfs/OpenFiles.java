@@ -58,7 +58,7 @@ final class OpenFiles {
 
   private final AtomicLong losses = new AtomicLong();
 
-  private volatile @Nullable OpenListener listener;
+  private final ReadProgressTracker reads;
 
   private volatile Consumer<InodeId> pageWriteBack = inode -> {};
 
@@ -103,8 +103,10 @@ final class OpenFiles {
     final Set<FileHandle> mappable = ConcurrentHashMap.newKeySet();
 
     final MappedWriteCommitter mappedWrites;
+    final ReadProgressTracker.FileProgress progress;
 
-    SharedFileState(FileIo data, LongSupplier nanoTime) {
+    SharedFileState(FileIo data, ReadProgressTracker.FileProgress progress, LongSupplier nanoTime) {
+      this.progress = progress;
       this.data = data;
       this.mappedWrites = new MappedWriteCommitter(nanoTime);
     }
@@ -243,6 +245,10 @@ final class OpenFiles {
       return file.staleLength;
     }
 
+    ReadProgressTracker.FileProgress progress() {
+      return file.progress;
+    }
+
     ReadWriteRaceDetector races() {
       return file.races;
     }
@@ -378,6 +384,7 @@ final class OpenFiles {
       PendingDataGate pending,
       long readAheadBytesMax) {
     this.kernelCache = kernelCache;
+    this.reads = new ReadProgressTracker(kernelCache::mayHavePages);
     this.pending = pending;
     this.namespace = namespace;
     this.data = data;
@@ -425,7 +432,9 @@ final class OpenFiles {
       SharedFileState shared =
           files.computeIfAbsent(
               inode,
-              id -> new SharedFileState(data.open(id), namespace.meta().scheduler()::nanoTime));
+              id ->
+                  new SharedFileState(
+                      data.open(id), reads.track(id), namespace.meta().scheduler()::nanoTime));
       shared.handles++;
       kernelCache.lengths().add(inode);
       shared.generation = Math.max(shared.generation, generation);
@@ -554,7 +563,7 @@ final class OpenFiles {
   }
 
   void setListener(OpenListener newListener) {
-    listener = newListener;
+    reads.setListener(newListener);
   }
 
   /** Creates a handle for a file that is already registered as open at the metaserver. */
@@ -568,10 +577,7 @@ final class OpenFiles {
     SharedFileState shared = acquire(attributes.id(), attributes.generation(), writable);
     FileIo file = shared.data;
     file.opened(opened);
-    OpenListener currentListener = listener;
-    if (currentListener != null) {
-      currentListener.opened(file.inode());
-    }
+    shared.progress.onOpened(attributes.length());
     long handle = owner == HandleOwner.INTERNAL ? handles.nextInternal() : handles.nextForReply();
     FileHandleRecord saved =
         owner == HandleOwner.INTERNAL
@@ -837,9 +843,8 @@ final class OpenFiles {
         }
       }
       namespace.close(inode);
-      OpenListener currentListener = listener;
-      if (last && currentListener != null) {
-        currentListener.closed(inode);
+      if (last) {
+        released.progress().onLastClose();
       }
       if (isUnmapped) {
         namespace.meta().mappedFiles().update(inode);

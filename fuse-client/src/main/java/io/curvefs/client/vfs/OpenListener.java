@@ -3,13 +3,13 @@ package io.curvefs.client.vfs;
 import io.curvefs.id.InodeId;
 
 /**
- * Receives file open and close events. Called synchronously during open and close, so it must not
- * block.
+ * Follows the files that programs read; see {@link ReadProgressTracker}. Called during requests, so
+ * it must not block.
  */
 public interface OpenListener {
-  /** A handle of the file was opened. */
+  /** An open file is being read. */
   void opened(InodeId inode);
 
-  /** The file's last handle was closed. */
+  /** The last handle of such a file was closed. */
   void closed(InodeId inode);
 }

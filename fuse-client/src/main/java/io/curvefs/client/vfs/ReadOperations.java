@@ -71,6 +71,7 @@ public final class ReadOperations {
     // The read may have met a truncate or a loss, and taken the missing data for a hole.
     count = (int) Math.min(count, Math.max(0, lastKnown(open).length() - offset));
     dst.position(start + count);
+    open.progress().onRead(offset, count, before.length());
     return count;
   }
 
@@ -145,6 +146,9 @@ public final class ReadOperations {
       Attributes known = namespace.lastKnown(inode);
       range =
           pending.isPending(known) ? null : open.data.borrow(open.stream, offset, length, known);
+      if (range != null) {
+        open.progress().onRead(offset, length, known.length());
+      }
     } catch (ErrorCodeException e) {
       throw staleReads.onReadFailed(inode, e);
     }

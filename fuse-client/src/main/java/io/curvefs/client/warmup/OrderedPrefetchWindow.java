@@ -30,8 +30,9 @@ import org.jspecify.annotations.Nullable;
  * prefetched but unread, plus data that is read but not yet evicted, is limited to a window of
  * bytes. Files that were read are evicted to free space, because their next use is furthest away,
  * but only if the job itself has fetched them. The reader's position is inferred from opens and
- * closes. The reader may have many workers that each read a batch of consecutive files, as in a
- * PyTorch DataLoader; a single open far ahead may come from an unrelated process. Thread-safe.
+ * closes of the files that are really read. The reader may have many workers that each read a batch
+ * of consecutive files, as in a PyTorch DataLoader; a single open far ahead may come from an
+ * unrelated process. Thread-safe.
  */
 final class OrderedPrefetchWindow {
   /**
