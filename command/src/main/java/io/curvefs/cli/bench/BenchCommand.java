@@ -6,6 +6,7 @@ import io.curvefs.client.text.ByteSize;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.AddressingStyleDetector;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
@@ -142,8 +143,8 @@ public final class BenchCommand implements Callable<Integer> {
   public Integer call() throws IOException {
     BenchOptions options =
         new BenchOptions(
-            directory.toAbsolutePath().normalize(),
-            baseline == null ? null : baseline.toAbsolutePath().normalize(),
+            LocalFiles.absolute(directory),
+            baseline == null ? null : LocalFiles.absolute(baseline),
             s3Baseline ? s3.location(directory) : null,
             ByteSize.parse("--big-file-size", bigFileSize),
             smallFiles,

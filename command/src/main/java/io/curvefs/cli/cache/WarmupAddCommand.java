@@ -27,7 +27,7 @@ import picocli.CommandLine.Parameters;
     description = {
       "Prefetch files and directory trees. Each file is reported as cached, failed or"
           + " skipped, with a reason.",
-      "Exits with 0 if all files were cached or skipped for a harmless reason."
+      "Exits with 0 if all files were cached or skipped. A skip that may leave data uncached causes a warning."
     },
     footerHeading = "%nLists:%n",
     footer = {
@@ -35,8 +35,7 @@ import picocli.CommandLine.Parameters;
           + " --null, each path ends",
       "  with a NUL, so names can contain newlines. Paths that are outside any mount"
           + " or do not exist are",
-      "  reported as failed. Up to 4 symbolic links per path are followed, within the"
-          + " mount. Pipes,",
+      "  reported as failed. Symbolic links that end outside the mount cause a warning. Pipes,",
       "  sockets and devices are skipped. Use a list for names that are not valid in"
           + " the current locale."
     })
@@ -131,6 +130,10 @@ final class WarmupAddCommand implements Callable<Integer> {
       MountControlClient mount =
           WarmupPathTranslator.mountOf(
               paths, given == null ? null : given.newStream(), failed.separator());
+      if (detached) {
+        WarmupPathTranslator.requireAny(
+            paths, given == null ? null : given.newStream(), failed.separator(), order != null);
+      }
       warmups = new WarmupControlClient(mount);
       WarmupJobRequest named =
           new WarmupJobRequest(
@@ -155,7 +158,7 @@ final class WarmupAddCommand implements Callable<Integer> {
         warnIfMemcachedIsIgnored(warmups, id);
       }
     }
-    return detached ? printJobId(warmups, id) : watch(warmups, id);
+    return detached ? detach(warmups, id) : watch(warmups, id);
   }
 
   private static void warnIfMemcachedIsIgnored(WarmupControlClient warmups, int id)
@@ -195,7 +198,8 @@ final class WarmupAddCommand implements Callable<Integer> {
     return bytes;
   }
 
-  private int printJobId(WarmupControlClient warmups, int id) {
+  private int detach(WarmupControlClient warmups, int id) throws IOException, InterruptedException {
+    WarmupProgressDisplay.detach(warmups, id);
     if (json) {
       JsonOutput.print(Map.of("mount", FileNameCodec.of(warmups.mount().root()), "id", id));
     } else {

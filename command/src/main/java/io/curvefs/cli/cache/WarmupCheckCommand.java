@@ -36,6 +36,7 @@ final class WarmupCheckCommand implements Callable<Integer> {
     WarmupJobStatus job = done.job();
     if (json) {
       JsonOutput.print(values(job));
+      WarmupStatusPrinter.printSkipReasons(done.mount(), job);
     } else {
       System.out.printf("%d files, %s%n", job.filesCached(), ByteSize.text(job.bytesDone()));
       for (WarmupTierUsage count : job.tiers()) {
@@ -48,6 +49,8 @@ final class WarmupCheckCommand implements Callable<Integer> {
       }
       if (job.filesFailed() > 0) {
         WarmupStatusPrinter.printResult(done.mount(), job);
+      } else {
+        WarmupStatusPrinter.printSkipReasons(done.mount(), job);
       }
     }
     boolean isKnown = job.tiers().stream().allMatch(count -> count.problem().isEmpty());

@@ -44,6 +44,8 @@ final class WarmupEvictCommand implements Callable<Integer> {
     }
     if (job.filesFailed() > 0) {
       WarmupStatusPrinter.printResult(done.mount(), job);
+    } else {
+      WarmupStatusPrinter.printSkipReasons(done.mount(), job);
     }
     return WarmupStatusPrinter.exitStatus(job);
   }

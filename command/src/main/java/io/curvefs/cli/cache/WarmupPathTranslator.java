@@ -1,8 +1,10 @@
 package io.curvefs.cli.cache;
 
 import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.mount.WarmupControlClient.JobSubmission;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.warmup.WarmupListParser;
 import io.curvefs.client.warmup.WarmupPathListReader;
 import java.io.IOException;
@@ -13,8 +15,8 @@ import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,11 +28,9 @@ final class WarmupPathTranslator {
   private static final Charset BYTES = StandardCharsets.ISO_8859_1;
 
   private final String root;
-  private final String workingDirectory;
 
   WarmupPathTranslator(Path root) {
     this.root = bytesOf(root);
-    this.workingDirectory = bytesOf(Path.of("").toAbsolutePath());
   }
 
   private static String bytesOf(Path path) {
@@ -40,45 +40,64 @@ final class WarmupPathTranslator {
   /** Returns the mount of the first path that is inside a mount. */
   static MountControlClient mountOf(List<String> arguments, @Nullable InputStream list, char end)
       throws IOException {
-    IOException failure = new IOException("no files given: pass a PATH or --filelist");
+    List<MountTable.MountEntry> table = MountTable.entries();
+    String path =
+        firstOrLast(arguments, list, end, given -> MountTable.containing(table, given).isPresent());
+    return MountControlClient.containing(FileNameCodec.path(path));
+  }
+
+  /**
+   * Fails unless some path can be warmed, for a command that does not wait for the job's result.
+   *
+   * @param filesOnly whether directories do not count
+   */
+  static void requireAny(
+      List<String> arguments, @Nullable InputStream list, char end, boolean filesOnly)
+      throws IOException {
+    List<MountTable.MountEntry> table = MountTable.entries();
+    Predicate<Path> isUsable =
+        path ->
+            (filesOnly ? Files.isRegularFile(path) : Files.exists(path))
+                && MountTable.containing(table, path).isPresent();
+    String path = firstOrLast(arguments, list, end, isUsable);
+    if (!isUsable.test(FileNameCodec.path(path))) {
+      throw new IOException(
+          "nothing to warm: no path leads to a file in the mount, such as "
+              + TerminalEscaper.escape(path)
+              + ": give paths that are absolute or relative to the current directory");
+    }
+  }
+
+  /** Returns the first path that matches, or else the last one. */
+  private static String firstOrLast(
+      List<String> arguments, @Nullable InputStream list, char end, Predicate<Path> matches)
+      throws IOException {
+    String last = null;
     for (String argument : arguments) {
-      try {
-        return containing(argument);
-      } catch (IOException e) {
-        failure = e;
+      last = argument;
+      if (matches.test(FileNameCodec.path(last))) {
+        return last;
       }
     }
     if (list != null) {
       WarmupListParser parser = new WarmupListParser(end, WarmupPathTranslator::exists);
       for (String line = next(list, parser); line != null; line = next(list, parser)) {
-        try {
-          return containing(FileNameCodec.of(line.getBytes(BYTES)));
-        } catch (IOException e) {
-          failure = e;
+        last = FileNameCodec.of(line.getBytes(BYTES));
+        if (matches.test(FileNameCodec.path(last))) {
+          return last;
         }
       }
     }
-    throw failure;
-  }
-
-  private static MountControlClient containing(String text) throws IOException {
-    try {
-      return MountControlClient.containing(FileNameCodec.path(text));
-    } catch (InvalidPathException e) {
-      throw new IOException(text + " is not a valid path", e);
+    if (last == null) {
+      throw new IOException("no files given: pass a PATH or --filelist");
     }
-  }
-
-  /** Resolves symbolic links in all but the last component, which the mount resolves. */
-  private static Path real(Path path) throws IOException {
-    Path parent = path.getParent();
-    return parent == null ? path : parent.toRealPath().resolve(path.getFileName());
+    return last;
   }
 
   /** Adds command-line arguments to the request, as the raw bytes that were typed. */
   void addArguments(List<String> arguments, JobSubmission request) throws IOException {
     for (String argument : arguments) {
-      request.add(toMountPath(new String(FileNameCodec.bytes(argument), BYTES)).getBytes(BYTES));
+      request.addPath(argument);
     }
   }
 
@@ -90,7 +109,7 @@ final class WarmupPathTranslator {
   void addList(InputStream list, char end, JobSubmission request) throws IOException {
     WarmupListParser parser = new WarmupListParser(end, WarmupPathTranslator::exists);
     for (String line = next(list, parser); line != null; line = next(list, parser)) {
-      request.add(toMountPath(line).getBytes(BYTES));
+      request.addPath(FileNameCodec.of(line.getBytes(BYTES)));
     }
   }
 
@@ -112,47 +131,6 @@ final class WarmupPathTranslator {
     } catch (InvalidPathException e) {
       return false;
     }
-  }
-
-  private String toMountPath(String given) {
-    String absolute = normalized(given.startsWith("/") ? given : workingDirectory + "/" + given);
-    String inside = inside(absolute);
-    if (inside == null) {
-      inside = insideByLinks(absolute);
-    }
-    return inside == null ? WarmupPathListReader.OUTSIDE + given : inside;
-  }
-
-  private @Nullable String inside(String absolute) {
-    if (absolute.equals(root)) {
-      return "/";
-    }
-    String prefix = root.equals("/") ? "/" : root + "/";
-    return absolute.startsWith(prefix) ? "/" + absolute.substring(prefix.length()) : null;
-  }
-
-  private @Nullable String insideByLinks(String absolute) {
-    try {
-      Path path = FileNameCodec.path(FileNameCodec.of(absolute.getBytes(BYTES)));
-      String inside = inside(bytesOf(real(path)));
-      return inside != null ? inside : inside(bytesOf(path.toRealPath()));
-    } catch (IOException | InvalidPathException e) {
-      return null;
-    }
-  }
-
-  private static String normalized(String absolute) {
-    List<String> names = new ArrayList<>();
-    for (String name : absolute.split("/", -1)) {
-      if (name.equals("..")) {
-        if (!names.isEmpty()) {
-          names.remove(names.size() - 1);
-        }
-      } else if (!name.isEmpty() && !name.equals(".")) {
-        names.add(name);
-      }
-    }
-    return "/" + String.join("/", names);
   }
 
   /** Converts a path that the mount reports to a path on this host. */

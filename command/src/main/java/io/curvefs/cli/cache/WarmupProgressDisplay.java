@@ -23,7 +23,34 @@ final class WarmupProgressDisplay {
   /** Without a bar, the first progress line is printed after this time, which then doubles. */
   private static final long SILENCE_NANOS = TimeUnit.SECONDS.toNanos(5);
 
+  /**
+   * How long a detaching command stays with a job that is scanning, and with one that is queued.
+   */
+  private static final long SCAN_NANOS_MAX = TimeUnit.SECONDS.toNanos(3);
+
+  private static final long QUEUED_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(500);
+
   private WarmupProgressDisplay() {}
+
+  /**
+   * Leaves a job to the mount after the start of its scan, which usually meets all aliases that a
+   * dataset's links use. The job warns of links that it cannot follow later.
+   */
+  static void detach(WarmupControlClient mount, int id) throws IOException, InterruptedException {
+    long began = System.nanoTime();
+    while (System.nanoTime() - began < detachAfterNanos(job(mount, id).state())) {
+      TimeUnit.MILLISECONDS.sleep(POLL_MILLIS_MIN);
+    }
+    mount.detach(id);
+  }
+
+  private static long detachAfterNanos(WarmupJobState state) {
+    return switch (state) {
+      case WAITING -> QUEUED_NANOS_MAX;
+      case COUNTING -> SCAN_NANOS_MAX;
+      case RUNNING, RETRYING, DONE, REFUSED, CANCELLED, BROKEN -> 0;
+    };
+  }
 
   /**
    * Waits for a job to end.
@@ -96,6 +123,7 @@ final class WarmupProgressDisplay {
   private static WarmupJobStatus job(WarmupControlClient mount, int id) throws IOException {
     Optional<WarmupJobStatus> job;
     try {
+      mount.serveLookups(id);
       job = mount.job(id);
     } catch (IOException e) {
       mount.mount().requirePresent();

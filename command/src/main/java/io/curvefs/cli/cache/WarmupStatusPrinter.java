@@ -20,6 +20,8 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -135,6 +137,36 @@ final class WarmupStatusPrinter {
     if (job.filesFailed() > 0) {
       printFailures(mount, job);
     }
+    printSkipReasons(mount, job);
+  }
+
+  /** Prints each reason for a skip to standard error, with its first path. */
+  static void printSkipReasons(WarmupControlClient mount, WarmupJobStatus job) throws IOException {
+    if (job.filesSkipped() == 0) {
+      return;
+    }
+    Map<String, String> firstPaths = new LinkedHashMap<>();
+    Map<String, Integer> counts = new HashMap<>();
+    visit(
+        mount,
+        job,
+        mount::skipped,
+        (path, reason) -> {
+          if (counts.merge(reason, 1, Integer::sum) == 1) {
+            firstPaths.put(reason, text(path));
+          }
+          return true;
+        });
+    firstPaths.forEach(
+        (reason, path) -> {
+          int more = counts.getOrDefault(reason, 1) - 1;
+          System.err.println(
+              "skipped: "
+                  + path
+                  + (more == 0 ? "" : " and " + more + " more")
+                  + ": "
+                  + TerminalEscaper.escape(reason));
+        });
   }
 
   /** Receives files by their paths on this host, and returns false to stop. */

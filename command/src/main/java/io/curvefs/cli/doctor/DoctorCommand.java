@@ -5,6 +5,7 @@ import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.writeback.LostCheckpointSearch;
 import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -85,8 +86,7 @@ public final class DoctorCommand implements Callable<Integer> {
             "Watching for " + DurationFormat.text(seconds) + "; Ctrl-C reports earlier.");
       }
       watch(watcher, seconds);
-      print(
-          watcher.report(FileNameCodec.of(path.toAbsolutePath().normalize())).withFirst(losses()));
+      print(watcher.report(FileNameCodec.of(LocalFiles.absolute(path))).withFirst(losses()));
       exitStatus = 0;
       return 0;
     } finally {

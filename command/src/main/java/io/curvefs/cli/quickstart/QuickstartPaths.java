@@ -35,7 +35,7 @@ public record QuickstartPaths(Path data, Path mount) {
    * @throws IOException if the settings of an earlier run cannot be read
    */
   public static QuickstartPaths of(@Nullable Path data, @Nullable Path mount) throws IOException {
-    Path chosen = data == null ? dataDefault() : data.toAbsolutePath().normalize();
+    Path chosen = data == null ? dataDefault() : dataDirectory(data);
     Optional<QuickstartSettings> remembered = QuickstartSettings.load(chosen);
     if (mount != null) {
       return new QuickstartPaths(chosen, mount);
@@ -45,6 +45,12 @@ public record QuickstartPaths(Path data, Path mount) {
         remembered
             .map(QuickstartSettings::mount)
             .orElse(HomeDirectory.current().resolve("curvefs")));
+  }
+
+  /** Releases up to 0.6 dropped {@code link/..} from the path, and their data stays in use. */
+  private static Path dataDirectory(Path given) throws IOException {
+    Path earlier = given.toAbsolutePath().normalize();
+    return QuickstartSettings.load(earlier).isPresent() ? earlier : LocalFiles.absolute(given);
   }
 
   private static Path dataDefault() {
@@ -61,7 +67,7 @@ public record QuickstartPaths(Path data, Path mount) {
 
   /** Validates a path. Both paths are passed in mount options, which do not support quoting. */
   private static Path plain(String option, Path path) {
-    Path absolute = path.toAbsolutePath().normalize();
+    Path absolute = LocalFiles.absolute(path);
     if (absolute.toString().matches(".*[\\s,*?\\[\\\\].*")) {
       throw new IllegalArgumentException(
           option + " " + absolute + ": the path must not contain spaces, commas or wildcards");

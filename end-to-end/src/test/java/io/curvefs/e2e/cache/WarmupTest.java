@@ -154,6 +154,30 @@ class WarmupTest {
     diskless.unmount();
   }
 
+  @Test
+  void paths_and_links_are_resolved_as_the_kernel_does() throws IOException {
+    Path alias = cluster.directory().resolve("alias-" + "x".repeat(150)); // is sent in parts
+    Files.createSymbolicLink(alias, readOnly.root());
+    filled(
+        "links",
+        "mkdir -p run/config run/set; echo x > f; ln -s run/config current; ln -s /dev/null run/set/out; ln -s "
+            + alias
+            + "/links/f run/set/in");
+    Path set = readOnly.path("links/current/../set");
+
+    String job = warmup("add", set, "-d").ok().out().strip();
+    Shell.Result end = warmup("status", job, "--mount", set, "--watch").ok();
+
+    assertThat(end.out()).contains("cached 1 files", "skipped 1");
+    assertThat(end.err()).contains("warning: 1 skipped");
+    assertThat(warmup("check", set).ok().err()).contains("/run/set/out: leads out of the mount");
+    Path order =
+        Files.writeString(cluster.directory().resolve("invalid"), set + "\n" + set + "/none\n");
+    Shell.Result invalid = warmup("add", "--order", order, "--window", "1M", "-d");
+    assertThat(invalid.exit()).isEqualTo(1);
+    assertThat(invalid.err()).contains("nothing to warm");
+  }
+
   /** By processes of their own, to which a name of any bytes is a name. */
   private static Shell.Result warmupAsUser(Object... arguments) {
     List<Object> command = new ArrayList<>(List.of(Checkout.CURVEFS, "warmup"));
@@ -414,6 +438,10 @@ class WarmupTest {
         "a window ahead",
         Duration.ofSeconds(60),
         () -> small.counted("curvefs.warmup.bytes") - warmed == 4 << 20);
+    Shell.bash(tree, "tail -qc 8 f{1..4} f{1..4} > /dev/null");
+    assertThat(status(small, Integer.parseInt(job)).at("/message").asString())
+        .as("footers do not move the window")
+        .matches("4 files ahead of the reader, [45] admitted");
     for (int i = 1; i <= files; i++) {
       assertThat(Files.readAllBytes(tree.resolve("f" + i))).hasSize(1 << 20);
     }

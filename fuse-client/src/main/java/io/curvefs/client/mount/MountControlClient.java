@@ -69,6 +69,10 @@ public final class MountControlClient {
     return !entry.isRootMount();
   }
 
+  MountEntry entry() {
+    return entry;
+  }
+
   public Path root() {
     return root;
   }

@@ -2,6 +2,7 @@ package io.curvefs.client.mount;
 
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.DirectoryNotEmptyException;
@@ -37,7 +38,7 @@ public final class MountPointOperations {
    * @throws IOException if it cannot be used, with a one-line reason
    */
   public static Path prepare(Path directory) throws IOException {
-    Path absolute = directory.toAbsolutePath().normalize();
+    Path absolute = LocalFiles.absolute(directory);
     Optional<MountTable.MountEntry> mounted = MountTable.at(absolute);
     if (mounted.isPresent() && mounted.get().isCurveFs()) {
       Path point = mounted.get().point();

@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.MountInfoLine;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -18,9 +19,6 @@ import java.util.stream.Stream;
 public final class MountTable {
   private static final Path MOUNT_INFO = Path.of("/proc/self/mountinfo");
   private static final String TYPE = "fuse.curvefs";
-
-  /** The same symbolic link limit as Linux; see path_resolution(7). */
-  private static final int LINKS_MAX = 40;
 
   private MountTable() {}
 
@@ -76,14 +74,19 @@ public final class MountTable {
 
   /** Returns the CurveFS mount that contains a path, following symbolic links. */
   public static Optional<MountEntry> containing(Path path) throws IOException {
-    List<MountEntry> entries = entries();
-    return find(
-        path,
-        wanted ->
-            entries.stream()
-                .filter(entry -> wanted.startsWith(entry.point))
-                .reduce((one, next) -> next.depth() >= one.depth() ? next : one)
-                .filter(MountEntry::isCurveFs));
+    return containing(entries(), path);
+  }
+
+  /** Like {@link #containing(Path)}, in a table that was read once for many paths. */
+  public static Optional<MountEntry> containing(List<MountEntry> entries, Path path) {
+    return find(path, wanted -> innermost(entries, wanted).filter(MountEntry::isCurveFs));
+  }
+
+  /** Returns the mount of any type that contains a path without symbolic links. */
+  static Optional<MountEntry> innermost(List<MountEntry> entries, Path real) {
+    return entries.stream()
+        .filter(entry -> real.startsWith(entry.point))
+        .reduce((one, next) -> next.depth() >= one.depth() ? next : one);
   }
 
   /**
@@ -92,10 +95,10 @@ public final class MountTable {
    */
   private static Optional<MountEntry> find(
       Path path, Function<Path, Optional<MountEntry>> matcher) {
-    Path at = path.toAbsolutePath().normalize();
+    Path at = LocalFiles.absolute(path);
     Optional<MountEntry> found = matcher.apply(at);
     try {
-      for (int links = 0; links < LINKS_MAX && found.isEmpty(); links++) {
+      for (int links = 0; links < LocalFiles.LINKS_MAX && found.isEmpty(); links++) {
         Path parent = at.getParent();
         if (parent == null) {
           break;
@@ -219,7 +222,7 @@ public final class MountTable {
     }
   }
 
-  private static List<MountEntry> entries() throws IOException {
+  public static List<MountEntry> entries() throws IOException {
     return entries(MOUNT_INFO);
   }
 

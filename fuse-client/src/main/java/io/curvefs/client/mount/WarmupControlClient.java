@@ -1,10 +1,13 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.client.mount.MountControlClient.AttributeException;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.warmup.HostEntry;
 import io.curvefs.client.warmup.WarmupJobKind;
 import io.curvefs.client.warmup.WarmupJobRequest;
 import io.curvefs.client.warmup.WarmupJobScheduler.ResultPage;
 import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.client.warmup.WarmupPathListReader;
 import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.client.warmup.WarmupProtocol.AddResponse;
 import io.curvefs.client.warmup.WarmupSubtree;
@@ -15,10 +18,13 @@ import io.curvefs.runtime.libc.LibC;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
+import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,9 +32,17 @@ import org.jspecify.annotations.Nullable;
  */
 public final class WarmupControlClient {
 
+  private static final int LOOKUPS_PER_CALL_MAX = 100;
+
+  /** Lookups come in bursts, so a short pause saves the next one a whole polling interval. */
+  private static final long NEXT_LOOKUP_NANOS = 2_000_000;
+
   private final MountControlClient mount;
   private final ControlChannel channel;
   private boolean readOnly;
+
+  /** The resolvers of the jobs that this command has submitted. */
+  private final Map<Integer, HostPathResolver> submitted = new HashMap<>();
 
   /** The prefix of the attributes that the mount supports; null until it is known. */
   private @Nullable String prefix;
@@ -64,18 +78,21 @@ public final class WarmupControlClient {
     private final String token = UUID.randomUUID().toString().replace("-", "");
     private final ByteArrayOutputStream buffered = new ByteArrayOutputStream();
 
+    private final HostPathResolver paths;
+
     private JobSubmission(WarmupJobRequest request) throws IOException {
+      paths = new HostPathResolver(mount.entry(), MountTable.entries());
       add(WarmupProtocol.json(request));
     }
 
-    /**
-     * Adds a path to the request.
-     *
-     * @param path in the format of {@link io.curvefs.client.warmup.WarmupPathListReader}, without
-     *     the NUL
-     */
-    public void add(byte[] path) throws IOException {
-      buffered.write(path);
+    /** Adds a path as the user gave it, encoded by {@link FileNameCodec}. */
+    public void addPath(String given) throws IOException {
+      String inside = paths.inMount(given);
+      add(FileNameCodec.bytes(inside == null ? WarmupPathListReader.OUTSIDE + given : inside));
+    }
+
+    private void add(byte[] field) throws IOException {
+      buffered.write(field);
       buffered.write(0);
       if (buffered.size() >= WarmupProtocol.PART_BYTES) {
         flush();
@@ -103,17 +120,10 @@ public final class WarmupControlClient {
     private void flush() throws IOException {
       byte[] bytes = buffered.toByteArray();
       buffered.reset();
-      int at = 0;
-      while (at < bytes.length) {
-        int most = readOnly ? WarmupProtocol.NAME_PAYLOAD_BYTES : WarmupProtocol.PART_BYTES;
-        int to = Math.min(bytes.length, at + most - token.length() - 1);
-        try {
-          if (sendCommand(WarmupProtocol.PART, WarmupProtocol.part(token, bytes, at, to))) {
-            at = to;
-          }
-        } catch (AttributeException e) {
-          throw explained(e);
-        }
+      try {
+        sendInParts(WarmupProtocol.PART, token, bytes);
+      } catch (AttributeException e) {
+        throw explained(e);
       }
     }
 
@@ -131,15 +141,60 @@ public final class WarmupControlClient {
       if (answer.job() == 0) {
         throw new IOException(answer.refusal());
       }
+      submitted.put(answer.job(), paths);
       return answer.job();
     }
   }
 
   public JobSubmission request(WarmupJobRequest request) throws IOException {
+    String point = new String(FileNameCodec.bytes(mount.root()), StandardCharsets.UTF_8);
     return new JobSubmission(
-        mount.isSubdirectory()
-            ? request.withSubtree(new WarmupSubtree(0, mount.root().toString()))
-            : request);
+        request
+            .withMountPoint(point)
+            .withSubtree(mount.isSubdirectory() ? new WarmupSubtree(0, point) : null));
+  }
+
+  private void sendInParts(String verb, String key, byte[] bytes) throws IOException {
+    int at = 0;
+    while (at < bytes.length) {
+      int most = readOnly ? WarmupProtocol.NAME_PAYLOAD_BYTES : WarmupProtocol.PART_BYTES;
+      int to = Math.min(bytes.length, at + most - key.length() - 1);
+      if (sendCommand(verb, WarmupProtocol.part(key, bytes, at, to))) {
+        at = to;
+      }
+    }
+  }
+
+  /**
+   * Looks up the paths outside the mount that a job waits for, if this command has submitted it.
+   * Call it regularly until the job ends or {@link #detach} is called.
+   */
+  public void serveLookups(int id) throws IOException {
+    HostPathResolver paths = submitted.get(id);
+    for (int served = 0; paths != null && served < LOOKUPS_PER_CALL_MAX; served++) {
+      byte[] path = find(WarmupProtocol.LOOKUP + id);
+      if (path == null || path.length == 0) {
+        return;
+      }
+      sendInParts(
+          WarmupProtocol.ENTRY,
+          Integer.toString(id),
+          paths.lookUp(FileNameCodec.of(path)).encode());
+      LockSupport.parkNanos(NEXT_LOOKUP_NANOS);
+    }
+  }
+
+  /** Leaves a job the known aliases of the mount, and tells it not to wait for lookups. */
+  public void detach(int id) throws IOException {
+    HostPathResolver paths = submitted.remove(id);
+    if (paths == null || find(WarmupProtocol.LOOKUP + id) == null) {
+      return; // the job has ended, or the mount is older
+    }
+    String key = Integer.toString(id);
+    for (HostEntry alias : paths.knownAliases()) {
+      sendInParts(WarmupProtocol.ENTRY, key, alias.encode());
+    }
+    sendCommand(WarmupProtocol.ENTRY, WarmupProtocol.part(key, new byte[0], 0, 0));
   }
 
   /**

@@ -116,6 +116,11 @@ public final class WarmupControlHandler {
           responses.getIfPresent(scope.upload(name.substring(WarmupProtocol.ANSWER.length())));
       return answer == null ? null : ByteString.copyFrom(WarmupProtocol.json(answer));
     }
+    if (name.startsWith(WarmupProtocol.LOOKUP)) {
+      return ownLookups(scope, number(name, WarmupProtocol.LOOKUP))
+          .map(HostLookups::pending)
+          .orElse(null);
+    }
     if (name.startsWith(WarmupProtocol.FAILED)) {
       return records(scope, name.substring(WarmupProtocol.FAILED.length()), jobs::failed);
     }
@@ -163,6 +168,12 @@ public final class WarmupControlHandler {
     return jobs.find(id)
         .filter(job -> scope.view(job).isPresent())
         .orElseThrow(() -> new ErrorCodeException(ErrorCode.ENODATA));
+  }
+
+  private Optional<HostLookups> ownLookups(Scope scope, int id) {
+    return jobs.find(id)
+        .filter(job -> job.user().uid() == scope.caller.uid() && scope.view(job).isPresent())
+        .map(job -> jobs.hostLookups(id));
   }
 
   private static int number(String name, String prefix) throws ErrorCodeException {
@@ -215,6 +226,11 @@ public final class WarmupControlHandler {
     switch (name) {
       case WarmupProtocol.PART -> part(scope, value);
       case WarmupProtocol.ADD -> add(scope, scope.upload(value.toStringUtf8()));
+      case WarmupProtocol.ENTRY -> {
+        int newline = Math.max(0, indexOf(value, '\n'));
+        ownLookups(scope, number(value.substring(0, newline).toStringUtf8(), ""))
+            .ifPresent(lookups -> lookups.receive(value.substring(newline + 1)));
+      }
       case WarmupProtocol.CANCEL -> {
         int id = requireVisible(scope, number(value.toStringUtf8(), "")).status().id();
         if (!jobs.cancel(id, scope.caller.uid())) {

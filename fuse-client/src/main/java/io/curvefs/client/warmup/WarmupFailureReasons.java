@@ -1,15 +1,27 @@
 package io.curvefs.client.warmup;
 
 import io.curvefs.client.file.object.ImportedReadException;
+import io.curvefs.client.job.MountPoints;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
+import java.util.Set;
 
 /** One-line explanations of why a file was not cached or a job did not complete. */
 final class WarmupFailureReasons {
   static final String VANISHED = "vanished meanwhile";
   static final String DENIED = "permission denied";
   static final String CHANGED = "changed meanwhile, again and again";
+  static final String OUTSIDE = "leads out of the mount";
+  static final String NO_COMMAND =
+      OUTSIDE + ": if it leads back in, run 'curvefs warmup add' without --detached";
+  static final String TOO_MANY_LINKED =
+      "too many symbolic links to directories for the job's memory";
+  static final String DIRECTORY_IN_ORDER = "a directory: an order is made of files";
+
+  /** The reasons for skipping a path at which a program may still find data. */
+  static final Set<String> LEAVING_DATA =
+      Set.of(CHANGED, OUTSIDE, NO_COMMAND, TOO_MANY_LINKED, DIRECTORY_IN_ORDER, MountPoints.REASON);
 
   /**
    * Maximum length in characters. Several reasons must fit in one xattr, however long an error

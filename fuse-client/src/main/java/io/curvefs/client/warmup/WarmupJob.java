@@ -69,6 +69,7 @@ final class WarmupJob {
   private final WarmupOwner owner;
   private final long createdSeconds;
   private final WarmupContext context;
+  private final HostLookups hostLookups;
   private final WarmupPathResolver resolver;
   private final CancellationToken cancellation = new CancellationToken();
   private final WarmupEntryFile failed;
@@ -117,7 +118,13 @@ final class WarmupJob {
     this.owner = owner;
     this.createdSeconds = createdSeconds;
     this.context = context;
-    this.resolver = context.paths.forJob(owner, request.subtree());
+    this.hostLookups =
+        new HostLookups(
+            part(JobFileKind.HOST_ENTRIES),
+            request.mountPoint() != null,
+            cancellation,
+            context.nanoTime);
+    this.resolver = context.paths.forJob(owner, request, hostLookups);
     this.failed = new WarmupEntryFile(part(JobFileKind.FAILED), WarmupResults.FAILED_BYTES_MAX);
     this.skipped = new WarmupEntryFile(part(JobFileKind.SKIPPED), WarmupResults.SKIPPED_BYTES_MAX);
     this.outcomes = new WarmupResults(failed, skipped, context.counters);
@@ -126,6 +133,10 @@ final class WarmupJob {
 
   JobReservation reservation() {
     return reservation;
+  }
+
+  HostLookups hostLookups() {
+    return hostLookups;
   }
 
   int id() {
@@ -295,7 +306,7 @@ final class WarmupJob {
     closeQuietly(skipped);
     outcomes.publishMetrics();
     log.info("warmup job {} has ended: {} {}", id, end, why);
-    return status(end, context.clock.instant().getEpochSecond(), why);
+    return status(end, context.clock.instant().getEpochSecond(), join(why, outcomes.skipWarning()));
   }
 
   /** Ends a cancelled job that will never {@link #run}. */
@@ -406,7 +417,7 @@ final class WarmupJob {
         return WarmupEntry.of(Kind.SKIPPED, path, WarmupFailureReasons.ofIrregular(found.type()));
       }
       return request.windowBytes() > 0
-          ? WarmupEntry.of(Kind.SKIPPED, path, "a directory: an order is made of files")
+          ? WarmupEntry.of(Kind.SKIPPED, path, WarmupFailureReasons.DIRECTORY_IN_ORDER)
           : WarmupEntry.found(Kind.DIRECTORY, path, found.id(), 0);
     } catch (WarmupPathResolver.UnresolvablePathException e) {
       return WarmupEntry.of(Kind.SKIPPED, path, String.valueOf(e.getMessage()));
@@ -598,6 +609,7 @@ final class WarmupJob {
             case MISSING, OUTSIDE, UNLISTED -> into.failed(entry);
           }
         });
+    cancellation.throwIfCancelled();
     parts.flush();
   }
 

@@ -18,6 +18,8 @@ import org.jspecify.annotations.Nullable;
  * @param optionalTier memcached, if a job for the disk also fills it where the mount has it. Its
  *     problems cause only warnings. Release 0.6 and earlier ignore it.
  * @param subtree the directory to which the job is confined; null for the whole mount
+ * @param mountPoint the job's root as the submitting command sees it; null unless that command
+ *     serves {@link HostLookups}
  */
 public record WarmupJobRequest(
     WarmupJobKind kind,
@@ -31,7 +33,9 @@ public record WarmupJobRequest(
     long windowBytes,
     @JsonInclude(JsonInclude.Include.NON_NULL) @JsonProperty("optional_tier")
         @Nullable PersistentCacheTier optionalTier,
-    @JsonInclude(JsonInclude.Include.NON_NULL) @Nullable WarmupSubtree subtree) {
+    @JsonInclude(JsonInclude.Include.NON_NULL) @Nullable WarmupSubtree subtree,
+    @JsonInclude(JsonInclude.Include.NON_NULL) @JsonProperty("mount_point")
+        @Nullable String mountPoint) {
   public static final int THREADS_DEFAULT = 128;
   public static final int THREADS_MAX = 1024;
 
@@ -62,6 +66,9 @@ public record WarmupJobRequest(
       throw new IllegalArgumentException(
           "only memcached can be optional, in an unordered job for the disk");
     }
+    if (mountPoint != null) {
+      WarmupSubtree.requireMountPoint(mountPoint);
+    }
     title = title.length() <= TITLE_MAX ? title : title.substring(0, TITLE_MAX);
   }
 
@@ -76,10 +83,30 @@ public record WarmupJobRequest(
       boolean force,
       WarmupShare share,
       long windowBytes) {
-    this(kind, title, storage, threads, bytesPerSecond, pin, force, share, windowBytes, null, null);
+    this(
+        kind,
+        title,
+        storage,
+        threads,
+        bytesPerSecond,
+        pin,
+        force,
+        share,
+        windowBytes,
+        null,
+        null,
+        null);
   }
 
   public WarmupJobRequest withSubtree(@Nullable WarmupSubtree directory) {
+    return withRoot(directory, mountPoint);
+  }
+
+  public WarmupJobRequest withMountPoint(String point) {
+    return withRoot(subtree, point);
+  }
+
+  private WarmupJobRequest withRoot(@Nullable WarmupSubtree directory, @Nullable String point) {
     return new WarmupJobRequest(
         kind,
         title,
@@ -91,7 +118,8 @@ public record WarmupJobRequest(
         share,
         windowBytes,
         optionalTier,
-        directory);
+        directory,
+        point);
   }
 
   /** Returns the request for a user who has named no tier, which also fills memcached if it can. */
@@ -109,7 +137,8 @@ public record WarmupJobRequest(
             share,
             windowBytes,
             PersistentCacheTier.MEMCACHED,
-            subtree);
+            subtree,
+            mountPoint);
   }
 
   /** Creates a request with default options. */

@@ -379,10 +379,16 @@ public final class WarmupJobScheduler implements AutoCloseable {
     return Optional.ofNullable(job == null ? ended.get(id) : job.saved(job.status()));
   }
 
+  /** Returns null unless the job is running or queued. */
+  @Nullable HostLookups hostLookups(int id) {
+    WarmupJob job = active.get(id);
+    return job == null ? null : job.hostLookups();
+  }
+
   /** Whether a user finds a file at a path in the format of {@link WarmupPathListReader}. */
   boolean exists(WarmupOwner user, ByteString path) {
     try {
-      context.paths().forJob(user, null).resolve(path);
+      context.paths().forUser(user).resolve(path);
       return true;
     } catch (IOException e) {
       return false;

@@ -56,6 +56,8 @@ final class WarmupJobStore implements AutoCloseable {
     LIST,
     /** The same paths after resolution. */
     LOOKED_AT,
+    /** The results of {@link HostLookups}. */
+    HOST_ENTRIES,
     FAILED,
     RETRY,
     SKIPPED
@@ -252,6 +254,7 @@ final class WarmupJobStore implements AutoCloseable {
   void deleteWorkFiles(int id) throws IOException {
     Files.deleteIfExists(part(id, JobFileKind.LIST));
     Files.deleteIfExists(part(id, JobFileKind.LOOKED_AT));
+    Files.deleteIfExists(part(id, JobFileKind.HOST_ENTRIES));
     Files.deleteIfExists(part(id, JobFileKind.RETRY));
   }
 

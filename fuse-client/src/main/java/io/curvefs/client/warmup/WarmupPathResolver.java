@@ -10,6 +10,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -17,12 +18,11 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Resolves paths within the mount. Paths are byte strings and start with '/', the mount's root.
- * Applies the permissions of a job's user. Thread-safe.
+ * Resolves paths as the kernel does for a job's user. Paths are byte strings and start with '/',
+ * the mount's root. A symbolic link may leave the mount and return to it; see {@link HostLookups}.
+ * A job's resolver is used only by its thread.
  */
 final class WarmupPathResolver {
-  /** Maximum number of symbolic links followed for one path. */
-  static final int LINKS_MAX = 4;
 
   static final ByteString ROOT = ByteString.copyFromUtf8("/");
   private static final ByteString DOT = ByteString.copyFromUtf8(".");
@@ -31,11 +31,27 @@ final class WarmupPathResolver {
   private final WarmupNamespace tree;
   private final ByteString mountPoint;
 
+  /** The directories above the mount point, innermost first. */
+  private final Deque<Step> aboveMount = new ArrayDeque<>();
+
+  private final @Nullable HostLookups host;
+
   /** The directory that replaces the root, if any. */
   private final @Nullable InodeId top;
 
   private final JobCaller user;
   private final boolean usesUnreadableFiles;
+
+  /** A place that a resolution has reached: an inode of the mount, or else a path outside it. */
+  private record Step(@Nullable Attributes inode, ByteString hostPath) {
+    static Step inside(Attributes inode) {
+      return new Step(inode, ByteString.EMPTY);
+    }
+
+    static Step outside(ByteString hostPath) {
+      return new Step(null, hostPath);
+    }
+  }
 
   /** The path cannot be resolved within the mount; this is not a transient error. */
   static final class UnresolvablePathException extends IOException {
@@ -50,27 +66,46 @@ final class WarmupPathResolver {
    * @param mountPoint the prefix of absolute symbolic links that point into the mount
    */
   WarmupPathResolver(WarmupNamespace tree, ByteString mountPoint) {
-    this(tree, mountPoint, null, WarmupOwner.ROOT);
+    this(tree, mountPoint, null, WarmupOwner.ROOT, null);
   }
 
   private WarmupPathResolver(
-      WarmupNamespace tree, ByteString mountPoint, @Nullable InodeId top, WarmupOwner owner) {
+      WarmupNamespace tree,
+      ByteString mountPoint,
+      @Nullable InodeId top,
+      WarmupOwner owner,
+      @Nullable HostLookups host) {
     this.tree = tree;
-    this.mountPoint = mountPoint;
+    ByteString path = ROOT;
+    for (ByteString name : FileNameCodec.names(mountPoint)) {
+      aboveMount.push(Step.outside(path));
+      path = join(path, name);
+    }
+    this.mountPoint = path;
+    this.host = host;
     this.top = top;
     this.user = owner.credentials();
     this.usesUnreadableFiles = owner.usesUnreadableFiles();
   }
 
-  /** Returns a resolver for a user, which is confined to the subtree if there is one. */
-  WarmupPathResolver forJob(WarmupOwner owner, @Nullable WarmupSubtree subtree) {
-    return subtree == null
-        ? new WarmupPathResolver(tree, mountPoint, null, owner)
-        : new WarmupPathResolver(
-            tree,
-            ByteString.copyFromUtf8(subtree.mountPoint()),
-            new InodeId(subtree.inode()),
-            owner);
+  /** Returns a resolver for a user of the whole mount. */
+  WarmupPathResolver forUser(WarmupOwner owner) {
+    return new WarmupPathResolver(tree, mountPoint, null, owner, null);
+  }
+
+  /** Returns a resolver for a job, which is confined to the request's subtree if there is one. */
+  WarmupPathResolver forJob(WarmupOwner owner, WarmupJobRequest request, HostLookups lookups) {
+    WarmupSubtree subtree = request.subtree();
+    String point =
+        request.mountPoint() == null && subtree != null
+            ? subtree.mountPoint()
+            : request.mountPoint();
+    return new WarmupPathResolver(
+        tree,
+        point == null ? mountPoint : ByteString.copyFromUtf8(point),
+        subtree == null ? null : new InodeId(subtree.inode()),
+        owner,
+        lookups);
   }
 
   /** Whether the job may walk a directory or process a file that it has reached. */
@@ -100,63 +135,101 @@ final class WarmupPathResolver {
   }
 
   /**
-   * Resolves a path, following at most {@link #LINKS_MAX} symbolic links.
+   * Resolves a path, following at most {@link LocalFiles#LINKS_MAX} symbolic links.
    *
-   * @throws UnresolvablePathException if there are more links, or one leads out of the mount
+   * @throws UnresolvablePathException if there are more links, or the path ends outside the mount
    * @throws ErrorCodeException ENOENT, ENOTDIR or EACCES; other errors if a lookup failed
    */
   Attributes resolve(ByteString path) throws IOException {
-    Deque<Attributes> ancestors =
-        new ArrayDeque<>(List.of(top == null ? tree.root() : tree.attributes(top)));
+    Deque<Step> steps = new ArrayDeque<>(aboveMount);
+    steps.push(Step.inside(enter(ROOT)));
     Deque<ByteString> left = new ArrayDeque<>(FileNameCodec.names(path));
     int links = 0;
     while (!left.isEmpty()) {
       ByteString name = left.pop();
-      if (name.equals(DOT)) {
+      ByteString link = advance(steps, name, left.isEmpty());
+      if (link == null) {
         continue;
       }
-      Attributes directory = ancestors.getFirst();
-      requireSearchable(directory);
-      if (name.equals(DOT_DOT)) {
-        if (ancestors.size() == 1) {
-          throw new UnresolvablePathException("leads out of the mount");
-        }
-        ancestors.pop();
-        continue;
+      if (++links > LocalFiles.LINKS_MAX) {
+        throw new UnresolvablePathException("too many levels of symbolic links");
       }
-      if (isCovered(directory.id(), name)) {
-        throw new UnresolvablePathException(MountPoints.REASON);
+      while (link.startsWith(ROOT) && steps.size() > 1) {
+        steps.pop();
       }
-      Attributes child = tree.child(directory.id(), name);
-      if (child.type() != FileType.SYMLINK) {
-        ancestors.push(child);
-        continue;
-      }
-      if (++links > LINKS_MAX) {
-        throw new UnresolvablePathException(
-            "more than " + LINKS_MAX + " symbolic links on its way");
-      }
-      List<ByteString> target = FileNameCodec.names(child.symlinkTarget());
-      if (child.symlinkTarget().startsWith(ROOT)) {
-        target = FileNameCodec.names(inside(child.symlinkTarget()));
-        while (ancestors.size() > 1) {
-          ancestors.pop();
-        }
-      }
+      List<ByteString> target = FileNameCodec.names(link);
       for (int i = target.size() - 1; i >= 0; i--) {
         left.push(target.get(i));
       }
     }
-    return ancestors.getFirst();
+    Attributes found = steps.getFirst().inode;
+    if (found == null) {
+      throw new UnresolvablePathException(WarmupFailureReasons.OUTSIDE);
+    }
+    return found;
   }
 
-  private ByteString inside(ByteString target) throws UnresolvablePathException {
-    boolean inside =
-        target.startsWith(mountPoint)
-            && (target.size() == mountPoint.size() || target.byteAt(mountPoint.size()) == '/');
-    if (!inside) {
-      throw new UnresolvablePathException("a symbolic link that leads out of the mount");
+  /** Moves by one name and returns null, or returns the target if the name is a symbolic link. */
+  private @Nullable ByteString advance(Deque<Step> steps, ByteString name, boolean isLast)
+      throws IOException {
+    Attributes directory = steps.getFirst().inode;
+    if (name.equals(DOT) || name.equals(DOT_DOT)) {
+      if (directory != null) {
+        requireSearchable(directory);
+      }
+      if (name.equals(DOT_DOT) && steps.size() > 1) {
+        steps.pop();
+      }
+    } else if (directory != null) {
+      Attributes child = child(directory, name);
+      if (child.type() == FileType.SYMLINK) {
+        return child.symlinkTarget();
+      }
+      steps.push(Step.inside(child));
+    } else {
+      HostEntry entry = hostEntry(join(steps.getFirst().hostPath, name), isLast);
+      switch (entry.kind()) {
+        case LINK -> {
+          return entry.target();
+        }
+        case DIRECTORY -> steps.push(Step.outside(entry.path()));
+        case MOUNT -> steps.push(Step.inside(enter(entry.target())));
+        case OTHER -> throw new UnresolvablePathException(WarmupFailureReasons.OUTSIDE);
+      }
     }
-    return target.substring(mountPoint.size());
+    return null;
+  }
+
+  private HostEntry hostEntry(ByteString path, boolean isLast) throws IOException {
+    if (path.equals(mountPoint)) {
+      return new HostEntry(path, HostEntry.Kind.MOUNT, ROOT);
+    }
+    if (mountPoint.startsWith(path.concat(ROOT))) {
+      return new HostEntry(path, HostEntry.Kind.DIRECTORY, ByteString.EMPTY);
+    }
+    if (host == null) {
+      throw new UnresolvablePathException(WarmupFailureReasons.OUTSIDE);
+    }
+    return host.lookUp(path, isLast);
+  }
+
+  /** Descends from the job's root to the root of a bind mount, with the user's permissions. */
+  private Attributes enter(ByteString path) throws IOException {
+    Attributes at = top == null ? tree.root() : tree.attributes(top);
+    for (ByteString name : FileNameCodec.names(path)) {
+      if (name.equals(DOT_DOT)) {
+        throw new UnresolvablePathException(WarmupFailureReasons.OUTSIDE);
+      }
+      at = child(at, name);
+    }
+    return at;
+  }
+
+  private Attributes child(Attributes directory, ByteString name) throws IOException {
+    requireSearchable(directory);
+    if (isCovered(directory.id(), name)) {
+      throw new UnresolvablePathException(MountPoints.REASON);
+    }
+    return tree.child(directory.id(), name);
   }
 }

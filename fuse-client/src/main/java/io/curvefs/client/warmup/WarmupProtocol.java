@@ -26,6 +26,9 @@ import tools.jackson.databind.json.JsonMapper;
  *       WarmupPathListReader}).
  *   <li>Set {@code add} to the token, then get {@code answer.TOKEN} for the job id or the reason
  *       for rejection.
+ *   <li>If the request has a mount point, poll {@code lookup.N} for a path that job N waits for.
+ *       Set {@code entry} to N, a newline and the {@link HostEntry}, in parts if necessary, or
+ *       without an entry before exiting early. Mounts before 0.7 have neither.
  *   <li>Set {@code cancel} to a job id.
  *   <li>Get {@code jobs} for the most recent jobs, and {@code jobs.N} for the most recent ones
  *       before job N.
@@ -55,6 +58,8 @@ public final class WarmupProtocol {
   public static final String PROBLEM = "problem";
   public static final String PART = "part";
   public static final String ADD = "add";
+  public static final String LOOKUP = "lookup.";
+  public static final String ENTRY = "entry";
   public static final String CANCEL = "cancel";
   public static final String ANSWER = "answer.";
   public static final String JOBS = "jobs";
@@ -158,6 +163,7 @@ public final class WarmupProtocol {
    */
   public static boolean isPrivileged(String name) {
     return name.startsWith(PREFIX + READ_ONLY_COMMAND)
+        || name.startsWith(PREFIX + LOOKUP)
         || name.startsWith(PREFIX + FAILED)
         || name.startsWith(PREFIX + SKIPPED);
   }

@@ -34,6 +34,7 @@ final class WarmupResults {
   /** The part of {@link #bytesDone} that belongs to failed files. */
   private final AtomicLong bytesOfFailed = new AtomicLong();
 
+  private final AtomicLong skippedWithData = new AtomicLong();
   private final AtomicLong unrecorded = new AtomicLong();
   private final AtomicBoolean errorLogged = new AtomicBoolean();
   private final WarmupEntryFile failed;
@@ -103,7 +104,20 @@ final class WarmupResults {
 
   void skipped(ByteString path, String reason) {
     filesSkipped.incrementAndGet();
+    if (WarmupFailureReasons.LEAVING_DATA.contains(reason)) {
+      skippedWithData.incrementAndGet();
+    }
     append(skipped, WarmupEntry.of(WarmupEntry.Kind.SKIPPED, path, reason));
+  }
+
+  /** Returns a warning if the job has skipped paths that may have data; otherwise empty. */
+  String skipWarning() {
+    long count = skippedWithData.get();
+    return count == 0
+        ? ""
+        : "warning: "
+            + count
+            + " skipped paths may have data: 'curvefs warmup status JOB --skipped' lists them";
   }
 
   private void append(WarmupEntryFile file, WarmupEntry entry) {
@@ -135,6 +149,7 @@ final class WarmupResults {
     filesCached.set(0);
     filesFailed.set(0);
     filesSkipped.set(0);
+    skippedWithData.set(0);
     bytesDone.set(0);
     bytesOfFailed.set(0);
   }

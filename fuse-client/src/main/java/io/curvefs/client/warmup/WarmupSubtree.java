@@ -11,6 +11,10 @@ public record WarmupSubtree(long inode, String mountPoint) {
   private static final int PATH_MAX = 4096;
 
   public WarmupSubtree {
+    requireMountPoint(mountPoint);
+  }
+
+  static void requireMountPoint(String mountPoint) {
     if (!mountPoint.startsWith("/") || mountPoint.length() > PATH_MAX) {
       throw new IllegalArgumentException("the mount point is not a valid absolute path");
     }

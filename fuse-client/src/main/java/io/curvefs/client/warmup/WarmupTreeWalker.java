@@ -171,7 +171,7 @@ final class WarmupTreeWalker {
       } else if (linked.contains(target.id())) {
         visitor.skipped(path, "a symbolic link to a directory that has been walked");
       } else if (!linkedMemory.tryRequire(LINKED_BYTES)) {
-        visitor.skipped(path, "too many symbolic links to directories for the job's memory");
+        visitor.skipped(path, WarmupFailureReasons.TOO_MANY_LINKED);
       } else {
         linked.add(target.id());
         subdirectories.add(directory.child(path, target.id()));

@@ -445,12 +445,14 @@ class WarmupJobsTest extends JobsInMemory {
     tree.link(d, "l2", "l1");
     tree.link(d, "l3", "l2");
     tree.link(d, "l4", "l3");
+    tree.link(d, "self", "self");
 
     WarmupJobStatus job = run(add(), "/d");
 
     assertThat(skipped(job.id()))
-        .containsOnlyKeys("/d/again", "/d/outside", "/d/above", "/d/dangling", "/d/loop", "/d/l4");
-    assertThat(job.filesCached()).as("relative, absolute/f, l1, l2, l3").isEqualTo(5);
+        .containsOnlyKeys(
+            "/d/again", "/d/outside", "/d/above", "/d/dangling", "/d/loop", "/d/self");
+    assertThat(job.filesCached()).as("relative, absolute/f, l1, l2, l3, l4").isEqualTo(6);
     assertThat(job.filesFailed()).isZero();
   }
 

@@ -1,6 +1,7 @@
 package io.curvefs.runtime.io;
 
 import java.io.IOException;
+import java.net.URI;
 import java.nio.channels.FileChannel;
 import java.nio.channels.OverlappingFileLockException;
 import java.nio.file.FileSystemException;
@@ -11,8 +12,11 @@ import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.util.ArrayDeque;
 import java.util.Comparator;
+import java.util.Deque;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
@@ -27,7 +31,53 @@ public final class LocalFiles {
   private static final Set<PosixFilePermission> OWNER =
       PosixFilePermissions.fromString("rwx------");
 
+  /** The number of symbolic links that Linux follows in a path; see path_resolution(7). */
+  public static final int LINKS_MAX = 40;
+
   private LocalFiles() {}
+
+  /**
+   * Returns an absolute path without "." and "..", which need not exist. Unlike {@link
+   * Path#normalize}, it takes {@code link/..} to the parent of the link's target, as the kernel
+   * does. Only names before a ".." are accessed. A path with a loop of links keeps its "..", so
+   * that using it fails.
+   */
+  public static Path absolute(Path path) {
+    Path given = path.toAbsolutePath();
+    Path root = Objects.requireNonNull(given.getRoot());
+    Deque<Path> left = new ArrayDeque<>();
+    given.forEach(left::add);
+    Path at = root;
+    int links = 0;
+    while (!left.isEmpty()) {
+      Path name = left.pop();
+      if (!name.toString().equals("..") || !Files.isSymbolicLink(at)) {
+        at = at.resolve(name).normalize();
+        continue;
+      }
+      if (++links > LINKS_MAX) {
+        return given;
+      }
+      Path target;
+      try {
+        target = Files.readSymbolicLink(at);
+      } catch (IOException e) {
+        return given;
+      }
+      left.push(name);
+      for (int i = target.getNameCount() - 1; i >= 0; i--) {
+        left.push(withoutSlashes(target.getName(i)));
+      }
+      at = target.isAbsolute() ? root : Objects.requireNonNull(at.getParent());
+    }
+    return at;
+  }
+
+  /** Java keeps the redundant slashes of a link's target. A URI preserves the name's bytes. */
+  private static Path withoutSlashes(Path name) {
+    String uri = Path.of("/dev/null").resolve(name).toUri().toString();
+    return Path.of(URI.create(uri.replaceAll("/+$", ""))).getName(2);
+  }
 
   private static FileAttribute<?> permissions(String text) {
     return PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString(text));
