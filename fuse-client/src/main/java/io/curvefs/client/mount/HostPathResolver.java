@@ -31,6 +31,9 @@ final class HostPathResolver {
   private final String workingDirectory = FileNameCodec.of(Path.of("").toAbsolutePath());
   private final Map<String, HostEntry> entries = new LinkedHashMap<>();
 
+  /** The results for the directories of a list, whose lines share them. */
+  private final Map<String, Optional<String>> directories = new HashMap<>();
+
   /** The directories that paths ending in ".." lead to. */
   private final Map<String, String> parents = new HashMap<>();
 
@@ -42,6 +45,20 @@ final class HostPathResolver {
 
   /** Returns the path from the mount point, starting with '/'; null if it does not lead there. */
   @Nullable String inMount(String given) {
+    int nameAt = given.lastIndexOf('/') + 1;
+    String name = given.substring(nameAt);
+    if (name.isEmpty() || name.equals(".") || name.equals("..")) {
+      return follow(given);
+    }
+    String directory =
+        cached(directories, given.substring(0, nameAt), path -> Optional.ofNullable(follow(path)))
+            .orElse(null);
+    return directory == null
+        ? follow(given)
+        : (directory.equals("/") ? "" : directory) + "/" + name;
+  }
+
+  private @Nullable String follow(String given) {
     return follow(given.startsWith("/") ? given : workingDirectory + "/" + given, 0);
   }
 

@@ -69,7 +69,7 @@ public final class FileNameCodec {
   }
 
   public static byte[] bytes(String text) {
-    return text.getBytes(CHARSET);
+    return text.getBytes(isAscii(text) ? US_ASCII : CHARSET);
   }
 
   public static byte[] bytes(Path path) {
@@ -103,7 +103,12 @@ public final class FileNameCodec {
   }
 
   private static boolean isAscii(String text) {
-    return US_ASCII.newEncoder().canEncode(text);
+    for (int i = 0; i < text.length(); i++) {
+      if (text.charAt(i) >= 0x80) {
+        return false;
+      }
+    }
+    return true;
   }
 
   private static boolean isByte(char c) {
