@@ -82,6 +82,14 @@ public record SliceBlockId(long slice, int index, int length, @Nullable Origin o
     return (Long.hashCode(slice) * 31 + index) * 31 + length;
   }
 
+  /** A hash whose 64 bits are all well distributed, and the same on every host. */
+  public long mixedHash() {
+    long bits = slice * 0x9e3779b97f4a7c15L + ((long) index << 32 | length);
+    bits = (bits ^ (bits >>> 33)) * 0xff51afd7ed558ccdL;
+    bits = (bits ^ (bits >>> 33)) * 0xc4ceb9fe1a85ec53L;
+    return bits ^ (bits >>> 33);
+  }
+
   /** The block's name in file names and logs: {@code <slice>_<index>_<length>}, decimal. */
   @Override
   public String toString() {

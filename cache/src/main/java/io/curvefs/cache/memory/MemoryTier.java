@@ -33,6 +33,7 @@ public final class MemoryTier implements AutoCloseable {
   private static final int UNUSED_PERIODS = 2;
 
   private final PagePool pool;
+  private final long bytesMax;
   private final ReadAheadBuffer readAhead;
   private final LruBlockSegment recent;
   private final Cache<SliceBlockId, PagedBytes> frequent;
@@ -64,6 +65,7 @@ public final class MemoryTier implements AutoCloseable {
       throw new IllegalArgumentException("invalid memory cache size: " + bytesMax + " bytes");
     }
     this.pool = pool;
+    this.bytesMax = bytesMax;
     this.frequent =
         Caffeine.newBuilder()
             .maximumWeight(bytesMax - bytesMax / 2)
@@ -124,6 +126,11 @@ public final class MemoryTier implements AutoCloseable {
 
   public boolean isReserved(SliceBlockId id) {
     return readAhead.isReserved(id);
+  }
+
+  /** Size of the cache, without the read-ahead buffer. */
+  public long cacheCapacity() {
+    return bytesMax;
   }
 
   /** Size of the read-ahead buffer. */

@@ -1,7 +1,6 @@
 package io.curvefs.cache.readahead;
 
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 import java.util.function.BiPredicate;
 import org.jspecify.annotations.Nullable;
@@ -12,9 +11,9 @@ import org.jspecify.annotations.Nullable;
  * <p>Each read continues the {@link SequentialReadRun} whose end is nearest, or starts a new one.
  * This handles many concurrent streams, out-of-order requests and backward copies from a memory
  * mapping. Runs that meet are merged. A sequential run is prefetched by a window that grows
- * whenever a reader has to wait for data. When long runs jump back and forth, as when the tensors
- * of a checkpoint are loaded by name, the rest of the file is fetched if it fits in memory. In a
- * columnar file, {@link ColumnRunLimit} limits both.
+ * whenever a reader has to wait for data, up to a few times its length. {@link ShuffledScan}
+ * fetches the rest of a file that fits in memory. In a columnar file, {@link ColumnRunLimit} limits
+ * both.
  *
  * <p>Not thread-safe: the owner of the open file must synchronize access.
  *
@@ -22,12 +21,14 @@ import org.jspecify.annotations.Nullable;
  * among the handles.
  */
 public final class ReadAheadPlanner {
-  static final long WINDOW_INITIAL = 4L << 20;
+  static final long BLOCK_BYTES = 4L << 20;
+  static final long WINDOW_INITIAL = BLOCK_BYTES;
   private static final int GROWTH = 8;
 
   /** A run is prefetched by at most this multiple of its length, in case it ends soon. */
-  static final int LENGTHS_AHEAD_MAX = 32;
+  static final int LENGTHS_AHEAD_MAX = 6;
 
+  /** The same for a run within a block's length, for which rounding to blocks adds more. */
   static final int SHORT_LENGTHS_AHEAD_MAX = 4;
 
   /**
@@ -46,15 +47,6 @@ public final class ReadAheadPlanner {
 
   private static final long ACTIVE_NANOS = 1_000_000_000;
 
-  /**
-   * The rest of a file is fetched once this many long runs have covered the fraction of it given by
-   * the next constant.
-   */
-  private static final int SHUFFLED_RUNS = 3;
-
-  private static final int SHUFFLED_PART = 64;
-  private static final long SHUFFLED_RUN_BYTES = 2L << 20;
-
   /** Least recently read first. */
   private final List<SequentialReadRun> streams = new ArrayList<>();
 
@@ -66,11 +58,11 @@ public final class ReadAheadPlanner {
   /** The largest number of reads of the file seen between two reads of one stream. */
   private long longestPause;
 
-  private int longRuns;
-  private long lastLongStart;
-  private long longRunBytes;
-  private boolean hasJumpedBack;
-  private boolean fetchesWholeFile;
+  private final ShuffledScan scan = new ShuffledScan();
+
+  /** Whether any block may be read next, so that none is released. */
+  private boolean isShuffled;
+
   private @Nullable ColumnRunLimit columns;
 
   /**
@@ -145,10 +137,17 @@ public final class ReadAheadPlanner {
     if (columns != null && columns.isTooShortToStream(run)) {
       return ReadAheadAdvice.NONE;
     }
-    List<FileRange> ahead =
-        isShuffledScan(run, readBytes, fileLength, limits)
-            ? unread(fileLength)
-            : ahead(run, fileLength, limits);
+    List<FileRange> ahead = ahead(run, fileLength, limits);
+    if (fileLength <= limits.wholeFileBytes) {
+      scan.onRead(run, new FileRange(offset, readBytes));
+      if (scan.isDetected()
+          && fileLength <= limits.memoryBytes
+          && (columns == null || columns.isScan())) {
+        isShuffled = true;
+        ahead = new ArrayList<>(ahead);
+        ahead.addAll(scan.spend(fileLength));
+      }
+    }
     return new ReadAheadAdvice(ahead, run.isLong() ? ReadPattern.LONG_RUN : ReadPattern.SHORT_RUN);
   }
 
@@ -171,7 +170,7 @@ public final class ReadAheadPlanner {
    * and end.
    */
   public BiPredicate<Long, Long> needed() {
-    if (fetchesWholeFile) {
+    if (isShuffled) {
       return (from, to) -> true;
     }
     List<SequentialReadRun> active = streams.stream().filter(this::isActive).toList();
@@ -231,7 +230,9 @@ public final class ReadAheadPlanner {
     long floor = 0;
     long ceiling = fileLength;
     int active = 0;
+    long covered = 0;
     for (SequentialReadRun other : streams) {
+      covered += other.covered;
       active += isActive(other) ? 1 : 0;
       if (other.start >= run.end) {
         ceiling = Math.min(ceiling, other.start);
@@ -240,11 +241,13 @@ public final class ReadAheadPlanner {
       }
     }
     long share = limits.memoryBytes / Math.max(1, active) - limits.streamBytes;
+    long earned =
+        run.covered * (run.covered > BLOCK_BYTES ? LENGTHS_AHEAD_MAX : SHORT_LENGTHS_AHEAD_MAX);
+    // A run is likely to be as long as the others, as tensors and column chunks are.
+    long average = (covered - run.covered) / Math.max(1, streams.size() - 1);
+    long expected = run.isLong() ? average - run.covered : 0;
     long bytes =
-        Math.min(
-            Math.min(window, limits.windowBytes),
-            Math.min(
-                share, run.covered * (run.isLong() ? LENGTHS_AHEAD_MAX : SHORT_LENGTHS_AHEAD_MAX)));
+        Math.min(Math.min(window, limits.windowBytes), Math.min(share, Math.max(earned, expected)));
     if (columns != null) {
       bytes = Math.min(bytes, columns.aheadBytesMax(run, streams, this::isActive, fileLength));
     }
@@ -259,7 +262,7 @@ public final class ReadAheadPlanner {
         return List.of();
       }
       run.requestedStart = from;
-      return List.of(new FileRange(from, length));
+      return request(new FileRange(from, length), fileLength, limits);
     }
     long to = run.end + Math.min(bytes, ceiling - run.end);
     long length = to - run.requestedEnd;
@@ -267,45 +270,13 @@ public final class ReadAheadPlanner {
       return List.of();
     }
     run.requestedEnd = to;
-    return List.of(new FileRange(to - length, length));
+    return request(new FileRange(to - length, length), fileLength, limits);
   }
 
-  /** Returns true once, on detecting that the file is read in large parts in random order. */
-  private boolean isShuffledScan(
-      SequentialReadRun run, long readBytes, long fileLength, ReadAheadLimits limits) {
-    if (fetchesWholeFile || run.covered < SHUFFLED_RUN_BYTES) {
-      return false;
+  private List<FileRange> request(FileRange range, long fileLength, ReadAheadLimits limits) {
+    if (fileLength <= limits.wholeFileBytes) {
+      scan.charge(range);
     }
-    longRunBytes += run.isCounted ? readBytes : run.covered;
-    if (!run.isCounted) {
-      run.isCounted = true;
-      longRuns++;
-      hasJumpedBack |= run.start < lastLongStart;
-      lastLongStart = run.start;
-    }
-    fetchesWholeFile =
-        hasJumpedBack
-            && (columns == null || columns.isScan())
-            && longRuns >= SHUFFLED_RUNS
-            && longRunBytes >= fileLength / SHUFFLED_PART
-            && fileLength <= Math.min(limits.memoryBytes, limits.wholeFileBytes);
-    return fetchesWholeFile;
-  }
-
-  /** Returns the parts of the file that no stream has read. */
-  private List<FileRange> unread(long fileLength) {
-    List<FileRange> gaps = new ArrayList<>();
-    long at = 0;
-    for (SequentialReadRun run :
-        streams.stream().sorted(Comparator.comparingLong(each -> each.start)).toList()) {
-      if (Math.min(run.start, fileLength) > at) {
-        gaps.add(new FileRange(at, Math.min(run.start, fileLength) - at));
-      }
-      at = Math.max(at, run.end);
-    }
-    if (at < fileLength) {
-      gaps.add(new FileRange(at, fileLength - at));
-    }
-    return gaps;
+    return List.of(range);
   }
 }

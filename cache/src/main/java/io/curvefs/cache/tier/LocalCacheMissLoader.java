@@ -63,7 +63,7 @@ final class LocalCacheMissLoader {
 
   /**
    * Reads a range from memcached, or else from the source. A range cannot be stored in memcached,
-   * so a distant source is asked for the whole block instead, which then serves all hosts.
+   * so one range of each block, or any from a distant source, loads the whole block for all hosts.
    *
    * @param wholeBlock loads the block through the tiers
    */
@@ -72,7 +72,7 @@ final class LocalCacheMissLoader {
     if (readRangeFromMemcached(id, offset, dst)) {
       return;
     }
-    if (sharesWholeBlock(id) && acquireWidenedBytes(id)) {
+    if (sharesWholeBlock(id, offset, dst.remaining()) && acquireWidenedBytes(id)) {
       try {
         PagedBytes content = wholeBlock.load();
         try {
@@ -89,8 +89,8 @@ final class LocalCacheMissLoader {
   }
 
   /** If memcached cannot keep the block, every small read might transfer all of it. */
-  private boolean sharesWholeBlock(SliceBlockId id) {
-    return options.distantSource()
+  private boolean sharesWholeBlock(SliceBlockId id, int offset, int length) {
+    return (options.distantSource() || ReadPolicy.loadsForAllHosts(id, offset, length))
         && options.loadedToMemcached()
         && memcached != null
         && memcached.wouldStore(id, sourceKind());

@@ -4,14 +4,30 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
-/** The state of this host's page pool, memory tier and disk tier, for the {@link ReadPolicy}. */
-record LocalTierState(PagePool pool, MemoryTier memory, @Nullable DiskTier disk)
+/**
+ * The state of this host's page pool, memory tier and disk tier, for the {@link ReadPolicy}.
+ *
+ * @param bypassesDisk whether a loaded block is not offered to the disk tier
+ */
+record LocalTierState(
+    PagePool pool, MemoryTier memory, @Nullable DiskTier disk, Predicate<SliceBlockId> bypassesDisk)
     implements ReadPolicy.TierState {
   @Override
-  public boolean hasDisk() {
-    return disk != null;
+  public long memoryBytes() {
+    return memory.cacheCapacity();
+  }
+
+  @Override
+  public long diskBlocks() {
+    return disk == null ? 0 : disk.blocksMax();
+  }
+
+  @Override
+  public boolean wouldAdmitToDisk(SliceBlockId id) {
+    return disk != null && !bypassesDisk.test(id) && disk.wouldAdmit(id);
   }
 
   @Override

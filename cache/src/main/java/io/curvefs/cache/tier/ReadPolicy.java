@@ -2,17 +2,21 @@ package io.curvefs.cache.tier;
 
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
-import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.readahead.ReadPattern;
-import java.time.Duration;
-import java.util.function.LongSupplier;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.Map;
 
 /**
  * Decides whether a read fetches a range or the whole block, from the reader's pattern, the state
- * of the tiers and the block's recent misses. Does no I/O of its own. Thread-safe.
+ * of the tiers and the block's misses. Does no I/O of its own and has no clock. Thread-safe.
+ *
+ * <p>Random reads load a block once its ranges have cost more than half of it, if a tier would keep
+ * it. An epoch of any duration thus fills the disk cache, and transfers at most 1.5 times its data.
+ * Memory admits every block, so its misses are counted only for about as many blocks as it holds.
  *
  * <p>Readers also fetch a whole block that a warmup is about to fetch, or it would be downloaded
  * twice. Small reads are exempt, and so are warmups with a bandwidth limit, because readers are not
@@ -25,18 +29,22 @@ final class ReadPolicy {
   /** Reading a block from disk in ranges of this size costs no more than reading it whole. */
   private static final int LARGE_BYTES = 64 << 10;
 
-  private static final int COUNTED_MAX = 4096;
+  /** Requests have a cost too, so this many misses count as half a block for the disk cache. */
+  private static final int RANGES_MAX = 32;
 
   private static final int STREAMED_MAX = 16_384;
-
-  /** Entries expire, because a warmup may never reach a block that it announced. */
-  private static final Duration EXPIRY = Duration.ofMinutes(1);
-
-  private static final Duration DISK_RETRY = Duration.ofSeconds(10);
+  private static final int ANNOUNCED_MAX = 4096;
 
   /** The state of the tiers, queried only when a decision depends on it. Thread-safe. */
   interface TierState {
-    boolean hasDisk();
+    /** The capacity of the memory cache. */
+    long memoryBytes();
+
+    /** How many blocks the disk cache may hold; 0 if there is none. */
+    long diskBlocks();
+
+    /** Whether the disk cache would keep the block if it were loaded now. */
+    boolean wouldAdmitToDisk(SliceBlockId id);
 
     /** Costs a system call. */
     boolean isOnDisk(SliceBlockId id);
@@ -67,33 +75,30 @@ final class ReadPolicy {
   }
 
   private final TierState tiers;
-  private final LongSupplier nanoTime;
-  private final Cache<SliceBlockId, Integer> missedBytes;
+  private final MissCounts memoryMisses;
+  private final MissCounts diskMisses;
 
-  /** Blocks that a stream began to read in ranges. Loading one would fetch those bytes twice. */
-  private final Cache<SliceBlockId, Boolean> streamedInRanges;
+  /**
+   * Blocks that a stream is reading in ranges, until it releases them. Loading one would fetch
+   * those bytes twice.
+   */
+  private final Cache<SliceBlockId, Boolean> streamedInRanges =
+      Caffeine.newBuilder().maximumSize(STREAMED_MAX).executor(Runnable::run).build();
 
-  /** After the disk cache has rejected a block, streams load none into it until this time. */
-  private volatile long diskRejectsUntil;
+  /** The next blocks of warmups, which bypass admission. A stale entry costs one load. */
+  private final Map<SliceBlockId, Boolean> announced =
+      Collections.synchronizedMap(
+          new LinkedHashMap<>() {
+            @Override
+            protected boolean removeEldestEntry(Map.Entry<SliceBlockId, Boolean> eldest) {
+              return size() > ANNOUNCED_MAX;
+            }
+          });
 
-  ReadPolicy(TierState tiers, LongSupplier nanoTime) {
+  ReadPolicy(TierState tiers) {
     this.tiers = tiers;
-    this.nanoTime = nanoTime;
-    this.diskRejectsUntil = nanoTime.getAsLong();
-    this.missedBytes =
-        Caffeine.newBuilder()
-            .maximumSize(COUNTED_MAX)
-            .expireAfterWrite(EXPIRY)
-            .ticker(nanoTime::getAsLong)
-            .executor(Runnable::run)
-            .build();
-    this.streamedInRanges =
-        Caffeine.newBuilder()
-            .maximumSize(STREAMED_MAX)
-            .expireAfterAccess(EXPIRY)
-            .ticker(nanoTime::getAsLong)
-            .executor(Runnable::run)
-            .build();
+    this.memoryMisses = new MissCounts(() -> tiers.memoryBytes() / SliceBlockId.BYTES_MAX);
+    this.diskMisses = new MissCounts(tiers::diskBlocks);
   }
 
   ReadMode modeFor(SliceBlockId id, ReadPattern pattern) {
@@ -155,48 +160,65 @@ final class ReadPolicy {
       return Fetch.BLOCK;
     }
     streamedInRanges.put(id, true);
-    boolean diskAccepts = tiers.hasDisk() && nanoTime.getAsLong() - diskRejectsUntil >= 0;
-    return mayLoad && diskAccepts && tiers.hasPlentyOfPages(id) ? Fetch.BLOCK_TO_DISK : Fetch.RANGE;
+    return mayLoad && tiers.hasPlentyOfPages(id) && tiers.wouldAdmitToDisk(id)
+        ? Fetch.BLOCK_TO_DISK
+        : Fetch.RANGE;
   }
 
-  /** Loads a block once its misses amount to more than half of it. */
   private Fetch onRangeMiss(SliceBlockId id, int length) {
-    // A block that the disk cache will keep is loaded at its 33rd miss at the latest.
-    boolean countsAsLarge =
-        length < LARGE_BYTES
-            && tiers.hasDisk()
-            && !tiers.isOnDisk(id)
-            && id.length() == SliceBlockId.BYTES_MAX;
-    int missed = countMissed(id, countsAsLarge ? LARGE_BYTES : length);
-    return missed > id.length() / 2 && tiers.hasPlentyOfPages(id) ? Fetch.BLOCK : Fetch.RANGE;
+    int half = id.length() / 2;
+    boolean isWorthLoading =
+        memoryMisses.add(id, length) > half || (length >= LARGE_BYTES && announced.containsKey(id));
+    if (!tiers.wasOnDisk(id) && diskMisses.add(id, Math.max(length, half / RANGES_MAX)) > half) {
+      if (tiers.wouldAdmitToDisk(id) && !tiers.isOnDisk(id)) {
+        isWorthLoading = true;
+      } else {
+        diskMisses.remove(id); // so that a full disk is not asked at every miss
+      }
+    }
+    return isWorthLoading && tiers.hasPlentyOfPages(id) ? Fetch.BLOCK : Fetch.RANGE;
   }
 
-  /** Counts bytes towards loading a block, and returns the total. */
-  @CanIgnoreReturnValue
-  int countMissed(SliceBlockId id, int length) {
-    return missedBytes
-        .asMap()
-        .merge(id, length, (before, more) -> Math.min(before + more, id.length()));
+  /**
+   * Whether a range that memcached lacks is the one that loads its block for all hosts.
+   *
+   * <p>Where many hosts divide an epoch, none of them misses a block often, but exactly one reads
+   * any given byte. The hash chooses that byte, so sparse reads of any stride download twice their
+   * size on average. It is in the middle half of the block, away from headers and footers.
+   */
+  static boolean loadsForAllHosts(SliceBlockId id, int offset, int length) {
+    int chosen = id.length() / 4 + Math.floorMod(id.mixedHash(), (id.length() + 1) / 2);
+    return offset <= chosen && chosen < offset + length;
+  }
+
+  /** Counts bytes that were transferred in addition to a missed range. */
+  void countMissed(SliceBlockId id, int length) {
+    memoryMisses.add(id, length);
+    diskMisses.add(id, length);
   }
 
   /** A warmup will load the block, so a single large range makes it worth loading now. */
   void expect(SliceBlockId id) {
-    int almostHalf = id.length() / 2 - LARGE_BYTES + 1;
-    if (almostHalf > 0) {
-      missedBytes.put(id, almostHalf);
+    if (id.length() > SMALL_BLOCK_BYTES) {
+      announced.put(id, true);
     }
   }
 
   void resetMisses(SliceBlockId id) {
-    missedBytes.invalidate(id);
+    announced.remove(id);
+    memoryMisses.remove(id);
+    diskMisses.remove(id);
   }
 
   void clear() {
-    missedBytes.invalidateAll();
+    announced.clear();
+    memoryMisses.clear();
+    diskMisses.clear();
     streamedInRanges.invalidateAll();
   }
 
-  void onDiskRejected() {
-    diskRejectsUntil = nanoTime.getAsLong() + DISK_RETRY.toNanos();
+  /** The block's stream has passed it or ended. */
+  void onReleased(SliceBlockId id) {
+    streamedInRanges.invalidate(id);
   }
 }

@@ -68,8 +68,9 @@ public final class TieredBlockCache implements BlockCache {
     this.disk = disk;
     this.memcached = memcached;
     this.options = options;
-    this.state = new LocalTierState(pool, memory, disk);
-    this.policy = new ReadPolicy(state, System::nanoTime);
+    this.state =
+        new LocalTierState(pool, memory, disk, id -> isDuplicate(id, options.loadedToMemcached()));
+    this.policy = new ReadPolicy(state);
     this.flights = new SingleFlight(thread -> disk != null && disk.isStuck(thread));
     this.scheduler = new BackgroundFetchScheduler(options.prefetchThreads());
     this.prefetcher =
@@ -179,9 +180,7 @@ public final class TieredBlockCache implements BlockCache {
         id,
         () -> {
           PagedBytes content = remote.loadFromRemote(id);
-          if (!to.write(id, content)) {
-            policy.onDiskRejected();
-          }
+          to.write(id, content);
           return content;
         });
   }
@@ -265,6 +264,7 @@ public final class TieredBlockCache implements BlockCache {
 
   @Override
   public void release(SliceBlockId id) {
+    policy.onReleased(id);
     memory.releaseAhead(id);
   }
 

@@ -238,18 +238,31 @@ class ReadAheadPlannerTest {
   }
 
   @Test
+  void a_few_parts_of_a_file_request_at_most_seven_times_their_size() {
+    for (long part : new long[] {3 * MIB, 9 * MIB, 33 * MIB}) {
+      Reader rank = new Reader(2 * GIB, GIB, 4 * GIB);
+      for (long at : new long[] {1501 * MIB, 1002 * MIB, 503 * MIB, 1800 * MIB}) {
+        rank.forward(at, at + part);
+        rank.requested.addAll(rank.streams.onStall(2 * GIB, rank.limits, GIB));
+      }
+      long mebibytes = LongStream.range(0, 2048).filter(i -> rank.wasRequested(i * MIB)).count();
+      assertThat(mebibytes * MIB).isBetween(4 * part, 7 * 4 * part);
+    }
+  }
+
+  @Test
   void tensors_in_no_order_have_the_rest_of_the_file_fetched_if_it_fits() {
     Reader fits = new Reader(GIB, WINDOW, 2 * GIB);
     Reader ascending = new Reader(GIB, WINDOW, 2 * GIB);
-    for (long at : new long[] {500 * MIB, 100 * MIB, 700 * MIB}) {
+    for (long at = 850 * MIB; at >= 100 * MIB; at -= 50 * MIB) {
       fits.forward(at, at + 8 * MIB);
       reader.forward(at, at + 8 * MIB);
     }
-    for (long at = 100 * MIB; at < 900 * MIB; at += 100 * MIB) {
+    for (long at = 100 * MIB; at < 900 * MIB; at += 40 * MIB) {
       ascending.forward(at, at + 8 * MIB);
     }
     assertThat(fits.wasRequested(0) && fits.wasRequested(GIB - 1)).isTrue();
-    assertThat(fits.wasRequested(100 * MIB)).as("what was read").isFalse();
+    assertThat(fits.wasRequested(850 * MIB)).as("what was read").isFalse();
     assertThat(reader.wasRequested(GIB - 1)).as("larger than the memory").isFalse();
     assertThat(ascending.wasRequested(GIB - 1)).as("columns of a table").isFalse();
   }

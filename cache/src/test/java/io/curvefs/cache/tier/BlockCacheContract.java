@@ -151,7 +151,7 @@ abstract class BlockCacheContract {
   @Test
   void a_block_of_which_more_than_half_was_read_in_pieces_is_loaded_whole() throws IOException {
     for (int i = 0; i < 10; i++) { // 10 times 25,000 is exactly half
-      assertThat(range(BLOCK, i * 50_000, 25_000)).isEqualTo(slice(BLOCK, i * 50_000, 25_000));
+      assertThat(range(BLOCK, i * 10_000, 25_000)).isEqualTo(slice(BLOCK, i * 10_000, 25_000));
     }
     assertThat(source.loads(BLOCK)).isZero();
     assertThat(range(BLOCK, 3, 1)).isEqualTo(slice(BLOCK, 3, 1));

@@ -179,6 +179,18 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   }
 
   @Test
+  void hosts_that_each_read_a_quarter_of_a_block_store_it_in_memcached() throws Exception {
+    int loads = 0;
+    for (int quarter = 0; quarter < 4; quarter++) {
+      FakeSource own = onAnotherHost();
+      cache.read(ReadMode.RANGE, LARGE, quarter << 20, ByteBuffer.allocate(1 << 20));
+      loads += own.loads(LARGE);
+    }
+    assertThat(loads).isEqualTo(1);
+    assertThat(memcached.present(List.of(LARGE))).containsExactly(LARGE);
+  }
+
+  @Test
   void policy_says_what_goes_to_memcached() throws Exception {
     cache.close();
     cache =

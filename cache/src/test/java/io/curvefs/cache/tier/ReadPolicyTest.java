@@ -6,21 +6,22 @@ import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.readahead.ReadPattern;
 import io.curvefs.cache.tier.ReadPolicy.Fetch;
-import java.time.Duration;
-import java.util.concurrent.atomic.AtomicLong;
+import java.util.Arrays;
+import java.util.BitSet;
 import org.junit.jupiter.api.Test;
 
 class ReadPolicyTest {
   private static final SliceBlockId FULL = block(0);
+  private static final int DATASET_BLOCKS = 10_000;
   private static final int PAGE = 4096;
   private static final int LARGE = 64 << 10;
 
   private final FakeTiers tiers = new FakeTiers();
-  private final AtomicLong nanos = new AtomicLong();
-  private final ReadPolicy policy = new ReadPolicy(tiers, nanos::get);
+  private final ReadPolicy policy = new ReadPolicy(tiers);
 
   private static final class FakeTiers implements ReadPolicy.TierState {
     boolean hasDisk;
+    boolean isDiskFull;
     boolean isOnDisk;
     boolean isReserved;
     boolean canReserve;
@@ -28,8 +29,18 @@ class ReadPolicyTest {
     int diskLookups;
 
     @Override
-    public boolean hasDisk() {
-      return hasDisk;
+    public long memoryBytes() {
+      return 64 << 20;
+    }
+
+    @Override
+    public long diskBlocks() {
+      return hasDisk ? DATASET_BLOCKS : 0;
+    }
+
+    @Override
+    public boolean wouldAdmitToDisk(SliceBlockId id) {
+      return hasDisk && !isDiskFull;
     }
 
     @Override
@@ -108,10 +119,10 @@ class ReadPolicyTest {
   }
 
   @Test
-  void a_full_block_that_the_disk_would_keep_is_loaded_sooner() {
+  void a_block_that_the_disk_would_keep_is_loaded_sooner() {
     tiers.hasDisk = true;
     assertThat(rangesBeforeLoad(FULL, PAGE)).isEqualTo(32);
-    assertThat(rangesBeforeLoad(new SliceBlockId(2, 0, 1 << 20), PAGE)).isEqualTo(128);
+    assertThat(rangesBeforeLoad(new SliceBlockId(2, 0, 1 << 20), PAGE)).isEqualTo(32);
     tiers.isOnDisk = true;
     assertThat(rangesBeforeLoad(block(1), PAGE)).isEqualTo(512);
   }
@@ -135,14 +146,11 @@ class ReadPolicyTest {
   }
 
   @Test
-  void one_large_read_loads_a_block_that_a_warmup_announced_within_a_minute() {
+  void one_large_read_loads_a_block_that_a_warmup_announced() {
     policy.expect(FULL);
-    policy.expect(block(1));
     assertThat(rangesBeforeLoad(FULL, LARGE)).isZero();
     policy.resetMisses(FULL);
     assertThat(rangesBeforeLoad(FULL, LARGE)).isEqualTo(32);
-    nanos.addAndGet(Duration.ofMinutes(1).toNanos());
-    assertThat(rangesBeforeLoad(block(1), LARGE)).isEqualTo(32);
   }
 
   @Test
@@ -164,12 +172,68 @@ class ReadPolicyTest {
   }
 
   @Test
-  void a_disk_that_rejected_a_block_is_retried_after_ten_seconds() {
+  void a_stream_loads_no_block_that_the_disk_would_refuse() {
     tiers.hasDisk = true;
-    policy.onDiskRejected();
-    nanos.addAndGet(Duration.ofSeconds(10).toNanos() - 1);
+    tiers.isDiskFull = true;
     assertThat(stream(FULL)).isEqualTo(Fetch.RANGE);
-    nanos.incrementAndGet();
+    tiers.isDiskFull = false;
     assertThat(stream(block(1))).isEqualTo(Fetch.BLOCK_TO_DISK);
+  }
+
+  @Test
+  void the_next_stream_may_load_a_block_that_was_read_in_ranges() {
+    assertThat(stream(FULL)).isEqualTo(Fetch.RANGE);
+    policy.onReleased(FULL);
+    tiers.canReserve = true;
+    assertThat(stream(FULL)).isEqualTo(Fetch.BLOCK);
+  }
+
+  /** Reads samples of all blocks in turn, and returns how many blocks were loaded. */
+  private int blocksLoadedBy(int samplesPerBlock, int sampleBytes, int transferredBytes) {
+    BitSet loaded = new BitSet();
+    for (int sample = 0; sample < samplesPerBlock; sample++) {
+      for (int i = loaded.nextClearBit(0); i < DATASET_BLOCKS; i = loaded.nextClearBit(i + 1)) {
+        if (policy.onMiss(ReadMode.RANGE, block(i), sampleBytes) == Fetch.BLOCK) {
+          policy.resetMisses(block(i));
+          loaded.set(i);
+        } else if (transferredBytes > sampleBytes) {
+          policy.countMissed(block(i), transferredBytes - sampleBytes);
+        }
+      }
+    }
+    return loaded.cardinality();
+  }
+
+  @Test
+  void one_epoch_of_samples_loads_a_dataset_as_large_as_the_disk() {
+    tiers.hasDisk = true;
+    assertThat(blocksLoadedBy(16, 256 << 10, 256 << 10)).isGreaterThan(DATASET_BLOCKS * 98 / 100);
+  }
+
+  @Test
+  void small_samples_from_memcached_load_their_block_after_four_parts() {
+    tiers.hasDisk = true;
+    assertThat(blocksLoadedBy(5, 8 << 10, 512 << 10)).isGreaterThan(DATASET_BLOCKS * 98 / 100);
+  }
+
+  @Test
+  void samples_of_a_large_dataset_load_nothing_without_a_disk_or_with_a_full_one() {
+    assertThat(blocksLoadedBy(8, 1 << 20, 1 << 20)).isZero();
+    tiers.hasDisk = true;
+    tiers.isDiskFull = true;
+    assertThat(blocksLoadedBy(8, 1 << 20, 1 << 20)).isZero();
+  }
+
+  @Test
+  void one_sample_of_each_block_loads_it_for_all_hosts_and_never_a_header_or_footer() {
+    int[] loads = new int[FULL.length() / LARGE];
+    for (int i = 0; i < 1000; i++) {
+      for (int sample = 0; sample < loads.length; sample++) {
+        loads[sample] += ReadPolicy.loadsForAllHosts(block(i), sample * LARGE, LARGE) ? 1 : 0;
+      }
+      assertThat(Arrays.stream(loads).sum()).isEqualTo(i + 1);
+    }
+    assertThat(loads).startsWith(0, 0).endsWith(0, 0);
+    assertThat(Arrays.stream(loads).max().orElseThrow()).as("the worst stride").isLessThan(60);
   }
 }
