@@ -12,7 +12,10 @@ COLORS = ["#1f6feb", "#e08a1e", "#8c959f", "#2da44e", "#a475f9"]
 COSTS: dict[str, Callable[[Json], float]] = {
     "Seconds": lambda run: run["seconds"],
     "p99, ms": lambda run: run["p99_millis"],
+    "Hits, %": lambda run: run["hit_percent"],
     "Store MB": lambda run: run["store_bytes"] / 1e6,
+    "Best possible MB": lambda run: run["best_store_bytes"] / 1e6,
+    "Memcached MB": lambda run: run["memcached_bytes"] / 1e6,
     "Per byte used": lambda run: run["store_bytes"] / run["bytes"],
     "Store requests": lambda run: run["s3_gets"] + run["s3_puts"] + run["s3_lists"],
     "In flight": lambda run: run["peak_requests"],
@@ -88,6 +91,7 @@ class Report:
     def figures(self) -> str:
         first, *others = self.systems
         lines = [["Workload", *self.systems, *(f"{first} / {other}" for other in others), "(Ratio to)"]]
+        lines[0] += ["Best possible", "Target"]
         for row, sample in self.rows.items():
             reference = sample.get("reference", "") if sample.get("reference") != row else ""
             columns, cells = self.columns(row), []
@@ -96,6 +100,7 @@ class Report:
                 cells.append((number(value(runs)) if runs else "") + (f" ({relative:.2f})" if relative else ""))
             ratios = [ratio(columns[0], runs) for runs in columns[1:]]
             lines.append([f"{row}, {sample['unit']}", *cells, *(f"{r:.2f}" if r else "" for r in ratios), reference])
+            lines[-1] += [number(sample[key]) if key in sample else "" for key in ("best_value", "target_value")]
         return table(lines)
 
     def costs(self) -> str:

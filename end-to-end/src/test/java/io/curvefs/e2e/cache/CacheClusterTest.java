@@ -2,6 +2,10 @@ package io.curvefs.e2e.cache;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.sun.nio.file.ExtendedOpenOption;
+import io.curvefs.cache.SimulatedTraffic;
+import io.curvefs.client.cachepolicy.CachePolicySimulation;
+import io.curvefs.client.cachepolicy.EpochOrder;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Memcached;
@@ -15,6 +19,8 @@ import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.RandomAccessFile;
 import java.net.Socket;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.time.Duration;
@@ -25,6 +31,8 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
+import java.util.stream.LongStream;
+import org.assertj.core.data.Percentage;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -368,6 +376,39 @@ class CacheClusterTest {
                 .cacheCluster("remove-server", "shared", addresses(first, second))
                 .oneLineError())
         .contains("would have no servers");
+  }
+
+  @Test
+  void an_epoch_of_small_samples_moves_the_bytes_that_the_simulation_predicts() throws IOException {
+    int fileBytes = 16 << 20;
+    int sampleBytes = 8 << 10;
+    int samples = fileBytes / sampleBytes;
+    long[] offsets =
+        LongStream.range(0, samples)
+            .map(at -> EpochOrder.SHUFFLED.sampleAt(at, samples, 0) * sampleBytes)
+            .toArray();
+    String options = "cache_duplicates,memory_cache=64M";
+    SimulatedTraffic predicted =
+        CachePolicySimulation.predict(options, fileBytes, offsets, sampleBytes);
+    Memcached server = memcached();
+    register(server);
+    Files.write(writer.path("tokens"), new byte[fileBytes]);
+    Warmup.run("add", writer.path("tokens"), "--storage", "memcached").ok();
+    Mount mount = cluster.mount(fileSystem, options);
+    try (FileChannel file = FileChannel.open(mount.path("tokens"), ExtendedOpenOption.DIRECT)) {
+      awaitInService(mount, 1);
+      long before = server.counted("bytes_written");
+      for (long offset : offsets) {
+        assertThat(file.read(ByteBuffer.allocate(sampleBytes), offset)).isEqualTo(sampleBytes);
+      }
+      long moved = server.counted("bytes_written") - before;
+
+      System.out.printf("moved %d bytes, predicted %d%n", moved, predicted.memcachedBytes);
+      assertThat(moved).isCloseTo(predicted.memcachedBytes, Percentage.withPercentage(5));
+      assertThat((long) mount.distinctGets()).isEqualTo(predicted.storeRequests);
+    } finally {
+      mount.unmount();
+    }
   }
 
   @Test

@@ -105,14 +105,27 @@ class BenchmarkSuitesTest {
     }
   }
 
+  /** Runs a suite that starts classes of the test sources. */
+  private JsonNode runsOfTestClasses(String line) {
+    List<String> words = command(line, "--json");
+    words.addAll(
+        0, List.of("env", "CURVEFS_TEST_CLASSPATH=" + System.getProperty("java.class.path")));
+    return new ObjectMapper().readTree(Shell.run(words.toArray()).ok().out()).path("runs");
+  }
+
+  @Tag("long")
+  @Test
+  void the_cache_simulation_reports_its_rows_beside_the_best_possible() {
+    assertThat(runsOfTestClasses("bench/run cache-policy --only=samples,new-model").values())
+        .hasSize(6)
+        .allMatch(run -> run.path("s3_gets").asLong() > 0);
+    assertThat(output.resolve("result.md")).content().contains("Best possible", "Hits, %");
+  }
+
   @Tag("long")
   @Test
   void a_fleet_completes_its_job_and_counts_its_requests() {
-    List<String> words = command("bench/run fleet --json");
-    words.addAll(
-        0, List.of("env", "CURVEFS_TEST_CLASSPATH=" + System.getProperty("java.class.path")));
-
-    JsonNode runs = new ObjectMapper().readTree(Shell.run(words.toArray()).ok().out()).path("runs");
+    JsonNode runs = runsOfTestClasses("bench/run fleet");
 
     assertThat(runs.values())
         .filteredOn(run -> run.has("phase"))

@@ -7,12 +7,14 @@ import io.curvefs.cache.readahead.ReadAheadPlanner.ReadAheadLimits;
 import java.util.List;
 import java.util.Map;
 import java.util.function.BiPredicate;
+import java.util.function.LongSupplier;
 
 /**
  * Tracks the access pattern of an open file, even if its threads read out of order. Thread-safe.
  */
 public final class ReadPatternTracker {
   private final long readAheadBytesMax;
+  private final LongSupplier nanoTime;
 
   @GuardedBy("this")
   private final ReadAheadPlanner streams = new ReadAheadPlanner();
@@ -21,7 +23,12 @@ public final class ReadPatternTracker {
    * @param readAheadBytesMax the mount's read-ahead limit per stream; 0 disables read-ahead
    */
   public ReadPatternTracker(long readAheadBytesMax) {
+    this(readAheadBytesMax, System::nanoTime);
+  }
+
+  public ReadPatternTracker(long readAheadBytesMax, LongSupplier nanoTime) {
     this.readAheadBytesMax = readAheadBytesMax;
+    this.nanoTime = nanoTime;
   }
 
   public long readAheadBytesMax() {
@@ -41,7 +48,7 @@ public final class ReadPatternTracker {
   /** See {@link ReadAheadPlanner#onRead}. */
   public synchronized ReadAheadPlanner.ReadAheadAdvice onRead(
       long offset, int length, long fileLength, ReadAheadLimits limits) {
-    return streams.onRead(offset, length, fileLength, limits, System.nanoTime());
+    return streams.onRead(offset, length, fileLength, limits, nanoTime.getAsLong());
   }
 
   /** See {@link ReadAheadPlanner#onStall}. */

@@ -1,0 +1,106 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.cache.BlockCache;
+import io.curvefs.cache.SimulatedClock;
+import io.curvefs.client.file.ReadPatternTracker;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.Chunk;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Inode;
+import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.slice.ChunkLayout;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** A program that reads cold files through the real {@link ObjectFileReader} and its read-ahead. */
+public final class SimulatedReader {
+  /** The program's speed while it does not wait: 2 GB/s. */
+  public static final int BYTES_PER_NANO = 2;
+
+  /** The size of the kernel's requests. */
+  private static final int REQUEST_BYTES = 256 << 10;
+
+  private static final int FOOTER_BYTES = 64 << 10;
+
+  private final ObjectIoContext context;
+  private final SimulatedClock clock;
+  private final ParquetFiles parquet = new ParquetFiles();
+  private final AtomicInteger streamedFiles = new AtomicInteger();
+  private final ByteBuffer buffer = ByteBuffer.allocate(REQUEST_BYTES);
+  private long lastId;
+
+  public SimulatedReader(BlockCache cache, SimulatedClock clock) {
+    // Reads of known extents use only the cache.
+    this.context =
+        new ObjectIoContext(
+            null, null, cache, null, null, "", null, Scheduler.SYSTEM, null, null, null, null);
+    this.clock = clock;
+  }
+
+  /** Opens a file that was written sequentially and has never been read. */
+  public ColdFile open(long length) {
+    return new ColdFile(length);
+  }
+
+  /** An open file. */
+  public final class ColdFile implements AutoCloseable {
+    private final InodeId inode = new InodeId(++lastId);
+    private final FileReadAhead readAhead = new FileReadAhead(context.cache(), streamedFiles);
+    private final ReadPatternTracker stream =
+        new ReadPatternTracker(context.cache().readAheadCapacity(), clock::nanoTime);
+    private final ObjectFileReader reader;
+    private final long length;
+
+    private ColdFile(long length) {
+      this.length = length;
+      FileExtentCache extents = new FileExtentCache(null, Scheduler.SYSTEM, inode, null);
+      extents.opened(
+          Attributes.of(Inode.newBuilder().setId(inode.value()).build()), newChunks(length), 0);
+      this.reader =
+          new ObjectFileReader(
+              context,
+              inode,
+              new UncommittedFileWrites(context, inode, extents),
+              extents,
+              readAhead);
+    }
+
+    public void read(long offset, long bytes) throws IOException {
+      for (long done = 0; done < bytes; done += REQUEST_BYTES) {
+        buffer.clear().limit((int) Math.min(REQUEST_BYTES, bytes - done));
+        clock.advance(reader.read(stream, offset + done, buffer, length) / BYTES_PER_NANO);
+      }
+    }
+
+    public void readParquetFooter() throws IOException {
+      read(length - FOOTER_BYTES, FOOTER_BYTES);
+      buffer.clear().put(StandardCharsets.US_ASCII.encode("PAR1"));
+      parquet.onEndRead(inode, stream, buffer, buffer.position(), length);
+    }
+
+    @Override
+    public void close() {
+      parquet.onClose(stream);
+      readAhead.releaseAll();
+    }
+  }
+
+  private FileChunks newChunks(long length) {
+    FileChunks.Builder chunks = FileChunks.newBuilder();
+    for (long at = 0; at < length; at += ChunkLayout.CHUNK_BYTES) {
+      int bytes = (int) Math.min(ChunkLayout.CHUNK_BYTES, length - at);
+      Extent.Builder extent =
+          Extent.newBuilder().setSlice(++lastId).setLength(bytes).setSliceLength(bytes);
+      chunks.addChunks(
+          IndexedChunk.newBuilder()
+              .setIndex(ChunkLayout.chunkIndex(at))
+              .setChunk(Chunk.newBuilder().addExtents(extent)));
+    }
+    return chunks.setChunksKnown(chunks.getChunksCount()).build();
+  }
+}
