@@ -40,7 +40,7 @@ final class SiblingReadPredictor {
   /** The maximum number of bytes prefetched at once. */
   static final long BYTES_MAX = 8 << 20;
 
-  /** So many runs are tracked in any directory, and need only {@link #STEPS_MIN} steps. */
+  /** So many runs are tracked in any directory, and may need only {@link #STEPS_MIN} steps. */
   private static final int FEW_RUNS = 8;
 
   private static final int RUNS_MAX = 512;
@@ -48,6 +48,13 @@ final class SiblingReadPredictor {
 
   /** The accepted probability that shuffled reads form a run. */
   private static final double COINCIDENCE_MAX = 1e-6;
+
+  /** What a step, a read just behind a run, and a new run add to a directory's score. */
+  private static final int STEP_SCORE = 1;
+
+  private static final int LAG_SCORE = -1;
+  private static final int JUMP_SCORE = -2;
+  private static final int SCORE_MAX = 16;
 
   /** Directories are indexed by ranges of this many inode numbers, which are mostly consecutive. */
   private static final int RANGE_INODES = 32;
@@ -68,8 +75,15 @@ final class SiblingReadPredictor {
     /** Most recently used first. */
     final Deque<SequentialRun> runs = new ArrayDeque<>();
 
+    /** Positive while its recent reads are mostly in order. */
+    int score;
+
     TrackedDirectory(long inode) {
       this.inode = inode;
+    }
+
+    void addScore(int points) {
+      score = Math.max(-SCORE_MAX, Math.min(SCORE_MAX, score + points));
     }
   }
 
@@ -238,19 +252,22 @@ final class SiblingReadPredictor {
       directory.runs.removeLast();
     }
     if (position <= run.at) {
+      directory.addScore(position < run.at ? LAG_SCORE : 0);
       return List.of();
     }
     run.at = position;
     run.steps++;
-    return isInOrder(run, size) ? next(directory.order, run, lengths) : List.of();
+    directory.addScore(STEP_SCORE);
+    return isInOrder(run, directory) ? next(directory.order, run, lengths) : List.of();
   }
 
-  /** Among many runs in a small directory, a run needs more steps to rule out a coincidence. */
-  private static boolean isInOrder(SequentialRun run, int size) {
+  /** Among many runs or shuffled reads, a run needs enough steps to rule out a coincidence. */
+  private static boolean isInOrder(SequentialRun run, TrackedDirectory directory) {
     // Doubled, because reads just behind a run also keep it alive.
-    double chanceOfStep = 2.0 * STEP_MAX * run.concurrentRuns / size;
+    double chanceOfStep = 2.0 * STEP_MAX * run.concurrentRuns / directory.order.size();
+    boolean isOrderly = run.concurrentRuns <= FEW_RUNS && directory.score > 0;
     return run.steps >= STEPS_MIN
-        && (run.concurrentRuns <= FEW_RUNS || Math.pow(chanceOfStep, run.steps) <= COINCIDENCE_MAX);
+        && (isOrderly || Math.pow(chanceOfStep, run.steps) <= COINCIDENCE_MAX);
   }
 
   /** Removes and returns the most recent run that a read continues, or else returns a new run. */
@@ -264,6 +281,7 @@ final class SiblingReadPredictor {
         return run;
       }
     }
+    directory.addScore(JUMP_SCORE);
     return new SequentialRun(position);
   }
 

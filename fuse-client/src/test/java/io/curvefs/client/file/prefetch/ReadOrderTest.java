@@ -22,6 +22,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class ReadOrderTest {
   private static final long DIRECTORY = 1;
@@ -84,6 +85,22 @@ class ReadOrderTest {
       Collections.shuffle(shuffled, new Random(seed));
       long[] epoch = shuffled.stream().mapToLong(Long::longValue).toArray();
       assertThat(readAll(epoch, SMALL)).as("seed %d", seed).isEmpty();
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {20, 50, 100})
+  void shuffled_epochs_over_small_directories_prefetch_almost_nothing(int filesEach) {
+    List<Long> dataset = new ArrayList<>();
+    for (int directory = 1; directory <= 100; directory++) {
+      long[] files = files(directory, filesEach);
+      list(directory, files);
+      Arrays.stream(files).forEach(dataset::add);
+    }
+    for (int epoch = 0; epoch < 3; epoch++) {
+      Collections.shuffle(dataset, new Random(epoch));
+      long[] reads = dataset.stream().mapToLong(Long::longValue).toArray();
+      assertThat(readAll(reads, SMALL).size()).isLessThan(reads.length / 50);
     }
   }
 
