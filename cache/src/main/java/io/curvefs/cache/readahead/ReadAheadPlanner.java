@@ -131,7 +131,9 @@ public final class ReadAheadPlanner {
     }
     if (!run.isSequential()) {
       track(candidates, run, CANDIDATES_MAX);
-      return ReadAheadAdvice.NONE;
+      return isShuffled && fileLength <= limits.wholeFileBytes
+          ? onJump(offset, end, fileLength, limits)
+          : ReadAheadAdvice.NONE;
     }
     track(streams, run, STREAMS_MAX);
     if (columns != null && columns.isTooShortToStream(run)) {
@@ -149,6 +151,21 @@ public final class ReadAheadPlanner {
       }
     }
     return new ReadAheadAdvice(ahead, run.isLong() ? ReadPattern.LONG_RUN : ReadPattern.SHORT_RUN);
+  }
+
+  /** Expects a run like the latest one, which saves the round trips of recognizing it. */
+  private ReadAheadAdvice onJump(long offset, long end, long fileLength, ReadAheadLimits limits) {
+    if (streams.isEmpty()) {
+      return ReadAheadAdvice.NONE;
+    }
+    SequentialReadRun latest = streams.get(streams.size() - 1);
+    long bytes = Math.min(latest.covered, limits.windowBytes);
+    long from = latest.backward ? Math.max(0, offset - bytes) : offset;
+    long to = latest.backward ? end : Math.min(fileLength, end + bytes);
+    FileRange expected = new FileRange(from, to - from);
+    return scan.tryChargeJump(offset, expected)
+        ? new ReadAheadAdvice(List.of(expected), ReadPattern.LONG_RUN)
+        : ReadAheadAdvice.NONE;
   }
 
   /**

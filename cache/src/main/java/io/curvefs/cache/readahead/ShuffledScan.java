@@ -54,6 +54,20 @@ final class ShuffledScan {
     }
   }
 
+  /**
+   * Charges for the run that a jump is expected to begin, unless its block has been fetched. These
+   * guesses may exceed the budget by the bytes read, because {@link #spend} leaves nothing for
+   * them.
+   */
+  boolean tryChargeJump(long offset, FileRange expected) {
+    if (fetched.get((int) (offset / BLOCK_BYTES))
+        || bytesFetched + expected.length() > (BUDGET_PER_BYTE_READ + 1) * bytesRead) {
+      return false;
+    }
+    charge(expected);
+    return true;
+  }
+
   boolean isDetected() {
     return hasJumpedBack && runs >= RUNS_MIN;
   }

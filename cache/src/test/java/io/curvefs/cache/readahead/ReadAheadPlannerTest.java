@@ -251,6 +251,16 @@ class ReadAheadPlannerTest {
   }
 
   @Test
+  void a_jump_to_another_tensor_requests_it_at_once_but_random_reads_exhaust_the_budget() {
+    Reader model = new Reader(GIB, WINDOW, 2 * GIB);
+    for (long at : new long[] {900 * MIB, 800 * MIB, 700 * MIB}) {
+      model.forward(at, at + 8 * MIB);
+    }
+    assertThat(model.read(600 * MIB, PIECE)).isEqualTo(8 * MIB + PIECE);
+    assertThat(model.read(200 * MIB, 4 * MIB, 100, 4096)).isLessThan(24 * MIB);
+  }
+
+  @Test
   void tensors_in_no_order_have_the_rest_of_the_file_fetched_if_it_fits() {
     Reader fits = new Reader(GIB, WINDOW, 2 * GIB);
     Reader ascending = new Reader(GIB, WINDOW, 2 * GIB);
