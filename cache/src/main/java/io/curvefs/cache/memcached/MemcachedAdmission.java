@@ -66,6 +66,12 @@ public final class MemcachedAdmission {
   /** Uses that are closer together count as one. */
   private static final long REUSE_MILLIS_MIN = 500;
 
+  /**
+   * A full server leaves the records one page, which holds 8,738. They must last for an epoch, and
+   * do so for a dataset of up to 8 times the capacity.
+   */
+  private static final int SAMPLES_MAX = 1024;
+
   /** A reuse time lasts until this many samples should have renewed it, within the bounds below. */
   private static final int SAMPLES_AWAITED = 32;
 
@@ -111,9 +117,10 @@ public final class MemcachedAdmission {
     this.removalCheckKey = "cfs:last-removal-check-of:" + fileSystem;
   }
 
-  /** The sampled blocks on a full server: 64 for 64 MiB, and 8,192 for 1 TiB. */
+  /** The sampled blocks on a full server: 64 for 64 MiB, and the maximum from 16 GiB. */
   private long samples() {
-    return Math.max(1, (long) Math.sqrt((double) (server.capacityBytes() >> 14)));
+    long samples = (long) Math.sqrt((double) (server.capacityBytes() >> 14));
+    return Math.max(1, Math.min(SAMPLES_MAX, samples));
   }
 
   /** Whether {@link #recordUse} has anything to do. Sends no request. */

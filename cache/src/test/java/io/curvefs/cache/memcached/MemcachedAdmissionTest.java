@@ -26,6 +26,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 /** Eight hosts share a model of one server. */
 class MemcachedAdmissionTest {
   private static final int FITS = 1000;
+  private static final int RECORDS_PER_PAGE = MemcachedOccupancy.PAGE_BYTES / 120;
   private static final UUID NAMESPACE = new UUID(1, 2);
   private static final Duration EPOCH = Duration.ofDays(3);
   private static final Duration LOAD = Duration.ofMinutes(1);
@@ -44,6 +45,7 @@ class MemcachedAdmissionTest {
     final Set<Block> fetched = new HashSet<>();
     final Map<String, Long> values = new HashMap<>();
     final Map<String, Long> expiries = new HashMap<>();
+    int fits = FITS;
 
     boolean hit(Block block) {
       if (usedAt.containsKey(block) && !fetched.add(block)) { // memcached ignores the first hit
@@ -54,7 +56,7 @@ class MemcachedAdmissionTest {
     }
 
     void store(Block block) {
-      if (usedAt.size() == FITS) {
+      if (usedAt.size() == fits) {
         usedAt.remove(usedAt.keySet().iterator().next());
       }
       fetched.remove(block);
@@ -63,12 +65,12 @@ class MemcachedAdmissionTest {
 
     @Override
     public long capacityBytes() {
-      return (long) FITS * SliceBlockId.BYTES_MAX;
+      return (long) fits * SliceBlockId.BYTES_MAX;
     }
 
     @Override
     public OptionalLong victimIdleMillis() {
-      return usedAt.size() < FITS
+      return usedAt.size() < fits
           ? OptionalLong.empty()
           : OptionalLong.of(now - usedAt.values().iterator().next());
     }
@@ -146,6 +148,13 @@ class MemcachedAdmissionTest {
       }
       assertThat(pass(dataset, EPOCH, source)).as("epoch %d", epoch).isGreaterThan(FITS * 85 / 100);
     }
+  }
+
+  @Test
+  void the_records_of_an_epoch_fit_in_one_page_of_a_large_server() throws IOException {
+    server.fits = (int) ((256L << 30) / SliceBlockId.BYTES_MAX);
+    assertThat(pass(file(1, 4 * server.fits), EPOCH, Source.STORE)).isZero();
+    assertThat(server.values.size()).isBetween(1000, RECORDS_PER_PAGE);
   }
 
   @Test
