@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.simulation.EntryHook;
+import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.Scenario;
@@ -11,6 +12,7 @@ import io.curvefs.simulation.SimulatedMount;
 import io.curvefs.simulation.StoredFile;
 import io.curvefs.simulation.Workload;
 import io.curvefs.simulation.data.FileContent.Window;
+import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -27,6 +29,9 @@ public final class DataWorkload implements Workload {
 
   /** More than a chunk needs for a merge in the mount or a compaction in the leader. */
   private static final int SERIES_WRITES_MAX = 50;
+
+  /** Just enough for a compaction in the leader. */
+  private static final int SPARSE_PIECES = 34;
 
   private final Scenario scenario;
   private final Simulation simulation;
@@ -68,7 +73,17 @@ public final class DataWorkload implements Workload {
               if (step == EntryHook.Step.APPLIED && entry.hasReserveSlice()) {
                 simulation.count("data.compaction");
               }
+              if (step == EntryHook.Step.APPLIED
+                  && entry.getMutation().getEffectsList().stream()
+                      .anyMatch(effect -> fillsHoles(effect.getReplaceExtents()))) {
+                simulation.count("data.hole-filling");
+              }
             });
+  }
+
+  private static boolean fillsHoles(ReplaceExtents replace) {
+    return VisibleExtents.of(replace.getAfterList()).allocated()
+        > VisibleExtents.of(replace.getBeforeList()).allocated();
   }
 
   private void mayCrashBeforeCommit(String key, SimulatedProcess caller) {
@@ -115,8 +130,10 @@ public final class DataWorkload implements Workload {
     FileModel file = pick(linked);
     if (linked.size() > FILES_MAX || choice < 10) {
       remove(files, file);
-    } else if (choice < 35) {
+    } else if (choice < 32) {
       files.change(file, handle -> write(files, file, handle));
+    } else if (choice < 35) {
+      files.change(file, handle -> writeWithSmallHoles(files, file, handle));
     } else if (choice < 39) {
       files.change(file, handle -> writeSeries(files, file, handle));
     } else if (choice < 46) {
@@ -172,6 +189,23 @@ public final class DataWorkload implements Workload {
     for (int left = simulation.random().nextInt(20, SERIES_WRITES_MAX); left > 0; left--) {
       long offset = appends ? file.latest().length() : simulation.random().nextInt(15_000);
       files.write(file, handle, offset, size(1024));
+    }
+  }
+
+  /** Leaves holes for the leader to fill, and changes some of them while it may be doing so. */
+  private void writeWithSmallHoles(FileOperations files, FileModel file, long handle)
+      throws IOException {
+    files.truncate(file, 0);
+    for (long piece = 0; piece < SPARSE_PIECES; piece++) {
+      files.write(file, handle, piece * 1024, 1022);
+    }
+    for (int left = simulation.random().nextInt(10); left > 0; left--) {
+      long inHole = simulation.random().nextLong(1, SPARSE_PIECES) * 1024 - 1;
+      if (simulation.chance(0.1)) {
+        files.truncate(file, inHole);
+      } else {
+        files.write(file, handle, inHole, size(1024));
+      }
     }
   }
 
