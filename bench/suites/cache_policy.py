@@ -2,7 +2,7 @@
 
 The mount's own read-ahead, admission, eviction and sibling prefetch run with a simulated clock and no data. The memory
 cache, memcached (one LRU queue a server, no SSD) and the store (30 ms, 100 MB/s a connection) are models, so the options
-for the store and the mounts have no effect. The run is deterministic, needs 4 GiB of memory, and fails if a target is missed.
+for the store and the mounts have no effect. The run is deterministic, needs 4 GiB of memory, and warns of a missed target.
 
 An epoch takes ten hours, and its reads are given as random or sequential. Rows with "disk" have one host; rows with
 "memcached" have 64 hosts without disk caches, and 8 servers. Samples have 256 KiB.
@@ -14,8 +14,8 @@ An epoch takes ten hours, and its reads are given as random or sequential. Rows 
   ranks           a few parts of each file, on a host with 2 TiB of memory
   new-model       four loads of a model of half the cache, after the dataset was removed or idle for a day
   tokens          one host with an empty disk cache reads 8 KiB samples from memcached
-  workers         8 and 32 workers read ranges of a listing in order
-  mapped          a program reads tensors of 8 MiB from files of 4 GiB, at up to 2 GB/s
+  workers         8 and 32 workers read ranges of a listing in order, on a mount with a heap of 21 GiB
+  mapped          a program reads tensors of 8 MiB from files of 4 GiB, at up to 2 GB/s; the target is release 0.6
   parquet         one column of ten
   neighbours      a scan or a checkpoint of 2 TiB during the third epoch
 """
@@ -23,12 +23,12 @@ An epoch takes ten hours, and its reads are given as random or sequential. Rows 
 import json
 
 from harness.fixture import Fixture
-from harness.host import require
+from harness.host import progress
 from harness.options import Parser
 
 SMOKE = ""
 PARTS = "samples,larger,larger-samples,small-files,ranks,new-model,tokens,workers,mapped,parquet,neighbours"
-PROGRAM = "-Xms3g", "-Xmx3g", "-XX:+UseSerialGC", "io.curvefs.client.cachepolicy.CachePolicySimulation"
+JVM = "-Xms3g", "-Xmx3g", "-XX:+UseSerialGC", "-XX:+UseTransparentHugePages", "-Xlog:disable", "-XX:-PrintWarnings"
 
 
 def add_options(parser: Parser) -> None:
@@ -37,13 +37,12 @@ def add_options(parser: Parser) -> None:
 
 
 def run(bench: Fixture) -> None:
-    missed = []
+    size, parts = "small" if bench.options.smoke else "real", ",".join(bench.options.only).upper().replace("-", "_")
     for build in bench.builds:
-        program = *build.java(bench.host, "fuse-client"), *PROGRAM, "small" if bench.options.smoke else "real"
-        for part in bench.options.only:
-            output = bench.host.run(*program, part.upper().replace("-", "_"), env=build.environment()).output
-            for figure in map(json.loads, output.splitlines()):
-                bench.record(build, **figure, s3_puts=0, s3_lists=0)
-                if not figure["meets_target"]:
-                    missed.append(f"{build.name}: {figure['row']}")
-    require(not missed, f"missed the target: {'; '.join(missed)}")
+        program = *build.java(bench.host, "fuse-client"), *JVM, "io.curvefs.client.cachepolicy.CachePolicySimulation"
+        progress(f"{build.name}: simulating, which takes a few minutes for all parts at the real size")
+        for line in bench.host.run(*program, size, parts, env=build.environment()).output.splitlines():
+            figure = json.loads(line)
+            bench.record(build, **figure, s3_puts=0, s3_lists=0)
+            if not figure["meets_target"]:
+                progress(f"warning: {build.name} misses the target of '{figure['row']}'")

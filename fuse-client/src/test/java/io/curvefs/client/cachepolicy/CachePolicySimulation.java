@@ -11,7 +11,8 @@ import java.util.stream.Stream;
 
 /**
  * Runs the real cache policies on one thread, with a simulated clock and no data. {@code bench/run
- * cache-policy} passes "real" or "small" and a {@link Part}, and reads a line of JSON for each row.
+ * cache-policy} passes "real" or "small" and a list of {@link Part}s, and reads a line of JSON for
+ * each row.
  */
 public final class CachePolicySimulation {
   enum Part {
@@ -32,8 +33,8 @@ public final class CachePolicySimulation {
 
   public static void main(String[] args) throws IOException {
     Scale scale = args[0].equals("small") ? Scale.SMALL : Scale.REAL;
-    for (Figure figure : run(Part.valueOf(args[1]), scale)) {
-      System.out.println(figure.toJson());
+    for (String part : args[1].split(",")) {
+      run(Part.valueOf(part), scale).forEach(figure -> System.out.println(figure.toJson()));
     }
   }
 
@@ -63,8 +64,7 @@ public final class CachePolicySimulation {
               .toList();
       case MAPPED ->
           List.of(
-              prefetch.mappedModel(EpochOrder.FIXED, 0.5),
-              prefetch.mappedModel(EpochOrder.SHUFFLED, 3));
+              prefetch.mappedModel(EpochOrder.FIXED), prefetch.mappedModel(EpochOrder.SHUFFLED));
       case PARQUET -> List.of(prefetch.parquetColumn(1), prefetch.parquetColumn(9));
       case NEIGHBOURS ->
           List.of(

@@ -139,7 +139,7 @@ record EpochWorkloads(Scale scale) {
         Unit.DOWNLOADS,
         (double) fleet.traffic.storeBytes / model.bytes(),
         1,
-        1,
+        1.001, // other hosts learn of a removal up to a second later
         (double) model.bytes(),
         fleet.traffic);
   }

@@ -52,8 +52,9 @@ record PrefetchWorkloads(Scale scale) {
     return downloads("one Parquet column of ten, chunks of " + chunkMib + " MiB", 3, fleet.traffic);
   }
 
-  /** The target allows a fixed wait for each file, until read-ahead has overtaken the reader. */
-  Figure mappedModel(EpochOrder order, double waitSecondsMax) throws IOException {
+  /** The target is the time with the read-ahead planner of release 0.6. */
+  Figure mappedModel(EpochOrder order) throws IOException {
+    double waitSecondsMax = order == EpochOrder.FIXED ? 0.2 : scale.shuffledWaitSeconds();
     SimulatedFleet fleet = new SimulatedFleet();
     SimulatedReader reader = newReader(fleet);
     long files = scale.bytes() / 8 / scale.modelFileBytes();
