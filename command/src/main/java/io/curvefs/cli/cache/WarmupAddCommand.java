@@ -54,7 +54,8 @@ final class WarmupAddCommand implements Callable<Integer> {
       paramLabel = "WHERE",
       description =
           "Target cache: disk, memcached or both. Default: disk, and also memcached if the"
-              + " mount uses it, whose problems then cause only a warning; memcached with --distribute")
+              + " mount uses it, whose problems then cause only a warning; only disk with"
+              + " --order; only memcached with --distribute")
   private @Nullable WarmupTierSelection storage;
 
   @Option(

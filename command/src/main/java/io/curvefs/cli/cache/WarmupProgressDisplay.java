@@ -38,10 +38,18 @@ final class WarmupProgressDisplay {
    */
   static void detach(WarmupControlClient mount, int id) throws IOException, InterruptedException {
     long began = System.nanoTime();
-    while (System.nanoTime() - began < detachAfterNanos(job(mount, id).state())) {
+    WarmupJobStatus job = job(mount, id);
+    while (System.nanoTime() - began < detachAfterNanos(job.state())) {
       TimeUnit.MILLISECONDS.sleep(POLL_MILLIS_MIN);
+      job = job(mount, id);
     }
     mount.detach(id);
+    if (job.state() == WarmupJobState.REFUSED || job.state() == WarmupJobState.BROKEN) {
+      System.err.println(
+          "curvefs: warning: job %s is %s: %s"
+              .formatted(
+                  id, WarmupStatusPrinter.state(job), TerminalEscaper.escape(job.message())));
+    }
   }
 
   private static long detachAfterNanos(WarmupJobState state) {

@@ -239,6 +239,7 @@ class WarmupTest {
     Shell.Result refused = warmup("add", tree);
     assertThat(refused.exit()).isEqualTo(1);
     assertThat(refused.err()).contains("the disk cache can take 8.0 MiB", "--force");
+    assertThat(warmup("add", tree, "-d").ok().err()).contains("is refused", "can take 8.0 MiB");
     assertThat(small.distinctGets() - gets).isZero();
 
     Shell.Result forced = warmup("add", tree, "--force");
