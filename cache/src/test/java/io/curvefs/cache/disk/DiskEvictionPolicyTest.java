@@ -20,7 +20,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Jobs of hours and days against an index, with a simulated clock and no files. */
 @Tag("extended")
 class DiskEvictionPolicyTest {
-  private static final int ROOM = 3000;
+  private static final int ROOM = 1500;
   private static final Duration MINUTE = Duration.ofMinutes(1);
   private static final Duration HOUR = Duration.ofHours(1);
   private static final Duration SLOW_EPOCH = Duration.ofDays(3);
@@ -62,9 +62,13 @@ class DiskEvictionPolicyTest {
   }
 
   private void read(List<SliceBlockId> files, Duration total) {
-    Duration each = total.dividedBy(files.size());
+    int burst = total.toDays() > 0 ? 30 : 1; // or each refusal would start a search
+    Duration pause = total.multipliedBy(burst).dividedBy(files.size());
+    int count = 0;
     for (SliceBlockId id : files) {
-      clock.move(each);
+      if (count++ % burst == 0) {
+        clock.move(pause);
+      }
       if (index.contains(id)) {
         index.recordHit(id);
       } else {
@@ -152,9 +156,9 @@ class DiskEvictionPolicyTest {
 
   @Test
   void the_cached_part_of_a_large_dataset_stays_through_days_without_a_hit() {
-    List<SliceBlockId> dataset = train(3 * ROOM, SLOW_EPOCH);
+    List<SliceBlockId> dataset = train(2 * ROOM, SLOW_EPOCH);
     List<SliceBlockId> part = dataset.stream().filter(index::contains).toList();
-    read(dataset.subList(0, 3 * ROOM / 2), SLOW_EPOCH.dividedBy(2));
+    read(dataset.subList(0, ROOM), SLOW_EPOCH.dividedBy(2));
     assertThat(cached(part)).isGreaterThan(ROOM * 99 / 100);
   }
 

@@ -7,6 +7,8 @@ import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
+import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -24,6 +26,7 @@ class DiskCacheTest {
   private static final int FILES = 24;
 
   private static final String ON_DISK = "curvefs.cache.blocks{tier=disk}";
+  private static final String HITS = "curvefs.cache.hits{tier=disk}";
 
   @Test
   void what_one_mount_reads_or_writes_all_take_from_the_cache_directories_that_they_share()
@@ -51,7 +54,34 @@ class DiskCacheTest {
 
     MountControlClient.containing(writer.root()).dropMemory();
     assertThat(gets(writer, "read") + gets(writer, "written")).as("of the other's").isZero();
+
+    // A cache that is full of one dataset takes the next, once another mount has removed the first.
+    Mount full =
+        cluster.mount(
+            fileSystem, "cache_dir=" + cluster.directory().resolve("full"), "cache_files=" + FILES);
+    gets(full, "read");
+    awaitOnDisk(full, FILES);
+    readFromDisk(full, "read");
+    LocalFiles.deleteTree(writer.path("read"));
+    gets(full, "written");
+    Await.until(
+        "the removed files are replaced",
+        Duration.ofSeconds(60),
+        () -> full.counted("curvefs.cache.evictions{tier=disk}") == FILES);
+    awaitOnDisk(full, FILES);
+    readFromDisk(full, "written");
+    full.unmount();
     writer.unmount();
+  }
+
+  private static void readFromDisk(Mount mount, String directory) throws IOException {
+    MountControlClient.containing(mount.root()).dropMemory();
+    double before = mount.counted(HITS);
+    Shell.bash(
+        mount.path(directory),
+        "for f in *; do dd if=$f of=/dev/null bs=1M iflag=direct status=none; done");
+    Await.until(
+        "a hit for each file", Duration.ofSeconds(60), () -> mount.counted(HITS) >= before + FILES);
   }
 
   private static void write(Mount mount, String directory) throws IOException {
