@@ -23,6 +23,7 @@ import org.jspecify.annotations.Nullable;
 public final class ReadAheadPlanner {
   static final long BLOCK_BYTES = 4L << 20;
   static final long WINDOW_INITIAL = BLOCK_BYTES;
+  private static final long GUESS_BYTES_MAX = 4 * BLOCK_BYTES;
   private static final int GROWTH = 8;
 
   /** A run is prefetched by at most this multiple of its length, in case it ends soon. */
@@ -62,6 +63,9 @@ public final class ReadAheadPlanner {
 
   /** Whether any block may be read next, so that none is released. */
   private boolean isShuffled;
+
+  /** The run that the latest jump was expected to begin. */
+  private @Nullable FileRange guess;
 
   private @Nullable ColumnRunLimit columns;
 
@@ -131,7 +135,7 @@ public final class ReadAheadPlanner {
     }
     if (!run.isSequential()) {
       track(candidates, run, CANDIDATES_MAX);
-      return isShuffled && fileLength <= limits.wholeFileBytes
+      return mayFetchAll(fileLength, limits)
           ? onJump(offset, end, fileLength, limits)
           : ReadAheadAdvice.NONE;
     }
@@ -142,9 +146,7 @@ public final class ReadAheadPlanner {
     List<FileRange> ahead = ahead(run, fileLength, limits);
     if (fileLength <= limits.wholeFileBytes) {
       scan.onRead(run, new FileRange(offset, readBytes));
-      if (scan.isDetected()
-          && fileLength <= limits.memoryBytes
-          && (columns == null || columns.isScan())) {
+      if (scan.isDetected() && mayFetchAll(fileLength, limits)) {
         isShuffled = true;
         ahead = new ArrayList<>(ahead);
         ahead.addAll(scan.spend(fileLength));
@@ -153,19 +155,26 @@ public final class ReadAheadPlanner {
     return new ReadAheadAdvice(ahead, run.isLong() ? ReadPattern.LONG_RUN : ReadPattern.SHORT_RUN);
   }
 
+  private boolean mayFetchAll(long fileLength, ReadAheadLimits limits) {
+    return fileLength <= Math.min(limits.wholeFileBytes, limits.memoryBytes)
+        && (columns == null || columns.isScan());
+  }
+
   /** Expects a run like the latest one, which saves the round trips of recognizing it. */
   private ReadAheadAdvice onJump(long offset, long end, long fileLength, ReadAheadLimits limits) {
     if (streams.isEmpty()) {
       return ReadAheadAdvice.NONE;
     }
     SequentialReadRun latest = streams.get(streams.size() - 1);
-    long bytes = Math.min(latest.covered, limits.windowBytes);
+    long bytes = Math.min(Math.min(latest.covered, GUESS_BYTES_MAX), limits.windowBytes);
     long from = latest.backward ? Math.max(0, offset - bytes) : offset;
     long to = latest.backward ? end : Math.min(fileLength, end + bytes);
     FileRange expected = new FileRange(from, to - from);
-    return scan.tryChargeJump(offset, expected)
-        ? new ReadAheadAdvice(List.of(expected), ReadPattern.LONG_RUN)
-        : ReadAheadAdvice.NONE;
+    if (!scan.tryChargeJump(offset, expected)) {
+      return ReadAheadAdvice.NONE;
+    }
+    guess = expected;
+    return new ReadAheadAdvice(List.of(expected), ReadPattern.LONG_RUN);
   }
 
   /**
@@ -191,7 +200,10 @@ public final class ReadAheadPlanner {
       return (from, to) -> true;
     }
     List<SequentialReadRun> active = streams.stream().filter(this::isActive).toList();
-    return (from, to) -> active.stream().anyMatch(run -> run.needs(from, to));
+    FileRange expected = guess;
+    return (from, to) ->
+        (expected != null && from < expected.end() && to > expected.offset())
+            || active.stream().anyMatch(run -> run.needs(from, to));
   }
 
   private static void track(List<SequentialReadRun> runs, SequentialReadRun run, int max) {

@@ -27,6 +27,7 @@ final class ShuffledScan {
   private long bytesRead;
   private long bytesFetched;
   private int runs;
+  private int guesses;
   private long lastStart;
   private boolean hasJumpedBack;
 
@@ -55,15 +56,14 @@ final class ShuffledScan {
   }
 
   /**
-   * Charges for the run that a jump is expected to begin, unless its block has been fetched. These
-   * guesses may exceed the budget by the bytes read, because {@link #spend} leaves nothing for
-   * them.
+   * Charges for the run that a jump is expected to begin, unless its block has been fetched. Each
+   * run earns one such guess beyond the budget, because {@link #spend} leaves nothing for them.
    */
   boolean tryChargeJump(long offset, FileRange expected) {
-    if (fetched.get((int) (offset / BLOCK_BYTES))
-        || bytesFetched + expected.length() > (BUDGET_PER_BYTE_READ + 1) * bytesRead) {
+    if (guesses >= runs || fetched.get((int) (offset / BLOCK_BYTES))) {
       return false;
     }
+    guesses++;
     charge(expected);
     return true;
   }

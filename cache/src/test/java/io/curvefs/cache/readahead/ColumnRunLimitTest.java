@@ -156,10 +156,11 @@ class ColumnRunLimitTest {
   @Test
   void a_scan_that_follows_a_column_in_the_same_open_is_delayed_by_few_round_trips() {
     List<FileRange> chunks = column(3, 3, 8 * MIB);
-    OpenFile unlimited = new OpenFile(GIB).read(chunks, 1).read(parts(GIB, GIB), 1);
     OpenFile file = new OpenFile(GIB).after(0).read(chunks, 1);
     int before = file.roundTrips;
     assertThat(file.read(parts(GIB, GIB), 1).roundTrips - before).isLessThanOrEqualTo(6);
-    assertThat(file.bytes).isLessThanOrEqualTo(unlimited.bytes + 3 * MIB);
+    assertThat(file.bytes)
+        .as("with the ranges that began each chunk")
+        .isLessThanOrEqualTo(GIB + 3 * 2 * MIB);
   }
 }

@@ -253,11 +253,10 @@ class ReadAheadPlannerTest {
   @Test
   void a_jump_to_another_tensor_requests_it_at_once_but_random_reads_exhaust_the_budget() {
     Reader model = new Reader(GIB, WINDOW, 2 * GIB);
-    for (long at : new long[] {900 * MIB, 800 * MIB, 700 * MIB}) {
-      model.forward(at, at + 8 * MIB);
-    }
+    model.forward(900 * MIB, 908 * MIB);
     assertThat(model.read(600 * MIB, PIECE)).isEqualTo(8 * MIB + PIECE);
-    assertThat(model.read(200 * MIB, 4 * MIB, 100, 4096)).isLessThan(24 * MIB);
+    assertThat(model.streams.needed().test(604 * MIB, 608 * MIB)).isTrue();
+    assertThat(model.read(200 * MIB, 4 * MIB, 100, 4096)).isZero();
   }
 
   @Test

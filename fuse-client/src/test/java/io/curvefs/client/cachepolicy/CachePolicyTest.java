@@ -22,12 +22,12 @@ class CachePolicyTest {
 
   /** Its first tensors cannot be told from the few parts that a rank reads. */
   @Test
-  void a_mapped_model_misses_its_target_only_if_shuffled_and_by_at_most_600_ms()
+  void a_mapped_model_misses_its_target_only_if_shuffled_and_by_at_most_350_ms()
       throws IOException {
     PrefetchWorkloads workloads = new PrefetchWorkloads(Scale.SMALL);
     assertThat(workloads.mappedModel(EpochOrder.FIXED)).matches(Figure::meetsTarget);
     Figure shuffled = workloads.mappedModel(EpochOrder.SHUFFLED);
-    assertThat(shuffled.value()).isLessThan(shuffled.target() + 0.6);
+    assertThat(shuffled.value()).isLessThan(shuffled.target() + 0.35);
   }
 
   @Test
