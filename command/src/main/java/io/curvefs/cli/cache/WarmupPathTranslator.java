@@ -57,12 +57,13 @@ final class WarmupPathTranslator {
     List<MountTable.MountEntry> table = MountTable.entries();
     Predicate<Path> isUsable =
         path ->
-            (filesOnly ? Files.isRegularFile(path) : Files.exists(path))
+            Files.isReadable(path)
+                && (!filesOnly || Files.isRegularFile(path))
                 && MountTable.containing(table, path).isPresent();
     String path = firstOrLast(arguments, list, end, isUsable);
     if (!isUsable.test(FileNameCodec.path(path))) {
       throw new IOException(
-          "nothing to warm: no path leads to a file in the mount, such as "
+          "nothing to warm: no path leads to a readable file in the mount, such as "
               + TerminalEscaper.escape(path)
               + ": give paths that are absolute or relative to the current directory");
     }

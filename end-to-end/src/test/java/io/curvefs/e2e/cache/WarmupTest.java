@@ -176,6 +176,17 @@ class WarmupTest {
     Shell.Result invalid = warmup("add", "--order", order, "--window", "1M", "-d");
     assertThat(invalid.exit()).isEqualTo(1);
     assertThat(invalid.err()).contains("nothing to warm");
+    Shell.bash(mount.path("links"), "chmod 0 f");
+    Shell.Result unreadable =
+        Shell.run(
+            "setpriv",
+            "--bounding-set=-all",
+            "--inh-caps=-all",
+            Checkout.CURVEFS,
+            "warmup",
+            mount.path("links/f"),
+            "-d");
+    assertThat(unreadable.oneLineError()).contains("nothing to warm");
   }
 
   /** By processes of their own, to which a name of any bytes is a name. */
