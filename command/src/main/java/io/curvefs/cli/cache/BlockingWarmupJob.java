@@ -8,41 +8,20 @@ import io.curvefs.client.warmup.WarmupJobState;
 import io.curvefs.client.warmup.WarmupJobStatus;
 import io.curvefs.client.warmup.WarmupTierSelection;
 import java.io.IOException;
-import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
-import picocli.CommandLine.Model.CommandSpec;
-import picocli.CommandLine.Option;
-import picocli.CommandLine.ParameterException;
-import picocli.CommandLine.Parameters;
-import picocli.CommandLine.Spec;
 
-/** Takes the paths of a check or an eviction, runs its job, and waits for the result. */
+/** Runs a check or an eviction, and waits for the result. */
 final class BlockingWarmupJob {
-  @Spec(Spec.Target.MIXEE)
-  private CommandSpec command;
+  private BlockingWarmupJob() {}
 
-  @Parameters(paramLabel = "PATH", arity = "0..*", description = "Files or directories in a mount.")
-  private List<String> paths = new ArrayList<>();
-
-  @Option(
-      names = {"-f", "--file", "--filelist"},
-      paramLabel = "FILE",
-      description = "Read paths from FILE, as 'curvefs warmup add' does; '-' is standard input.")
-  private @Nullable String fileList;
-
-  @Option(
-      names = {"-0", "--null"},
-      description = "Paths in the list are separated by NUL characters instead of newlines.")
-  private boolean nulls;
-
-  WarmupCommand.MountJob run(WarmupJobKind kind, WarmupTierSelection storage)
+  static WarmupCommand.MountJob run(
+      WarmupJobKind kind,
+      WarmupTierSelection storage,
+      List<String> paths,
+      @Nullable String fileList,
+      char separator)
       throws IOException, InterruptedException {
-    if (paths.isEmpty() && fileList == null) {
-      throw new ParameterException(
-          command.commandLine(), "Missing required parameter: 'PATH' or --filelist");
-    }
-    char separator = nulls ? '\0' : '\n';
     WarmupControlClient warmups;
     WarmupControlClient.JobSubmission request;
     try (RereadableList list = fileList == null ? null : RereadableList.open(fileList, separator)) {

@@ -25,7 +25,7 @@ import picocli.CommandLine.Option;
 final class WarmupCheckCommand implements Callable<Integer> {
   private static final double PERCENT = 100;
 
-  @Mixin private BlockingWarmupJob files;
+  @Mixin private WarmupPathOptions files;
 
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;

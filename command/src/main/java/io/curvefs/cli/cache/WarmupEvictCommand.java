@@ -16,7 +16,7 @@ import picocli.CommandLine.Option;
 /** Evicts files from the caches. */
 @Command(name = "evict", description = "Evict files from the caches, even if they are pinned.")
 final class WarmupEvictCommand implements Callable<Integer> {
-  @Mixin private BlockingWarmupJob files;
+  @Mixin private WarmupPathOptions files;
 
   @Option(
       names = "--storage",

@@ -654,7 +654,7 @@ class ArchitectureTest {
                                       "io.curvefs.cli.manual"))
                               .or(
                                   nameMatching(
-                                      ".*[.](BucketAccessOptions|BucketAddressingOption|BucketCredentialOptions|BucketRequestOptions|BucketUpdateOptions|ConfigFile|FailedPathListOptions|DumpBucketLocationOptions|ReadOnlyKeyOptions|SourceAccessOptions|SourceMoveOptions|SourceUserOptions|VolumeFsCreateOptions)([$].*)?")))))
+                                      ".*[.](BucketAccessOptions|BucketAddressingOption|BucketCredentialOptions|BucketRequestOptions|BucketUpdateOptions|ConfigFile|FailedPathListOptions|DumpBucketLocationOptions|ReadOnlyKeyOptions|SourceAccessOptions|SourceMoveOptions|SourceUserOptions|VolumeFsCreateOptions|WarmupPathOptions)([$].*)?")))))
           .should()
           .dependOnClassesThat()
           .resideInAPackage("picocli..");
