@@ -398,8 +398,10 @@ class CacheClusterTest {
     try (FileChannel file = FileChannel.open(mount.path("tokens"), ExtendedOpenOption.DIRECT)) {
       awaitInService(mount, 1);
       long before = server.counted("bytes_written");
+      // With a heap buffer, JDK 17 caches an aligned one that a later read fails to free.
+      ByteBuffer sample = ByteBuffer.allocateDirect(2 * sampleBytes).alignedSlice(sampleBytes);
       for (long offset : offsets) {
-        assertThat(file.read(ByteBuffer.allocate(sampleBytes), offset)).isEqualTo(sampleBytes);
+        assertThat(file.read(sample.clear().limit(sampleBytes), offset)).isEqualTo(sampleBytes);
       }
       long moved = server.counted("bytes_written") - before;
 
