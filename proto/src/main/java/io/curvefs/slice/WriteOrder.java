@@ -84,6 +84,17 @@ public final class WriteOrder {
     return holes;
   }
 
+  /**
+   * Whether the file was truncated after an unmarked block of an ended session or process. That is
+   * the only conflict of appended data: the rest of an interrupted save must not extend a newer
+   * one.
+   */
+  public static boolean isTruncatedAfter(InodeOrBuilder file, BlockOrigin block) {
+    long version = markedAt(file, block).isPresent() ? AT_COMMIT : version(file, block);
+    return file.getHistory().getTruncationsList().stream()
+        .anyMatch(truncation -> truncation.getVersion() > version);
+  }
+
   /** Returns the parts of a block's extents, which are in file order, outside the holes. */
   public static List<Extent> without(List<Extent> extents, List<Extent> holes) {
     if (holes.isEmpty() || extents.isEmpty()) {

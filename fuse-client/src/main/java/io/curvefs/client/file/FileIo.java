@@ -79,6 +79,16 @@ public interface FileIo extends FileAttributeView {
     write(changes.offset(), src, failuresSeen);
   }
 
+  /**
+   * Like {@link #write}, for O_APPEND. In a bucket the offset is provisional: the commit puts the
+   * data at the end of the file, in the order of the calls, and keeps a small write in one piece.
+   *
+   * @param offset the end of the file as this mount sees it
+   */
+  default void append(long offset, ByteBuffer src, long failuresSeen) throws IOException {
+    write(offset, src, failuresSeen);
+  }
+
   /** Writes data for a writer that depends on no earlier write. */
   default void write(long offset, ByteBuffer src) throws IOException {
     write(offset, src, failures());

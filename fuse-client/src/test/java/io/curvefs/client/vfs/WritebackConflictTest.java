@@ -12,6 +12,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
+import io.curvefs.proto.BlockPlacement;
 import io.curvefs.proto.Extent;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
@@ -224,7 +225,8 @@ class WritebackConflictTest extends WritebackFixture {
               length,
               WallClock.SYSTEM.now(),
               -1,
-              -1);
+              -1,
+              BlockPlacement.AT_OFFSET);
       assertThat(journal.append(block, List.of(ByteBuffer.wrap(OLD, 0, length)), failure -> {}))
           .isPresent();
     }

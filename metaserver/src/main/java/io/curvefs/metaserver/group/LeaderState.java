@@ -72,6 +72,7 @@ public final class LeaderState {
 
   private final FreeBlockAllocator space;
   private final InlineUploadQueues uploads;
+  private final RecentAppends appends;
   private final BlockDiscardDispatcher discards;
   private final AtomicLong transactionNumbers = new AtomicLong();
 
@@ -121,6 +122,7 @@ public final class LeaderState {
     this.delegations = new LockDelegationRecalls(scheduler);
     this.space = new FreeBlockAllocator(rows);
     this.uploads = new InlineUploadQueues(rows);
+    this.appends = new RecentAppends(scheduler);
     List<SessionId> sessions =
         rows.scan(RowKeys.sessions(), null, SESSIONS_MAX).stream()
             .map(row -> RowKeys.numberOf(row.key()))
@@ -287,6 +289,10 @@ public final class LeaderState {
   /** Blocks whose quarantine has expired and that are being discarded. */
   public BlockDiscardDispatcher discards() {
     return discards;
+  }
+
+  public RecentAppends appends() {
+    return appends;
   }
 
   public InlineUploadQueues uploads() {

@@ -41,7 +41,7 @@ final class CommitObjectDataOperation {
     OperationChecks.requireValidJournalBlocks(commit.getStagedList());
     if (JournalCommitWatermarks.areAlreadyApplied(
             inode.getJournalMarksList(), commit.getStagedList())
-        || (commit.getRepeated() && !context.isSafeToRetry(inode, commit))) {
+        || (commit.getRepeated() && !commit.getAppend() && !context.isSafeToRetry(inode, commit))) {
       throw new ErrorCodeException(ErrorCode.CHANGED);
     }
     for (ChunkExtents chunk : commit.getChunksList()) {
@@ -58,6 +58,9 @@ final class CommitObjectDataOperation {
     CommitExtents.Builder planned = commit.toBuilder().setOrdered(context.ordersWrites(inode));
     for (ChunkExtents.Builder chunk : planned.getChunksBuilderList()) {
       resolveOrigins(chunk, session);
+    }
+    if (commit.getAppend()) {
+      return AppendOperation.plan(planned, inode, context);
     }
     if (context.undoesLaterChange(inode, planned.build())) {
       throw new ErrorCodeException(ErrorCode.CHANGED);

@@ -8,6 +8,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertDentry;
 import io.curvefs.proto.RemoveDentry;
+import io.curvefs.proto.Timestamp;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -21,13 +22,15 @@ import org.jspecify.annotations.Nullable;
  * @param replyParent the directory whose row is also returned
  * @param needsRenameLock whether the operation moves a directory and must be replanned under the
  *     rename lock
+ * @param time the time of the log entry, if it is not that of the request
  */
 public record MutationPlan(
     List<PartitionEffect> steps,
     @Nullable InodeId replyInode,
     @Nullable Inode replyValue,
     @Nullable InodeId replyParent,
-    boolean needsRenameLock) {
+    boolean needsRenameLock,
+    @Nullable Timestamp time) {
   /** Placeholder partition that denotes the group that received the request. */
   public static final int LOCAL_GROUP = -1;
 
@@ -49,7 +52,7 @@ public record MutationPlan(
   }
 
   static MutationPlan retryWithRenameLock() {
-    return new MutationPlan(List.of(), null, null, null, true);
+    return new MutationPlan(List.of(), null, null, null, true, null);
   }
 
   /** Returns a copy of this plan with a step prepended. */
@@ -57,7 +60,8 @@ public record MutationPlan(
     List<PartitionEffect> all = new ArrayList<>(steps.size() + 1);
     all.add(first);
     all.addAll(steps);
-    return new MutationPlan(List.copyOf(all), replyInode, replyValue, replyParent, needsRenameLock);
+    return new MutationPlan(
+        List.copyOf(all), replyInode, replyValue, replyParent, needsRenameLock, time);
   }
 
   /** Returns a copy of this plan with the placeholder replaced by the allocated inode ID. */
@@ -71,7 +75,7 @@ public record MutationPlan(
       }
       resolved.add(new PartitionEffect(step.partition, effect));
     }
-    return new MutationPlan(resolved, replyInode, chosen, replyParent, needsRenameLock);
+    return new MutationPlan(resolved, replyInode, chosen, replyParent, needsRenameLock, time);
   }
 
   static final class Builder {
@@ -79,6 +83,7 @@ public record MutationPlan(
     private @Nullable InodeId replyInode;
     private @Nullable Inode replyValue;
     private @Nullable InodeId replyParent;
+    private @Nullable Timestamp time;
 
     Builder step(InodeId where, Effect.Builder effect) {
       return step(where.partition(), effect);
@@ -133,8 +138,13 @@ public record MutationPlan(
       return this;
     }
 
+    Builder time(Timestamp entryTime) {
+      time = entryTime;
+      return this;
+    }
+
     MutationPlan build() {
-      return new MutationPlan(List.copyOf(steps), replyInode, replyValue, replyParent, false);
+      return new MutationPlan(List.copyOf(steps), replyInode, replyValue, replyParent, false, time);
     }
   }
 }

@@ -5,6 +5,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.proto.Chunk;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Dentry;
@@ -107,6 +108,9 @@ public interface MutationPlanningContext {
    * Whether a commit of journaled blocks would undo a later change. The file must be in this group.
    */
   boolean undoesLaterChange(Inode file, CommitExtents commit);
+
+  /** Returns a chunk of a local file, or null if all of it is a hole. */
+  @Nullable Chunk chunk(Inode file, int index);
 
   /** Whether the file's changes must be recorded, because a journal may have older data. */
   boolean ordersWrites(Inode file);

@@ -27,6 +27,7 @@ import io.curvefs.metaserver.supply.SpaceBorrower.BorrowResult;
 import io.curvefs.metaserver.transaction.LocalPlanningContext;
 import io.curvefs.metaserver.transaction.TransactionDriver;
 import io.curvefs.proto.ChunkExtents;
+import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.Inode;
@@ -38,9 +39,11 @@ import io.curvefs.proto.RequestId;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
+import io.curvefs.slice.AppendPlacement;
 import io.curvefs.space.VolumeSet;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
@@ -57,7 +60,7 @@ import org.jspecify.annotations.Nullable;
  *     mostly blocked
  */
 record MutationService(
-    NameMutationQueue names,
+    MutationQueue queue,
     PartitionPlacement placement,
     SessionAdmission admission,
     TransactionDriver transactions,
@@ -99,7 +102,7 @@ record MutationService(
     private final SessionId session;
     private final List<InlineBlock> inline;
 
-    /** Completes when the next mutation of the same name may start. */
+    /** Completes when the next mutation that {@link MutationQueue} holds back may start. */
     private final CompletableFuture<@Nullable Void> finished = new CompletableFuture<>();
 
     /** The volumes that a client requesting blocks can write to. */
@@ -136,7 +139,7 @@ record MutationService(
     }
 
     CompletableFuture<MutateReply> start() {
-      CompletableFuture<?> earlier = names.enqueue(request, finished);
+      CompletableFuture<?> earlier = queue.enqueue(request, finished);
       // A waiter continues on the timer, so that a long queue does not unwind recursively.
       CompletableFuture<MutateReply> reply =
           earlier.isDone()
@@ -193,7 +196,7 @@ record MutationService(
       return group
           .propose(
               leadership,
-              request.getTime(),
+              Objects.requireNonNullElse(plan.time(), request.getTime()),
               mutation(leadership, plan).setSmallWritesEpoch(epoch),
               ChangedInodes.areInScope(request, effects(plan)) ? session : null,
               request.getLease(),
@@ -329,7 +332,10 @@ record MutationService(
             openIfRequested(leadership, outcome.getInode());
             leadership.uploadWaiters().onChanged(fileSystem, outcome.getInode());
           }
-          touchIfCommitted(leadership);
+          if (outcome.getKind() == Outcome.Kind.APPLIED) {
+            leadership.appends().onApplied(request, outcome.getInode());
+          }
+          touchIfCommitted(leadership, outcome.getInode().getLength());
           yield CompletableFuture.completedFuture(
               reply(outcome, leaseInfo)
                   .setLowSpace(isScarce(leadership, outcome))
@@ -427,14 +433,19 @@ record MutationService(
       return file;
     }
 
-    private void touchIfCommitted(LeaderState leadership) {
+    private void touchIfCommitted(LeaderState leadership, long length) {
       if (request.hasCommit() && !request.getSnapshotJob()) {
-        for (ChunkExtents chunk : request.getCommit().getChunksList()) {
+        CommitExtents commit = request.getCommit();
+        long offset = commit.getAppend() ? Math.max(0, AppendPlacement.offset(commit, length)) : 0;
+        for (ChunkExtents chunk :
+            commit.getAppend()
+                ? AppendPlacement.at(offset, commit).chunks()
+                : commit.getChunksList()) {
           leadership
               .compactions()
               .add(
                   new LeaderState.TouchedChunk(
-                      fileSystem, new InodeId(request.getCommit().getInode()), chunk.getIndex()));
+                      fileSystem, new InodeId(commit.getInode()), chunk.getIndex()));
         }
       }
     }

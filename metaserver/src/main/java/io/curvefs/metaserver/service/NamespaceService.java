@@ -61,7 +61,7 @@ public final class NamespaceService {
             timer);
     this.mutations =
         new MutationService(
-            new NameMutationQueue(),
+            new MutationQueue(),
             placement,
             admission,
             transactions,

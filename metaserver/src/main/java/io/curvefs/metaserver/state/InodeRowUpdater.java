@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * Updates inode rows together with their partition's counters. Invariant: a partition's counters
  * are the sums over its inode rows.
  */
-final class InodeRowUpdater {
+public final class InodeRowUpdater {
   private final WriteSet rows;
   private final int fileSystem;
   private final Timestamp time;
@@ -68,7 +68,7 @@ final class InodeRowUpdater {
     return inode;
   }
 
-  static Timestamp later(Timestamp a, Timestamp b) {
+  public static Timestamp later(Timestamp a, Timestamp b) {
     boolean first =
         a.getSeconds() != b.getSeconds()
             ? a.getSeconds() > b.getSeconds()

@@ -20,6 +20,7 @@ import io.curvefs.metaserver.state.PendingWriteRows;
 import io.curvefs.metaserver.state.TransactionLocks;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.proto.Chunk;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Deleter;
@@ -187,6 +188,11 @@ public class LocalPlanningContext implements MutationPlanningContext {
   @Override
   public boolean hasBlocks(InodeId id, ChunkBlocks places) {
     return namespace.hasBlocks(id, places);
+  }
+
+  @Override
+  public @Nullable Chunk chunk(Inode file, int index) {
+    return namespace.chunk(file, index);
   }
 
   @Override

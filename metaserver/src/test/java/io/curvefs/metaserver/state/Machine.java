@@ -17,6 +17,7 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.metaserver.testing.MemoryRows;
 import io.curvefs.proto.AdmitSession;
+import io.curvefs.proto.Chunk;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.CreatePartition;
@@ -190,7 +191,9 @@ final class Machine {
     if (plan.replyParent() != null) {
       mutation.setReplyParent(plan.replyParent().value());
     }
-    return LogEntry.newBuilder().setTime(time()).setMutation(mutation);
+    return LogEntry.newBuilder()
+        .setTime(plan.time() != null ? plan.time() : time())
+        .setMutation(mutation);
   }
 
   NamespaceRows namespace() {
@@ -293,6 +296,11 @@ final class Machine {
     @Override
     public boolean mayBeOpen(InodeId id) {
       return mayBeOpen;
+    }
+
+    @Override
+    public Chunk chunk(Inode file, int index) {
+      return namespace().chunk(file, index);
     }
 
     @Override

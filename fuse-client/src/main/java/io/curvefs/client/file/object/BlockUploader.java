@@ -193,6 +193,9 @@ public final class BlockUploader implements BlockSink {
       after = sendCommit(commit);
     } catch (ErrorCodeException e) {
       return handleRefusal(commit, session, e);
+    } catch (AppendCopier.CopyFailedException e) {
+      state.commitPostponed(commit, e);
+      return false;
     } catch (RuntimeException | Error e) {
       if (state.commitFailed(commit, null)) {
         listener.onInDoubt(null);
@@ -222,12 +225,20 @@ public final class BlockUploader implements BlockSink {
     return true;
   }
 
-  private Attributes sendCommit(PendingCommit commit) throws ErrorCodeException {
-    try {
-      return store.namespace().commit(commit.request(), commit.attributes());
-    } finally {
-      if (commit.condition() != null) {
-        commit.request().setRepeated(false); // the flag only expressed the condition
+  private Attributes sendCommit(PendingCommit commit)
+      throws ErrorCodeException, AppendCopier.CopyFailedException {
+    for (int attempt = 1; ; attempt++) {
+      try {
+        return store.namespace().commit(commit.request(), commit.attributes());
+      } catch (ErrorCodeException e) {
+        if (e.errorCode() != ErrorCode.SPANS_CHUNKS) {
+          throw e;
+        }
+        new AppendCopier(store, inode).addCopies(commit, attempt);
+      } finally {
+        if (commit.condition() != null) {
+          commit.request().setRepeated(false); // the flag only expressed the condition
+        }
       }
     }
   }

@@ -4,6 +4,7 @@ import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.file.DirtyRanges;
 import io.curvefs.client.file.PageChanges;
+import io.curvefs.proto.BlockPlacement;
 import io.curvefs.slice.ChunkLayout;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -26,6 +27,21 @@ public final class DirtyBlock {
 
   /** The changed part of the written ranges; null until pages of a mapping are written. */
   private @Nullable PageChanges changes;
+
+  private BlockPlacement placement;
+
+  DirtyBlock(BlockPlacement placement) {
+    this.placement = placement;
+  }
+
+  BlockPlacement placement() {
+    return placement;
+  }
+
+  /** Records that the next block has the rest of an append that must not be split. */
+  void continuesInNext() {
+    placement = BlockPlacement.AT_END_WITH_NEXT;
+  }
 
   /**
    * Call it before each {@link #put}.

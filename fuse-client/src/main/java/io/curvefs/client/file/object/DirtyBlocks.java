@@ -6,8 +6,10 @@ import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.DirtyRanges;
 import io.curvefs.client.file.PageChanges;
 import io.curvefs.id.SliceId;
+import io.curvefs.proto.BlockPlacement;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.AppendPlacement;
 import io.curvefs.slice.ChunkLayout;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -18,7 +20,10 @@ import java.util.NavigableMap;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
-/** The unsealed write buffers of one file, by block number. Guarded by the file's lock. */
+/**
+ * The unsealed write buffers of one file, by block number. They hold either appends, in ascending
+ * order, or other writes. Guarded by the file's lock.
+ */
 final class DirtyBlocks {
   private final TreeMap<Long, DirtyBlock> windows = new TreeMap<>();
 
@@ -47,26 +52,40 @@ final class DirtyBlocks {
     return windows.values().stream().mapToLong(DirtyBlock::dirtyBytes).sum();
   }
 
+  boolean areAppends() {
+    return !isEmpty() && windows.firstEntry().getValue().placement() != BlockPlacement.AT_OFFSET;
+  }
+
+  /** Whether a write can be added before the dirty data is sealed. */
+  boolean accepts(long offset, boolean isAppend) {
+    return isEmpty() || (isAppend ? areAppends() && offset >= end() : !areAppends());
+  }
+
   /** Copies data into the blocks, and returns the numbers of those to upload now, in order. */
   List<Long> put(
       long offset,
       ByteBuffer src,
       int length,
       @Nullable PageChanges changes,
+      boolean isAppend,
       Deque<BufferPage> pages) {
     List<Long> due = new ArrayList<>();
+    BlockPlacement placement = isAppend ? BlockPlacement.AT_END : BlockPlacement.AT_OFFSET;
     long end = offset + length;
     for (long at = offset; at < end; ) {
       long number = at / DirtyBlock.BYTES;
       int within = (int) (at % DirtyBlock.BYTES);
       int count = (int) Math.min(end - at, DirtyBlock.BYTES - within);
-      DirtyBlock window = windows.computeIfAbsent(number, n -> new DirtyBlock());
+      DirtyBlock window = windows.computeIfAbsent(number, n -> new DirtyBlock(placement));
       window.trackChanges(at, count, changes);
       window.put(within, src, count, pages);
       if (window.isReady()) {
-        due.addAll(leadingUpTo(number));
+        due.addAll(isAppend ? windows.headMap(number, true).keySet() : leadingUpTo(number));
       }
       at += count;
+      if (isAppend && at < end && length <= AppendPlacement.ATOMIC_BYTES_MAX) {
+        window.continuesInNext();
+      }
     }
     return due;
   }
@@ -102,11 +121,13 @@ final class DirtyBlocks {
     List<DirtyRanges.DirtyRange> ranges = window.ranges();
     int length = window.dirtyBytes();
     long fileEnd = windowStart + ranges.get(ranges.size() - 1).to();
-    OpenSlice continued = window.isDense() && !inline ? sliceEndingAt(windowStart) : null;
+    boolean hasOffset = window.placement() == BlockPlacement.AT_OFFSET; // so its chunk is known
+    OpenSlice continued =
+        hasOffset && window.isDense() && !inline ? sliceEndingAt(windowStart) : null;
     SliceId slice = continued != null ? continued.id() : fresh;
     int sliceOffset = continued != null ? continued.length() : 0;
     int sliceLength = sliceOffset + length;
-    openSlice = window.isFull() ? new OpenSlice(slice, sliceLength, fileEnd) : null;
+    openSlice = hasOffset && window.isFull() ? new OpenSlice(slice, sliceLength, fileEnd) : null;
 
     List<Extent> extents = new ArrayList<>();
     int at = sliceOffset;
@@ -148,6 +169,12 @@ final class DirtyBlocks {
     }
     windows.clear();
     closeSlice();
+  }
+
+  /** Returns the file offset where the dirty data starts. There must be some. */
+  long start() {
+    Map.Entry<Long, DirtyBlock> first = windows.firstEntry();
+    return first.getKey() * DirtyBlock.BYTES + first.getValue().ranges().get(0).from();
   }
 
   /** Returns the file offset where the dirty data ends; 0 if there is none. */

@@ -207,7 +207,10 @@ public final class FileExtentCache {
     }
   }
 
-  /** Reports that uncommitted writes were lost, so the kernel's cached copy of them is invalid. */
+  /**
+   * Reports that uncommitted writes were lost or moved, so the kernel's cached copy of them is
+   * invalid.
+   */
   void lost() {
     invalidate();
     listener.localWritesLost(inode);

@@ -27,12 +27,16 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The data of one object-backed file that is open or has uncommitted writes. Shared by all its
  * handles. Thread-safe.
  */
 public final class ObjectBackedFileIo implements FileIo {
+  private static final Logger log = LoggerFactory.getLogger(ObjectBackedFileIo.class);
+
   /** The maximum number of chunks in one hole-punching request. */
   private static final int HOLES_PER_REQUEST = 1000;
 
@@ -111,12 +115,33 @@ public final class ObjectBackedFileIo implements FileIo {
   @Override
   public int read(ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
       throws IOException {
+    if (written.hasAppended()
+        && written.mayMoveAppends(store.namespace().lastKnown(inode).length())) {
+      return readWithPlacedAppends(stream, offset, dst);
+    }
     chunks.requireVersion(attributes.dataVersion());
-    int length = reader.read(stream, offset, dst, attributes.length());
+    int length = reader.read(stream, offset, dst, attributes.length(), true);
     if (offset + length == attributes.length()) {
       parquet.onEndRead(inode, stream, dst, length, attributes.length());
     }
     return length;
+  }
+
+  /**
+   * Reads a file that other mounts append to as well. At their provisional offsets, this mount's
+   * appends would hide the data of others. So earlier ones are committed, and later ones omitted.
+   */
+  private int readWithPlacedAppends(ReadPatternTracker stream, long offset, ByteBuffer dst)
+      throws IOException {
+    try {
+      writer.drain();
+    } catch (IOException e) { // only the writers get this error
+      log.debug("inode {} is read without its uncommitted appends: {}", inode, e.getMessage());
+    }
+    long uncommittedEnd = written.endWithoutAppends();
+    Attributes committed = store.namespace().lastKnown(inode);
+    chunks.requireVersion(committed.dataVersion());
+    return reader.read(stream, offset, dst, Math.max(committed.length(), uncommittedEnd), false);
   }
 
   @Override
@@ -162,13 +187,18 @@ public final class ObjectBackedFileIo implements FileIo {
 
   @Override
   public void write(long offset, ByteBuffer src, long failuresSeen) throws IOException {
-    writer.write(offset, src, null, failuresSeen);
+    writer.write(offset, src, null, false, failuresSeen);
+  }
+
+  @Override
+  public void append(long offset, ByteBuffer src, long failuresSeen) throws IOException {
+    writer.write(offset, src, null, true, failuresSeen);
   }
 
   @Override
   public void writePages(ByteBuffer src, PageChanges changes, long failuresSeen)
       throws IOException {
-    writer.write(changes.offset(), src, changes, failuresSeen);
+    writer.write(changes.offset(), src, changes, false, failuresSeen);
   }
 
   @Override

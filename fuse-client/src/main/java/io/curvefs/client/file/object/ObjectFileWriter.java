@@ -11,6 +11,7 @@ import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Deque;
 import java.util.List;
+import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -47,9 +48,15 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
    * <p>A write of up to one block's size is accepted entirely or not at all.
    *
    * @param changes null unless the data is pages of a mapping
+   * @param isAppend see {@link io.curvefs.client.file.FileIo#append}
    * @param failuresSeen see {@link io.curvefs.client.file.FileIo#write}
    */
-  void write(long offset, ByteBuffer src, @Nullable PageChanges changes, long failuresSeen)
+  void write(
+      long offset,
+      ByteBuffer src,
+      @Nullable PageChanges changes,
+      boolean isAppend,
+      long failuresSeen)
       throws IOException {
     state.awaitRecovered();
     if (sink.hasJournal()) {
@@ -65,12 +72,16 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
       Deque<BufferPage> pages = store.buffer().acquireFor(within, length);
       List<Long> due;
       try {
-        due = state.write(at, src, length, changes, pages, failuresSeen, this);
+        due = state.write(at, src, length, changes, isAppend, pages, failuresSeen, this);
       } finally {
         store.buffer().release(pages);
       }
-      sendBlocks(due);
-      at += length;
+      if (due == null) {
+        send(false);
+      } else {
+        sendBlocks(due);
+        at += length;
+      }
     }
   }
 
@@ -109,6 +120,10 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
     long sent = 0;
     for (long number : state.dirtyBlockNumbers()) {
       sent += sendBlock(number, mayInline);
+    }
+    // A concurrent append may have filled the last of those blocks.
+    for (OptionalLong next = state.continuation(); next.isPresent(); next = state.continuation()) {
+      sent += sendBlock(next.getAsLong(), mayInline);
     }
     state.untrackIfClean(this);
     return sent;

@@ -7,6 +7,7 @@ import io.curvefs.client.file.DirtyRanges.DirtyRange;
 import io.curvefs.client.file.PageChanges;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.proto.BlockOrigin;
+import io.curvefs.proto.BlockPlacement;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.Timestamp;
@@ -36,6 +37,7 @@ public final class PendingBlock {
   private BlockState state = BlockState.SEALED;
   private JournalPosition position = JournalPosition.NONE;
   private Timestamp mtime;
+  private volatile BlockPlacement placement = BlockPlacement.AT_OFFSET;
 
   /** In file order. Only {@link #omitUnchanged} changes them, and may leave none. */
   private List<Extent> extents;
@@ -91,6 +93,7 @@ public final class PendingBlock {
       boolean isInline) {
     PendingBlock block = new PendingBlock(id, chunk, extents, fileEnd, changed);
     block.window = window;
+    block.placement = window.placement();
     block.pageChanges = window.pageChanges();
     if (isInline) {
       block.inline =
@@ -124,6 +127,7 @@ public final class PendingBlock {
     PendingBlock block =
         recovered(newId, chunk, movedTo(slice, extents), fileEnd, changed, mtime, position);
     block.commitsSent = 0;
+    block.placement = placement;
     return block;
   }
 
@@ -187,6 +191,34 @@ public final class PendingBlock {
         .mapToLong(one -> start + one.getChunkOffset() + one.getLength())
         .max()
         .orElse(0);
+  }
+
+  public BlockPlacement placement() {
+    return placement;
+  }
+
+  /** Must precede the block's addition to its queue. */
+  public void setPlacement(BlockPlacement recorded) {
+    placement = recorded;
+  }
+
+  /** Whether its offset is provisional, because its commit puts it at the end of the file. */
+  public boolean isAppend() {
+    return placement != BlockPlacement.AT_OFFSET;
+  }
+
+  /** Whether one commit can carry both blocks. */
+  boolean isLike(PendingBlock other) {
+    return isWriteThrough() == other.isWriteThrough() && isAppend() == other.isAppend();
+  }
+
+  /** Whether the next block has the rest of an append that must not be split. */
+  boolean continuesInNext() {
+    return placement == BlockPlacement.AT_END_WITH_NEXT;
+  }
+
+  long fileStart() {
+    return (long) chunk * ChunkLayout.CHUNK_BYTES + extents.get(0).getChunkOffset();
   }
 
   public WriteBasis basis() {
@@ -276,6 +308,13 @@ public final class PendingBlock {
 
   void queued(long number) {
     sequence = number;
+  }
+
+  /** The rest of its last write is lost. */
+  void continuationLost() {
+    if (continuesInNext()) {
+      placement = BlockPlacement.AT_END;
+    }
   }
 
   void setMtime(Timestamp time) {

@@ -12,7 +12,7 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One attempt to commit blocks, which are either all write-through or all journaled.
+ * One attempt to commit blocks, which are all {@linkplain PendingBlock#isLike of one kind}.
  *
  * @param attributes the attribute changes that are sent with it
  * @param condition not null for the first attempt of a commit that requires this origin's version
@@ -62,6 +62,7 @@ record PendingCommit(
       }
     }
     byChunk.values().forEach(request::addChunks);
+    request.setAppend(last.isAppend() && !byChunk.isEmpty());
     if (condition != null) {
       // The metaserver applies a repeated commit only to the version that it names.
       request.setRepeated(true).setKnownVersion(condition.version());

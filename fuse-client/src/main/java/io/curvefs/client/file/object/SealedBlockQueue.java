@@ -17,6 +17,9 @@ import org.jspecify.annotations.Nullable;
  * One file's pending blocks, in sealing order. Journaled blocks come first, and none is appended
  * after a write-through block, so a failure loses only a suffix of the queue. Guarded by the file's
  * lock.
+ *
+ * <p>Invariant: a commit does not end between two blocks of one small append, unless only the first
+ * is in the journal.
  */
 final class SealedBlockQueue {
   /**
@@ -39,6 +42,30 @@ final class SealedBlockQueue {
   /** Returns the sequence number of the most recently added block. */
   long lastSequence() {
     return lastSequence;
+  }
+
+  /** Whether the last block cannot be committed before more dirty data is sealed. */
+  boolean awaitsContinuation() {
+    return !queue.isEmpty() && queue.getLast().continuesInNext();
+  }
+
+  /** Call it when there is no dirty data left that could continue the last block. */
+  void continuationLost() {
+    if (!queue.isEmpty()) {
+      queue.getLast().continuationLost();
+    }
+  }
+
+  /** Like {@link #lastSequence}, without the blocks that wait for dirty data. */
+  long lastCommittableSequence() {
+    if (!awaitsContinuation()) {
+      return lastSequence;
+    }
+    return queue.stream()
+        .filter(block -> !block.continuesInNext())
+        .mapToLong(PendingBlock::sequence)
+        .max()
+        .orElse(0);
   }
 
   @Nullable PendingBlock first() {
@@ -115,9 +142,23 @@ final class SealedBlockQueue {
     return used;
   }
 
-  /** Returns the number of ready blocks at the head of the queue. */
+  /** Returns the number of ready blocks at the head of the queue that may be committed now. */
   int readyPrefix() {
-    return (int) queue.stream().takeWhile(block -> block.is(BlockState.READY)).count();
+    int ready = 0;
+    int complete = 0;
+    PendingBlock previous = null;
+    for (PendingBlock block : queue) {
+      if (previous != null && !previous.isLike(block)) {
+        complete = ready;
+      }
+      if (!block.is(BlockState.READY)) {
+        break;
+      }
+      ready++;
+      complete = block.continuesInNext() ? complete : ready;
+      previous = block;
+    }
+    return complete;
   }
 
   /**
@@ -131,17 +172,17 @@ final class SealedBlockQueue {
   }
 
   /**
-   * Returns the blocks for one commit: ready blocks at the head, either all write-through or all
-   * journaled, up to the request size limit.
+   * Returns the blocks for one commit: ready blocks at the head, all of one kind, up to the request
+   * size limit.
    */
   List<PendingBlock> committable() {
     List<PendingBlock> blocks = new ArrayList<>();
+    int ready = readyPrefix();
     long bytes = 0;
     for (PendingBlock block : queue) {
       bytes += block.commitBytes();
-      boolean first = blocks.isEmpty();
-      boolean alike = first || blocks.get(0).isWriteThrough() == block.isWriteThrough();
-      if (!block.is(BlockState.READY) || !alike || (!first && bytes > COMMIT_BYTES_MAX)) {
+      boolean fits = blocks.isEmpty() || (blocks.get(0).isLike(block) && bytes <= COMMIT_BYTES_MAX);
+      if (blocks.size() == ready || !fits) {
         break;
       }
       blocks.add(block);
@@ -170,10 +211,10 @@ final class SealedBlockQueue {
     return false;
   }
 
-  List<Extent> extents(int chunk) {
+  List<Extent> extents(int chunk, boolean withAppends) {
     List<Extent> extents = new ArrayList<>();
     for (PendingBlock block : queue) {
-      if (block.chunk() == chunk) {
+      if (block.chunk() == chunk && (withAppends || !block.isAppend())) {
         extents.addAll(block.survivingExtents());
       }
     }
@@ -192,6 +233,24 @@ final class SealedBlockQueue {
   /** Returns the highest file offset at which a block ends; 0 if there are none. */
   long end() {
     return endUpTo(lastSequence);
+  }
+
+  /** Like {@link #end}, for the blocks that are not appends. */
+  long endWithoutAppends() {
+    return queue.stream()
+        .filter(block -> !block.isAppend())
+        .mapToLong(PendingBlock::fileEnd)
+        .max()
+        .orElse(0);
+  }
+
+  @Nullable PendingBlock firstAppend() {
+    for (PendingBlock block : queue) {
+      if (block.isAppend() && !block.isSuperseded()) {
+        return block;
+      }
+    }
+    return null;
   }
 
   long endUpTo(long sequence) {

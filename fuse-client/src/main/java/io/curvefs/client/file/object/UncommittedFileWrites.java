@@ -20,6 +20,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.MarkPending;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.AppendPlacement;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Deque;
@@ -27,6 +28,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
@@ -152,6 +154,13 @@ public final class UncommittedFileWrites {
   @GuardedBy("this")
   private long failures;
 
+  /** Whether appended data was ever accepted or recovered. Other files' reads skip its checks. */
+  private volatile boolean hasAppended;
+
+  /** Whether a commit has moved an append, which shows that another mount writes the file too. */
+  @GuardedBy("this")
+  private boolean hasMovedAppends;
+
   /** The number of accepted writes. */
   @GuardedBy("this")
   private long writes;
@@ -246,26 +255,34 @@ public final class UncommittedFileWrites {
   }
 
   /**
-   * Accepts a write, and returns the numbers of the dirty blocks to seal now, in order.
+   * Accepts a write, and returns the numbers of the dirty blocks to seal now, in order. Returns
+   * null instead if the caller must seal all dirty data first.
    *
    * @param file what the write buffer flushes when it is full
    */
-  synchronized List<Long> write(
+  synchronized @Nullable List<Long> write(
       long offset,
       ByteBuffer src,
       int length,
       @Nullable PageChanges changes,
+      boolean isAppend,
       Deque<BufferPage> pages,
       long failuresSeen,
       DirtyMemoryLimiter.DirtyFile file)
       throws ErrorCodeException {
     requireNoFailureSince(failuresSeen);
+    if (!active.accepts(offset, isAppend)) {
+      return null;
+    }
+    if (isAppend) {
+      hasAppended = true;
+    }
     writes++;
     durability.onWritten();
     if (!hasUndurable()) {
       firstWriteNanos = store.scheduler().nanoTime(); // durable data does not count toward the age
     }
-    List<Long> due = active.put(offset, src, length, changes, pages);
+    List<Long> due = active.put(offset, src, length, changes, isAppend, pages);
     writtenSinceFlush = true;
     writtenEnd = Math.max(writtenEnd, offset + length);
     changed = store.clock().now();
@@ -276,6 +293,13 @@ public final class UncommittedFileWrites {
 
   synchronized List<Long> dirtyBlockNumbers() {
     return active.numbers();
+  }
+
+  /** Returns the dirty block without which the last sealed one cannot be committed, if any. */
+  synchronized OptionalLong continuation() {
+    return pending.awaitsContinuation() && !active.isEmpty()
+        ? OptionalLong.of(active.start() / DirtyBlock.BYTES)
+        : OptionalLong.empty();
   }
 
   /** Returns whether there is dirty data, and one commit can carry it with all pending blocks. */
@@ -336,16 +360,39 @@ public final class UncommittedFileWrites {
 
   // ---- reading ----
 
-  synchronized List<DirtyBlocks.DirtyDataCopy> copyDirty(long offset, int length) {
-    return active.copy(offset, length);
+  boolean hasAppended() {
+    return hasAppended;
   }
 
-  synchronized void overlayDirty(long offset, ByteBuffer dst, int dstFrom, int length) {
-    active.overlay(offset, dst, dstFrom, length);
+  /** Whether appends are likely to be committed elsewhere than at their provisional offsets. */
+  synchronized boolean mayMoveAppends(long committedLength) {
+    PendingBlock first = pending.firstAppend();
+    if (hasMovedAppends || (first == null && !active.areAppends())) {
+      return hasMovedAppends;
+    }
+    long start = first != null ? first.fileStart() : active.start();
+    return start != Math.max(committedLength, Math.min(start, pending.endWithoutAppends()));
   }
 
-  synchronized PendingExtents pendingExtents(int chunk) {
-    return new PendingExtents(pending.extents(chunk), generation);
+  /** Returns where the uncommitted data other than appends ends; 0 if there is none. */
+  synchronized long endWithoutAppends() {
+    return Math.max(pending.endWithoutAppends(), active.areAppends() ? 0 : active.end());
+  }
+
+  synchronized List<DirtyBlocks.DirtyDataCopy> copyDirty(
+      long offset, int length, boolean withAppends) {
+    return withAppends || !active.areAppends() ? active.copy(offset, length) : List.of();
+  }
+
+  synchronized void overlayDirty(
+      long offset, ByteBuffer dst, int dstFrom, int length, boolean withAppends) {
+    if (withAppends || !active.areAppends()) {
+      active.overlay(offset, dst, dstFrom, length);
+    }
+  }
+
+  synchronized PendingExtents pendingExtents(int chunk, boolean withAppends) {
+    return new PendingExtents(pending.extents(chunk, withAppends), generation);
   }
 
   synchronized boolean isCurrent(PendingExtents extents) {
@@ -524,7 +571,13 @@ public final class UncommittedFileWrites {
       PendingCommit commit, Attributes after, boolean sendsMore) {
     requestInFlight = sendsMore;
     attributes.committed(commit.attributes());
-    chunks.committed(after, commit.request().getChunksList());
+    if (AppendPlacement.hasMoved(commit.request(), after.length())) {
+      hasMovedAppends = true;
+      chunks.requireVersion(after.dataVersion());
+      chunks.lost();
+    } else {
+      chunks.committed(after, commit.request().getChunksList());
+    }
     conflicts.changedLocally(after.dataVersion());
     if (commit.request().getRepeated()) {
       chunks.invalidate(); // newer extents may hide those of the first attempt
@@ -556,6 +609,16 @@ public final class UncommittedFileWrites {
       unanswered = commit;
     }
     return commit.isWriteThrough() ? List.of() : declined;
+  }
+
+  /** The metaserver has rejected an append for want of a copy, and none could be made. */
+  synchronized void commitPostponed(PendingCommit commit, Throwable cause) {
+    endRequest();
+    if (commit.request().getRepeated() && commit.isWriteThrough()) {
+      unanswered = commit; // the first attempt is still in doubt
+    }
+    retry.failed();
+    attemptFailed(commit.blocks().get(0), cause);
   }
 
   /**
@@ -657,7 +720,7 @@ public final class UncommittedFileWrites {
   synchronized Flush beginFlush() {
     pending.all().forEach(PendingBlock::flushStarted);
     Flush flush = new Flush();
-    flush.last = pending.lastSequence();
+    flush.last = pending.lastCommittableSequence();
     flush.failuresBefore = failures;
     flush.attemptsBefore = attemptsFailed;
     flush.batchDeadline = store.scheduler().nanoTime() + FLUSH_BATCH_DELAY.toNanos();
@@ -936,7 +999,11 @@ public final class UncommittedFileWrites {
       pending.add(block);
       changed = block.changed();
       mtime = block.mtime();
+      if (block.isAppend()) {
+        hasAppended = true;
+      }
     }
+    pending.continuationLost();
     writtenEnd = pending.end();
     firstWriteNanos = store.scheduler().nanoTime();
     journalInDoubt = true;
@@ -976,7 +1043,9 @@ public final class UncommittedFileWrites {
     writtenEnd = Math.max(pending.end(), active.end());
     journalInDoubt = false;
     recovering = false;
-    if (!committed.isEmpty()) {
+    if (committed.stream().anyMatch(PendingBlock::isAppend)) {
+      chunks.lost(); // their offsets are unknown
+    } else if (!committed.isEmpty()) {
       chunks.invalidate();
     }
     onBlocksRemoved();
@@ -1048,6 +1117,7 @@ public final class UncommittedFileWrites {
     failures++;
     durability.onDropped();
     pending.remove(pending.writeThroughSuffix(), BlockState.DROPPED, store.buffer());
+    pending.continuationLost();
     retry.reset();
     writtenEnd = pending.end();
     active.release(store.buffer());

@@ -102,6 +102,13 @@ final class ConflictScan {
             .findFirst()
             .orElse(Chunk.getDefaultInstance());
     BlockOrigin origin = block.journalOrigin();
+    if (block.isAppend()) {
+      boolean isTruncated =
+          block.basis().version() >= 0 && WriteOrder.isTruncatedAfter(file, origin);
+      isContested |= isTruncated;
+      abandons |= isTruncated && WriteOrder.inSession(origin, session).hasKnownVersion();
+      return;
+    }
     List<Extent> holes = WriteOrder.changedAfter(file, block.chunk(), chunk, origin);
     boolean overlaps = WriteOrder.overlap(block.survivingExtents(), holes);
     if (WriteOrder.markedAt(file, origin).isPresent()) {

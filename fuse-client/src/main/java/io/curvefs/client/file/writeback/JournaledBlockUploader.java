@@ -109,7 +109,8 @@ final class JournaledBlockUploader
                 chunks.generation(),
                 store.namespace().meta().pendingWrites().hasFormat10()
                     ? block.basis().version()
-                    : -1),
+                    : -1,
+                block.placement()),
             content,
             failure -> journaled(block, failure));
     return sequence.isPresent()
@@ -434,6 +435,7 @@ final class JournaledBlockUploader
             block.mtime(),
             JournalPosition.of(block.writerId(), block.sequence()));
     pending.setBasis(new WriteBasis(0, block.knownVersion()));
+    pending.setPlacement(block.placement());
     return pending;
   }
 

@@ -15,11 +15,13 @@ import io.curvefs.proto.CommitExtentsOrBuilder;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.IndexedChunk;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReplaceExtentsOrBuilder;
+import io.curvefs.slice.AppendPlacement;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.function.Predicate;
+import java.util.function.BiPredicate;
 
 /**
  * Applies this mount's commits and merges to the leased chunks of a file, so that its next open
@@ -49,14 +51,16 @@ final class OwnChunkChanges {
         new InodeId(commit.getInode()),
         send,
         1,
-        chunks -> {
+        (after, chunks) -> {
           for (ChunkExtents added : commit.getChunksList()) {
             chunks
                 .computeIfAbsent(added.getIndex(), index -> Chunk.newBuilder())
                 .addAllExtents(added.getExtentsList());
           }
           // The metaserver skips the extents that an earlier attempt has added.
-          return !commit.getRepeated() && !commit.getShared();
+          return !commit.getRepeated()
+              && !commit.getShared()
+              && !AppendPlacement.hasMoved(commit, after.getLength());
         });
   }
 
@@ -66,7 +70,7 @@ final class OwnChunkChanges {
         new InodeId(replace.getInode()),
         send,
         0,
-        chunks -> {
+        (after, chunks) -> {
           Chunk.Builder chunk = chunks.get(replace.getIndex());
           List<Extent> before = chunk == null ? List.of() : chunk.getExtentsList();
           if (chunk == null || !before.equals(replace.getBeforeList())) {
@@ -81,11 +85,15 @@ final class OwnChunkChanges {
    * Sends a mutation.
    *
    * @param versions by how much the mutation advances the data version
-   * @param change applies the mutation to chunks by index, and returns whether that was possible
+   * @param change applies the mutation, given its result, to chunks by index, and returns whether
+   *     that was possible
    */
   @CanIgnoreReturnValue
   private Attributes run(
-      InodeId file, MutationCall send, int versions, Predicate<Map<Integer, Chunk.Builder>> change)
+      InodeId file,
+      MutationCall send,
+      int versions,
+      BiPredicate<Inode, Map<Integer, Chunk.Builder>> change)
       throws ErrorCodeException {
     long requestSequence = cache.currentSequence();
     OpenedInode before = cache.open(file);
@@ -101,7 +109,7 @@ final class OwnChunkChanges {
       chunks.put(chunk.getIndex(), chunk.getChunk().toBuilder());
     }
     int known = before.chunks().getChunksKnown();
-    if (!change.test(chunks)
+    if (!change.test(result.reply().getInode(), chunks)
         || chunks.values().stream().mapToInt(Chunk.Builder::getExtentsCount).sum() > EXTENTS_MAX) {
       return cache.putMutated(result);
     }

@@ -8,6 +8,7 @@ import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.BlockPlacement;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.IndexedChunk;
@@ -51,7 +52,8 @@ class CommitReconcilerTest {
             NOW,
             NOW,
             0,
-            -1));
+            -1,
+            BlockPlacement.AT_OFFSET));
   }
 
   private void mark(long writer, long sequence) {

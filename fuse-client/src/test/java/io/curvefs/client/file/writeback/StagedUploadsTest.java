@@ -20,6 +20,7 @@ import io.curvefs.objectstore.ListResponse;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.PrefixListing.Position;
+import io.curvefs.proto.BlockPlacement;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.InodeExtras;
@@ -222,7 +223,16 @@ class StagedUploadsTest {
     long sequence =
         journal
             .append(
-                new Journal.NewBlock(INODE, id, 0, extents, bytes.length, CLOCK.now(), 0, -1),
+                new Journal.NewBlock(
+                    INODE,
+                    id,
+                    0,
+                    extents,
+                    bytes.length,
+                    CLOCK.now(),
+                    0,
+                    -1,
+                    BlockPlacement.AT_OFFSET),
                 List.of(ByteBuffer.wrap(bytes)),
                 failure -> safe.complete(null))
             .orElseThrow();
@@ -240,7 +250,8 @@ class StagedUploadsTest {
             written,
             written,
             0,
-            -1));
+            -1,
+            BlockPlacement.AT_OFFSET));
   }
 
   private static void fail(HeldPuts.Put put) {
@@ -316,7 +327,9 @@ class StagedUploadsTest {
     for (int slice = 100; slice < 109; slice++) {
       SliceBlockId id = new SliceBlockId(slice, 0, SliceBlockId.BYTES_MAX);
       CompletableFuture<IOException> failure = new CompletableFuture<>();
-      var block = new Journal.NewBlock(INODE, id, 0, List.of(), 0, CLOCK.now(), 0, -1);
+      var block =
+          new Journal.NewBlock(
+              INODE, id, 0, List.of(), 0, CLOCK.now(), 0, -1, BlockPlacement.AT_OFFSET);
       assertThat(
               journal.append(block, List.of(ByteBuffer.allocate(id.length())), failure::complete))
           .isPresent();

@@ -3,6 +3,7 @@ package io.curvefs.client.file.writeback.journal;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.BlockPlacement;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.HeldJournal;
 import io.curvefs.proto.JournalBlock;
@@ -128,7 +129,8 @@ public final class Journal implements AutoCloseable {
       long fileEnd,
       Timestamp mtime,
       int generation,
-      long knownVersion) {}
+      long knownVersion,
+      BlockPlacement placement) {}
 
   /** Like {@link #open}, with the caller's monotonic clock and generator of the writer id. */
   Journal(
@@ -275,6 +277,7 @@ public final class Journal implements AutoCloseable {
       if (block.generation() >= 0) {
         message.setGeneration(block.generation());
       }
+      message.setPlacement(block.placement());
       if (block.knownVersion() >= 0) {
         message.setKnownVersion(block.knownVersion());
       }

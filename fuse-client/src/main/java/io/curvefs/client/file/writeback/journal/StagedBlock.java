@@ -2,6 +2,7 @@ package io.curvefs.client.file.writeback.journal;
 
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.BlockPlacement;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.JournalBlock;
 import io.curvefs.proto.Timestamp;
@@ -35,7 +36,8 @@ public record StagedBlock(
     Timestamp mtime,
     Timestamp staged,
     int generation,
-    long knownVersion) {
+    long knownVersion,
+    BlockPlacement placement) {
   public StagedBlock {
     extents = List.copyOf(extents);
   }
@@ -54,7 +56,8 @@ public record StagedBlock(
         message.getMtime(),
         message.getStaged(),
         message.hasGeneration() ? message.getGeneration() : -1,
-        message.hasKnownVersion() ? message.getKnownVersion() : -1);
+        message.hasKnownVersion() ? message.getKnownVersion() : -1,
+        message.getPlacement());
   }
 
   StagedBlock withMtime(Timestamp changed) {
@@ -70,7 +73,8 @@ public record StagedBlock(
         changed,
         staged,
         generation,
-        knownVersion);
+        knownVersion,
+        placement);
   }
 
   /** Returns the same data under a different block id. */
@@ -87,6 +91,7 @@ public record StagedBlock(
         mtime,
         staged,
         generation,
-        knownVersion);
+        knownVersion,
+        placement);
   }
 }

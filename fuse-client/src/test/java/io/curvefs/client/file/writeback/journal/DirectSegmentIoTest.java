@@ -9,6 +9,7 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.BlockPlacement;
 import io.curvefs.proto.JournalBlock;
 import io.curvefs.proto.JournalRecord;
 import io.curvefs.runtime.io.ChecksummedBuffers;
@@ -68,7 +69,9 @@ class DirectSegmentIoTest extends JournalFixture {
               SliceBlockId id = new SliceBlockId(i + 1, 0, lengths[i]);
               CompletableFuture<IOException> failure = new CompletableFuture<>();
               failures.add(failure);
-              var block = new Journal.NewBlock(new InodeId(5), id, 0, List.of(), 0, at(1), -1, -1);
+              var block =
+                  new Journal.NewBlock(
+                      new InodeId(5), id, 0, List.of(), 0, at(1), -1, -1, BlockPlacement.AT_OFFSET);
               assertThat(journal.append(block, contents.get(i), failure::complete)).isPresent();
             }
           });
@@ -104,7 +107,9 @@ class DirectSegmentIoTest extends JournalFixture {
     SliceBlockId id = new SliceBlockId(1, 0, 4 * MIB);
     try (Journal journal = open(JournalSegmentDirectory.open(directory))) {
       CompletableFuture<IOException> failure = new CompletableFuture<>();
-      var block = new Journal.NewBlock(new InodeId(5), id, 0, List.of(), 0, at(1), -1, -1);
+      var block =
+          new Journal.NewBlock(
+              new InodeId(5), id, 0, List.of(), 0, at(1), -1, -1, BlockPlacement.AT_OFFSET);
       assertThat(journal.append(block, content, failure::complete)).isPresent();
       assertThat(failure.join()).isNull();
       PagedBytes.fill(pool, 4 * MIB, Duration.ZERO, into -> journal.read(id, 0, 4 * MIB, into));

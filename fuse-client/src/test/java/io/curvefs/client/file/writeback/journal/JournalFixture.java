@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.BlockPlacement;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.time.Scheduler;
@@ -92,7 +93,8 @@ abstract class JournalFixture {
                 bytes.length,
                 at(slices),
                 -1,
-                -1),
+                -1,
+                BlockPlacement.AT_OFFSET),
             List.of(ByteBuffer.wrap(bytes)),
             failure -> {
               if (failure == null) {

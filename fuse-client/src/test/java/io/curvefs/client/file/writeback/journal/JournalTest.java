@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.tuple;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.BlockPlacement;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -443,7 +444,15 @@ class JournalTest extends JournalFixture {
       CompletableFuture<Void> safe = new CompletableFuture<>();
       Journal.NewBlock block =
           new Journal.NewBlock(
-              new InodeId(5), new SliceBlockId(1, 0, 3), 0, List.of(), 3, at(1), 77, -1);
+              new InodeId(5),
+              new SliceBlockId(1, 0, 3),
+              0,
+              List.of(),
+              3,
+              at(1),
+              77,
+              -1,
+              BlockPlacement.AT_OFFSET);
       journal.append(block, List.of(ByteBuffer.wrap(new byte[3])), failure -> safe.complete(null));
       safe.join();
       put(journal, 6, new byte[3]).await();

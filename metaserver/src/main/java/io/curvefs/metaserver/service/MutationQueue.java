@@ -11,11 +11,13 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Runs the mutations of one name one at a time, in order of arrival. The losers of a race then see
- * the winner's result when they plan, and write nothing to the log. Correctness does not depend on
- * this order, because entries check their preconditions. Thread-safe.
+ * Runs the mutations of one name, and the appends to one file, one at a time and in order of
+ * arrival. Each then sees the earlier results when it plans, and writes no entry that would
+ * conflict. Correctness does not depend on this order, because entries check their preconditions.
+ * Thread-safe.
  */
-final class NameMutationQueue {
+final class MutationQueue {
+  /** A file that is appended to stands in place of the parent, with an empty name. */
   private record Name(int fileSystem, long parent, ByteString name) {}
 
   /** The end of the last mutation that is queued for each name. */
@@ -67,6 +69,10 @@ final class NameMutationQueue {
       case RENAME -> namesOf(fs, request.getRename());
       case RENAME_TO_NEW -> namesOf(fs, request.getRenameToNew());
       case EXCHANGE -> namesOf(fs, request.getExchange());
+      case COMMIT ->
+          request.getCommit().getAppend()
+              ? List.of(new Name(fs, request.getCommit().getInode(), ByteString.EMPTY))
+              : List.of();
       default -> List.of(); // any mutation is correct without queueing
     };
   }
