@@ -137,24 +137,24 @@ class QuickstartTest {
     String script =
         """
         chmod 755 .
-        mkdir dev package package/lib forbidden
+        mkdir dev package forbidden
         cp -r "$checkout"/{bin,libexec} package
-        mount -n --bind "$CURVEFS_LIB" package/lib
+        %s
         mount -n -t tmpfs dev dev
         mknod -m 666 dev/fuse c 10 229
         mount -n --bind dev/fuse /dev/fuse
         install -d -o 65534 home home/data home/data/cache
         touch home/data/cache/mine
         user() {
-          setpriv --reuid 65534 --regid 65534 --clear-groups \\
-            env -u XDG_CONFIG_HOME HOME="$PWD/home" CURVEFS_LIB="$PWD/package/lib" "$@"
+          setpriv --reuid 65534 --regid 65534 --clear-groups env -u XDG_CONFIG_HOME HOME="$PWD/home" "$@"
         }
         trap 'user package/bin/curvefs stop --data home/data' EXIT
         user package/bin/curvefs quickstart --data home/data --mount forbidden 2>&1 || echo "exit $?"
         echo left: $(ls home/data) $(ls home/data/cache/mine) $(pgrep -fc "$PWD/home/data") processes
         user package/bin/curvefs quickstart --data home/data
-        user stat -c 'owner %u:%g' home/curvefs
-        """;
+        user stat -c 'owner %%u:%%g' home/curvefs
+        """
+            .formatted(Shell.EXPOSE_BUILD);
     String enter = "set -e; cd '%s'; checkout='%s'\n".formatted(scratch, Checkout.HOME);
     assertThat(Shell.inMountNamespace(enter + script).ok().out())
         .containsSubsequence(
