@@ -14,8 +14,8 @@ def image(random_source, colour):
     noise = random_source.randbytes(side * side * 3)
     pixels = bytearray(noise)
     for channel in range(3):  # half of each value is the class's colour
-        part = noise[channel::3]
-        pixels[channel::3] = bytes((value >> 1) + (colour[channel] >> 1) for value in part)
+        tint = bytes((value >> 1) + (colour[channel] >> 1) for value in range(256))
+        pixels[channel::3] = noise[channel::3].translate(tint)
     return b"P6 %d %d 255\n" % (side, side) + bytes(pixels)
 
 
