@@ -8,9 +8,10 @@ import io.curvefs.client.file.object.BucketBlockLoader;
 import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.file.writeback.Writeback;
 import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.client.pagecache.PageCache;
+import io.curvefs.client.testing.FakeKernel;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.ControlXattrs;
-import io.curvefs.client.vfs.KernelCacheTracker;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
@@ -42,6 +43,7 @@ public final class DataMount {
   private static final Duration UPLOAD_DEADLINE = Duration.ofSeconds(30);
 
   private final Vfs vfs;
+  final FakeKernel kernel = new FakeKernel();
   private final ObjectFileIoProvider data;
   private final @Nullable JournalDisk disk;
 
@@ -68,7 +70,7 @@ public final class DataMount {
     this.disk = disk;
     SimulatedProcess process = mount.process();
     BucketBlockLoader loader = new BucketBlockLoader(mount.namespace(), store, process);
-    KernelCacheTracker kernelCache = new KernelCacheTracker(10_000);
+    PageCache kernelCache = new PageCache(kernel, process, 10_000);
     data =
         new ObjectFileIoProvider(
             mount.namespace(),

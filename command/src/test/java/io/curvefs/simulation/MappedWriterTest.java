@@ -43,7 +43,9 @@ class MappedWriterTest {
       writer = test.mount(test.simulation.newProcess("writer", 0), true);
       reader = test.mount(test.simulation.newProcess("reader", 0), true);
       readerData = on(reader, () -> new DataMount(reader));
-      vfs = on(writer, () -> new DataMount(writer)).vfs();
+      DataMount writerData = on(writer, () -> new DataMount(writer));
+      writerData.kernel.onSyncPages = this::sync;
+      vfs = writerData.vfs();
       file =
           on(reader, () -> readerData.create(InodeId.ROOT, ScriptedCluster.name("f"), new byte[1]));
       test.until("the reader gets a lease", this::isLeasedAfterRead);
@@ -51,7 +53,7 @@ class MappedWriterTest {
     }
 
     private long mapAndClose() throws IOException {
-      vfs.setPageSync(inode -> sync());
+      vfs.resume();
       long opened = vfs.handles().open(file, OpenMode.WRITE).handle();
       vfs.handles().allowMapping(opened);
       vfs.handles().registerIfMappable(opened);

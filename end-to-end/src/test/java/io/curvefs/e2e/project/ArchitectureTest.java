@@ -25,6 +25,7 @@ import com.tngtech.archunit.lang.ArchCondition;
 import com.tngtech.archunit.lang.ArchRule;
 import com.tngtech.archunit.lang.ConditionEvents;
 import com.tngtech.archunit.lang.SimpleConditionEvent;
+import io.curvefs.client.pagecache.Kernel;
 import io.curvefs.client.process.CurvefsHome;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.objectstore.ObjectStore;
@@ -87,6 +88,7 @@ class ArchitectureTest {
   private static final String CACHE = "io.curvefs.cache..";
   private static final String METASERVER = "io.curvefs.metaserver..";
   private static final String CLIENT = "io.curvefs.client..";
+  private static final String PAGE_CACHE = "io.curvefs.client.pagecache..";
   private static final String CSI = "io.curvefs.csi..";
   private static final String OURS = "io.curvefs..";
 
@@ -107,6 +109,7 @@ class ArchitectureTest {
   private static final DescribedPredicate<JavaClass> DATA_PATH =
       resideInAnyPackage(
           "io.curvefs.client.vfs..",
+          PAGE_CACHE,
           "io.curvefs.client.file.object..",
           "io.curvefs.client.file.writeback..",
           CACHE);
@@ -312,6 +315,21 @@ class ArchitectureTest {
           .should()
           .dependOnClassesThat()
           .resideInAnyPackage("java.nio.file..", "jnr..", "ru.serce..", "io.curvefs.client.fuse..");
+
+  @ArchTest
+  static final ArchRule pageCacheDoesNotDependOnTheVfsOrFuse =
+      mayDependOnlyOn(
+          new String[] {PAGE_CACHE},
+          join(
+              SHARED,
+              PAGE_CACHE,
+              "io.curvefs.client.meta..",
+              "io.curvefs.client.file",
+              "io.curvefs.client.state"));
+
+  @ArchTest
+  static final ArchRule onlyThePageCacheChangesTheKernelsPages =
+      onlyCalledBy(Kernel.class, "dropPages|raiseLength|syncPages", "PageCache|KernelNotifier");
 
   @ArchTest
   static final ArchRule warmupDoesNotDependOnFuseOrCommands =
@@ -674,6 +692,8 @@ class ArchitectureTest {
               resideInAnyPackage(
                       "io.curvefs.metaserver..",
                       "io.curvefs.client.meta..",
+                      "io.curvefs.client.vfs..",
+                      PAGE_CACHE,
                       "io.curvefs.client.file.writeback..")
                   .or(nameMatching(".*[.]LeaderClient([$].*)?"))
                   .and(not(SYSTEM_ADAPTERS)))
@@ -768,7 +788,7 @@ class ArchitectureTest {
             DescribedPredicate.describe(
                 "the target is " + owner.getSimpleName() + "." + method,
                 access ->
-                    access.getName().equals(method)
+                    access.getName().matches(method)
                         && access.getTargetOwner().isAssignableTo(owner)));
   }
 

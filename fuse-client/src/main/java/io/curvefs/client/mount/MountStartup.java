@@ -11,6 +11,7 @@ import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.fuse.jnr.FuseOptions;
 import io.curvefs.client.fuse.jnr.JnrFuseMount;
+import io.curvefs.client.fuse.jnr.KernelNotifier;
 import io.curvefs.client.job.JobBudget;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
@@ -18,10 +19,10 @@ import io.curvefs.client.mount.options.EffectiveSettings;
 import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.OptionWarnings;
+import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.tree.control.CallerMounts;
 import io.curvefs.client.tree.control.TreeJobs;
-import io.curvefs.client.vfs.KernelCacheTracker;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
 import io.curvefs.id.InodeId;
@@ -91,7 +92,7 @@ public final class MountStartup {
       MemoryBudget budget,
       PagePool pool,
       DirtyMemoryLimiter writeBuffer,
-      KernelCacheTracker seen,
+      PageCache pageCache,
       DataPath path) {}
 
   /** The file system that FUSE serves, with the components that answer its control requests. */
@@ -179,10 +180,12 @@ public final class MountStartup {
     }
     boolean localLocks = chooseLocalLocks(meta);
     NamespaceClient namespace = new NamespaceClient(meta, options.meta());
-    DataLayer data = openData(namespace, fileSystem);
+    KernelNotifier kernel =
+        new KernelNotifier(succession.connection(), mountPoint, options.noOpen());
+    DataLayer data = openData(namespace, fileSystem, kernel);
     VfsLayer files = openVfs(namespace, data, accessLog);
     registerMetrics(meta, data, files.vfs(), accessLog);
-    JnrFuseMount fuse = openFuse(files, localLocks, accessLog);
+    JnrFuseMount fuse = openFuse(files, kernel, localLocks, accessLog);
     MountTable.MountEntry entry =
         inherited != null
             ? inherited.entry()
@@ -253,27 +256,29 @@ public final class MountStartup {
     return options.localLocks() || options.noOpen() || !meta.supportsExtendedFeatures();
   }
 
-  private DataLayer openData(NamespaceClient namespace, FileSystem fileSystem) throws IOException {
+  private DataLayer openData(
+      NamespaceClient namespace, FileSystem fileSystem, KernelNotifier kernel) throws IOException {
     MemoryBudget budget =
         MemoryBudget.of(options, heapBytes, memoryBytes, fileSystem.hasVolumeStorage());
     PagePool pool = new MmapPageMemory(budget.totalBytes()).pool();
     DirtyMemoryLimiter writeBuffer =
         new DirtyMemoryLimiter(pool, budget.writeBytes(), bufferWaitTimeout(options));
-    KernelCacheTracker seen = new KernelCacheTracker(options.meta().knownFiles());
+    PageCache pageCache =
+        new PageCache(kernel, namespace.meta().scheduler(), options.meta().knownFiles());
     if (fileSystem.hasVolumeStorage()) {
       warn(OptionWarnings.onVolumes(options));
     }
     DataPath path =
         resources.add(
             fileSystem.hasVolumeStorage()
-                ? new VolumeDataPath(namespace, options, writeBuffer, seen)
+                ? new VolumeDataPath(namespace, options, writeBuffer, pageCache)
                 : new ObjectDataPath(
                     namespace,
                     mountPoint,
                     options,
                     budget,
                     writeBuffer,
-                    seen,
+                    pageCache,
                     listener::onProgress));
     warn(path.warnings());
     if (path.hasVolatileJournal()) {
@@ -283,7 +288,7 @@ public final class MountStartup {
     namespace
         .meta()
         .reportJournalBytes(() -> backlog.staged().map(WriteBackBacklogStats::bytes).orElse(0L));
-    return new DataLayer(budget, pool, writeBuffer, seen, path);
+    return new DataLayer(budget, pool, writeBuffer, pageCache, path);
   }
 
   private VfsLayer openVfs(
@@ -344,7 +349,7 @@ public final class MountStartup {
             options.listsSnapshots(),
             options.strictLocks(),
             options.writeback().mode());
-    Vfs vfs = new Vfs(namespace, data, layer.seen(), control, vfsOptions);
+    Vfs vfs = new Vfs(namespace, data, layer.pageCache(), control, vfsOptions);
     controlled.set(vfs);
     if (succession.addsJournal(options)) {
       vfs.handles().keepWriteThrough();
@@ -377,7 +382,8 @@ public final class MountStartup {
     statistics.register(data.siblings().directories());
   }
 
-  private JnrFuseMount openFuse(VfsLayer files, boolean localLocks, @Nullable AccessLog accessLog)
+  private JnrFuseMount openFuse(
+      VfsLayer files, KernelNotifier kernel, boolean localLocks, @Nullable AccessLog accessLog)
       throws IOException {
     return new JnrFuseMount(
         mountPoint,
@@ -401,7 +407,8 @@ public final class MountStartup {
         files.jobs(),
         accessLog,
         succession.state(),
-        succession.connection());
+        succession.connection(),
+        kernel);
   }
 
   private void warn(List<String> lines) {

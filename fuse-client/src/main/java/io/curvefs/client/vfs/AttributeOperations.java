@@ -4,6 +4,8 @@ import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.pagecache.PageCache;
+import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -20,7 +22,7 @@ public final class AttributeOperations {
   private final OpenFiles files;
   private final PendingDataGate pending;
   private final QuotaEnforcer quotas;
-  private final KernelCacheTracker kernelCache;
+  private final PageCache pageCache;
   private final StaleReadGuard staleReads;
   private final FileRewrites rewrites;
   private final VfsOptions options;
@@ -29,7 +31,7 @@ public final class AttributeOperations {
       NamespaceClient namespace,
       OpenFiles files,
       QuotaEnforcer quotas,
-      KernelCacheTracker kernelCache,
+      PageCache pageCache,
       StaleReadGuard staleReads,
       WritebackSelector writeback,
       VfsOptions options) {
@@ -37,7 +39,7 @@ public final class AttributeOperations {
     this.files = files;
     this.pending = files.pending();
     this.quotas = quotas;
-    this.kernelCache = kernelCache;
+    this.pageCache = pageCache;
     this.staleReads = staleReads;
     this.rewrites = new FileRewrites(namespace, files, writeback);
     this.options = options;
@@ -71,8 +73,8 @@ public final class AttributeOperations {
   }
 
   private Attributes record(Attributes current) {
-    Attributes attributes = kernelCache.passthrough().apply(current);
-    kernelCache.recordAttributes(attributes);
+    Attributes attributes = pageCache.reported(current);
+    staleReads.recordAttributes(attributes);
     return attributes;
   }
 
@@ -105,10 +107,9 @@ public final class AttributeOperations {
         file -> {
           quotas.chargeGrowth(file, set.getLength());
           Attributes after = file.setAttributes(set, () -> namespace.setAttributesOnce(set));
-          kernelCache.changedLocally(inode, after.dataVersion());
-          kernelCache.served().forget(inode, set.getLength(), Long.MAX_VALUE);
+          pageCache.changedLocally(inode, after.dataVersion());
           file.changed();
-          files.onTruncated(inode);
+          files.onTruncated(inode, set.getLength());
           return after;
         });
   }

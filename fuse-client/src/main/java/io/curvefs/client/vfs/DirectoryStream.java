@@ -134,7 +134,7 @@ final class DirectoryStream {
   synchronized void begin() throws ErrorCodeException {
     long changes = namespace.changeCount(directory);
     loadPageAt(0);
-    firstPage = new FirstPageStamp(System.nanoTime(), changes);
+    firstPage = new FirstPageStamp(namespace.meta().scheduler().nanoTime(), changes);
   }
 
   /**
@@ -150,7 +150,8 @@ final class DirectoryStream {
     if (at == 0) {
       boolean isNew =
           firstPage != null
-              && System.nanoTime() - firstPage.nanos < FIRST_PAGE_AGE_NANOS_MAX
+              && namespace.meta().scheduler().nanoTime() - firstPage.nanos
+                  < FIRST_PAGE_AGE_NANOS_MAX
               && firstPage.changes == namespace.changeCount(directory);
       if (!isNew) {
         visited.clear(); // rewinddir(3) must show new entries

@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.DurabilityListener;
+import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
@@ -14,8 +15,6 @@ import org.jspecify.annotations.Nullable;
  * would lose. Thread-safe.
  */
 final class DirtyFileRecord implements DurabilityListener {
-  static final int WRITTEN_END = 1;
-
   private final MountState state;
   private final InodeId inode;
   private final LongConsumer failHandles;
@@ -48,7 +47,7 @@ final class DirtyFileRecord implements DurabilityListener {
     if (end > writtenEnd) {
       writtenEnd = end;
       if (record != null) {
-        record.set(WRITTEN_END, end);
+        record.set(FileHandleRecord.WRITTEN_END, end);
       }
     }
   }

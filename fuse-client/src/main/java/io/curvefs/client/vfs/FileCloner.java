@@ -4,6 +4,7 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.RangeCloner;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -25,14 +26,14 @@ public final class FileCloner {
   private final NamespaceClient namespace;
   private final OpenFiles files;
   private final QuotaEnforcer quotas;
-  private final KernelCacheTracker seen;
+  private final PageCache pageCache;
 
   FileCloner(
-      NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas, KernelCacheTracker seen) {
+      NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas, PageCache pageCache) {
     this.namespace = namespace;
     this.files = files;
     this.quotas = quotas;
-    this.seen = seen;
+    this.pageCache = pageCache;
   }
 
   /**
@@ -61,7 +62,7 @@ public final class FileCloner {
     // After a cached open, the kernel may have cut the range at the length of an older version.
     Predicate<ReadReply> mayShare =
         chunks ->
-            !source.isOutdatedBy(Attributes.of(chunks.getInodes(0)))
+            !source.cached.isOutdatedBy(Attributes.of(chunks.getInodes(0)))
                 && (open.sharesImportedData()
                     || !hasImportedData(chunks, offset, offset + bytesMax));
     return copy(original.inode(), copy, offset, bytesMax, mayShare);
@@ -92,7 +93,7 @@ public final class FileCloner {
 
           @Override
           public void changed(Attributes after) {
-            seen.changedLocally(copy.inode(), after.dataVersion());
+            pageCache.changedLocally(copy.inode(), after.dataVersion());
             copy.changed();
           }
         };

@@ -8,13 +8,15 @@ import io.curvefs.client.meta.locks.LockClient;
 import io.curvefs.client.meta.locks.LockContention;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.LockedFile;
+import io.curvefs.client.pagecache.CachedFile;
+import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
 import io.curvefs.runtime.rpc.Deadline;
-import io.netty.util.concurrent.DefaultThreadFactory;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Comparator;
@@ -22,9 +24,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
+import java.util.concurrent.Semaphore;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -45,7 +45,7 @@ public final class FileLocks implements AutoCloseable {
    */
   private static final int RELEASE_POLLS = 20;
 
-  private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(1);
+  private static final Duration POLL_PAUSE = Duration.ofMillis(1);
 
   /**
    * How long the leader waits before it denies a flock(2) lock held on another host. Applications
@@ -53,36 +53,36 @@ public final class FileLocks implements AutoCloseable {
    */
   private static final Duration REMOTE_RELEASE_GRACE = Duration.ofMillis(50);
 
-  private static final int INVALIDATION_THREADS = 4;
-
   private final NamespaceClient namespace;
   private final DelegatingLockClient client;
   private final OpenFiles files;
-  private final KernelCacheTracker seen;
+  private final PageCache pageCache;
   private final boolean isStrict;
   private final SqliteWalGuard walGuard;
   private final SqliteWalIndex walIndex;
   private final Map<InodeId, HostFileLocks> locked = new ConcurrentHashMap<>();
-  private final LockWaitQueue waits = new LockWaitQueue(this);
+  private final Scheduler scheduler;
+  private final Semaphore invalidatingWalIndex;
+  private final LockWaitQueue waits;
   private final LockReplyGate replies = new LockReplyGate();
 
   /**
    * Invalidates pages. An invalidation waits for reads and writes of the page, which in turn need a
-   * request thread, so request threads must not invalidate. Starts no thread until pages are stale.
+   * request thread, so request threads must not invalidate. Each waiting caller has its own thread.
    */
-  private final ExecutorService invalidationThreads =
-      Executors.newFixedThreadPool(
-          INVALIDATION_THREADS, new DefaultThreadFactory("lock-pages", true));
+  private final ExecutorService invalidationThreads;
 
-  private volatile StalePageListener pages = inode -> {};
-
-  FileLocks(NamespaceClient namespace, OpenFiles files, KernelCacheTracker seen, boolean isStrict) {
+  FileLocks(NamespaceClient namespace, OpenFiles files, PageCache pageCache, boolean isStrict) {
     this.isStrict = isStrict;
+    this.scheduler = namespace.meta().scheduler();
+    this.invalidatingWalIndex = scheduler.newSemaphore(1, true);
+    this.waits = new LockWaitQueue(this, scheduler);
+    this.invalidationThreads = scheduler.newCachedPool("lock-pages");
     this.namespace = namespace;
     this.client = new DelegatingLockClient(namespace.locks());
     this.files = files;
-    this.seen = seen;
-    this.walGuard = new SqliteWalGuard(files, seen);
+    this.pageCache = pageCache;
+    this.walGuard = new SqliteWalGuard(files, pageCache);
     this.walIndex = new SqliteWalIndex(namespace, files);
     for (LockedFile inherited : client.takeInherited()) {
       locked.put(
@@ -110,15 +110,6 @@ public final class FileLocks implements AutoCloseable {
   }
 
   /**
-   * Sets the page invalidator.
-   *
-   * @param invalidator drops the kernel's cached pages of a file and returns when that is done
-   */
-  public void setPageInvalidator(StalePageListener invalidator) {
-    pages = invalidator;
-  }
-
-  /**
    * Completes a successful lock request, after invalidating any cached data older than the lock.
    *
    * @param committed the file's attributes when the lock was acquired; null if no lock was acquired
@@ -126,9 +117,9 @@ public final class FileLocks implements AutoCloseable {
   void grant(LockWaiter waiter, @Nullable Attributes committed) {
     Attributes now = committed == null ? null : files.pending().show(committed);
     if (now != null) {
-      files.onLocked(now.id());
+      pageCache.ifOpen(now.id(), CachedFile::allowLaterVersions);
     }
-    if (now == null || (seen.isCurrent(now) && outdatedWalIndex(now.id()) == null)) {
+    if (now == null || (pageCache.isCurrent(now) && outdatedWalIndex(now.id()) == null)) {
       waiter.granted();
       return;
     }
@@ -146,13 +137,12 @@ public final class FileLocks implements AutoCloseable {
   }
 
   private void refresh(Attributes now) {
-    if (!seen.isCurrent(now)) {
+    if (!pageCache.isCurrent(now)) {
       FileIo open = files.find(now.id());
       if (open != null) {
         open.changed();
       }
-      pages.onStale(now.id());
-      seen.recordInvalidation(now);
+      pageCache.invalidate(now);
     }
   }
 
@@ -174,13 +164,16 @@ public final class FileLocks implements AutoCloseable {
     if (outdatedWalIndex(inode) == null) {
       return;
     }
-    synchronized (walIndex) {
+    invalidatingWalIndex.acquireUninterruptibly();
+    try {
       long losses = files.losses();
       HostFileLocks file = outdatedWalIndex(inode);
       if (file != null) {
-        walIndex.invalidate(inode, pages);
+        walIndex.invalidate(inode);
         file.lossesHandled = losses;
       }
+    } finally {
+      invalidatingWalIndex.release();
     }
   }
 
@@ -247,7 +240,7 @@ public final class FileLocks implements AutoCloseable {
     awaitLateRelease(inode, change);
     LockContention contention =
         change.getFlock()
-            ? new LockContention(false, Deadline.in(REMOTE_RELEASE_GRACE))
+            ? new LockContention(false, Deadline.in(scheduler, REMOTE_RELEASE_GRACE))
             : LockContention.IMMEDIATE;
     grant(waiter, with(inode, file -> file.set(handle, change, contention)));
   }
@@ -312,7 +305,7 @@ public final class FileLocks implements AutoCloseable {
 
   private void awaitLateRelease(InodeId inode, FileLock wanted) {
     for (int poll = 0; poll < RELEASE_POLLS && !localConflicts(inode, wanted).isEmpty(); poll++) {
-      LockSupport.parkNanos(POLL_NANOS);
+      scheduler.pause(POLL_PAUSE);
     }
   }
 

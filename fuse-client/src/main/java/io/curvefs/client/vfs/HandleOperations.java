@@ -4,6 +4,10 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MappedFileClient;
+import io.curvefs.client.pagecache.CachedFile;
+import io.curvefs.client.pagecache.PageCache;
+import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.client.vfs.OpenFiles.HandleOwner;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -13,18 +17,22 @@ import io.curvefs.proto.FileType;
 import java.io.IOException;
 import java.util.List;
 import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Opens and releases file handles, and decides at each open whether the kernel's caches of the file
  * are still valid. Thread-safe.
  */
 public final class HandleOperations {
+  private static final Logger log = LoggerFactory.getLogger(HandleOperations.class);
+
   private final NamespaceClient namespace;
   private final OpenFiles files;
   private final PendingDataGate pending;
   private final EntryOperations entries;
   private final FileLocks locks;
-  private final KernelCacheTracker kernelCache;
+  private final PageCache pageCache;
   private final StaleReadGuard staleReads;
   private final WritebackSelector writeback;
   private final FileRewrites rewrites;
@@ -35,7 +43,7 @@ public final class HandleOperations {
       OpenFiles files,
       EntryOperations entries,
       FileLocks locks,
-      KernelCacheTracker kernelCache,
+      PageCache pageCache,
       StaleReadGuard staleReads,
       WritebackSelector writeback,
       VfsOptions options) {
@@ -44,7 +52,7 @@ public final class HandleOperations {
     this.pending = files.pending();
     this.entries = entries;
     this.locks = locks;
-    this.kernelCache = kernelCache;
+    this.pageCache = pageCache;
     this.staleReads = staleReads;
     this.writeback = writeback;
     this.rewrites = new FileRewrites(namespace, files, writeback);
@@ -66,13 +74,13 @@ public final class HandleOperations {
    *     cached a stale name; it then looks the path up again and retries
    */
   public OpenResult open(InodeId inode, OpenMode access) throws ErrorCodeException {
-    return open(inode, access, files::syncPages);
+    return open(inode, access, pageCache::syncPages);
   }
 
   /** Like {@link #open}, for a caller that holds a directory's lock, which a page sync may need. */
   public OpenResult openInLockedDirectory(InodeId inode, OpenMode access)
       throws ErrorCodeException {
-    return open(inode, access, files::writeBackPages);
+    return open(inode, access, pageCache::writeBackPages);
   }
 
   private OpenResult open(InodeId inode, OpenMode access, Consumer<InodeId> fetchPages)
@@ -93,18 +101,18 @@ public final class HandleOperations {
     if (access != OpenMode.WRITE) {
       opened = awaitUploads(opened, access);
     }
-    if (access == OpenMode.APPEND && !kernelCache.hasLength(opened.attributes())) {
+    if (access == OpenMode.APPEND && !pageCache.hasLength(opened.attributes())) {
       namespace.close(inode);
       throw new ErrorCodeException(ErrorCode.ESTALE);
     }
-    Attributes reported = kernelCache.passthrough().apply(pending.show(opened.attributes()));
+    Attributes reported = pageCache.reported(pending.show(opened.attributes()));
     long handle =
         files.add(
             opened, reported, access == OpenMode.READ ? HandleOwner.READER : HandleOwner.WRITER);
     if (access != OpenMode.READ) {
       files.get(handle).setBypassesJournal(bypassesJournal);
     }
-    KernelCacheTracker.CacheValidity caches = kernelCache.recordOpen(reported);
+    PageCache.CacheValidity caches = pageCache.recordOpen(reported);
     return new OpenResult(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
   }
 
@@ -135,45 +143,58 @@ public final class HandleOperations {
    * reads.
    */
   private void writeBackIfSparse(InodeId inode, Consumer<InodeId> fetchPages) {
-    if (!files.mayBeMapped(inode)) {
+    if (!pageCache.mayBeMapped(inode)) {
       return;
     }
     Attributes last = namespace.lastCached(inode);
-    if (last == null ? files.needsPageSync() : last.allocated() < last.length()) {
+    if (last == null ? pageCache.kernel().queuesMappedPages() : last.allocated() < last.length()) {
       fetchPages.accept(inode);
     }
   }
 
-  /** Call it before the reply to an open, with an action that invalidates the file's attributes. */
-  public void refreshLength(long handle, Runnable invalidate) throws ErrorCodeException {
-    OpenFiles.FileHandle open = files.get(handle);
-    kernelCache.refreshLength(open.data.inode(), open.version, invalidate);
-  }
-
-  /** Records that a handle is open for reading and writing, as a shared, writable mapping needs. */
+  /** See {@link PageCache#allowMapping}. */
   public void allowMapping(long handle) throws ErrorCodeException {
-    OpenFiles.FileHandle open = files.get(handle);
-    open.allowMapping(open.version);
+    files.get(handle).allowMapping();
   }
 
   /**
    * Call it for a close(2). If a mapping can outlive the descriptor and munmap(2) will not wait for
    * this mount, the opens of other mounts wait from now on. Whether a mapping exists is unknown:
-   * /proc/PID/maps needs a lock that execve(2) holds while it closes descriptors.
+   * /proc/PID/maps needs a lock that execve(2) holds while it closes descriptors. The registration
+   * lasts until the release of the last mappable handle, because the kernel may write back through
+   * any of them.
    */
   public void registerIfMappable(long handle) throws ErrorCodeException {
-    files.registerIfMappable(handle);
+    if (!pageCache.kernel().queuesMappedPages()) {
+      return;
+    }
+    OpenFiles.FileHandle open = files.get(handle);
+    if (open.cached.file().isMappable(open.cached)) {
+      MappedFileClient mapped = namespace.meta().mappedFiles();
+      mapped.add(open.data.inode());
+      mapped.update(open.data.inode());
+    }
+  }
+
+  /** Sends what was written through the mappings of a file that another mount is opening. */
+  void flushRecalled(InodeId inode) {
+    pageCache.syncPages(inode);
+    try {
+      files.flush(inode);
+    } catch (IOException e) {
+      log.warn("inode {}: cannot flush mapped pages for another mount: {}", inode, e.getMessage());
+    }
   }
 
   /** Keeps the length that a handle was opened with, while the kernel reads a backing file. */
   public void beginPassthrough(long handle) throws ErrorCodeException {
     OpenFiles.FileHandle open = files.get(handle);
-    kernelCache.passthrough().add(open.data.inode(), open.length, open.version);
+    open.cached.file().beginPassthrough(open.cached);
     open.progress().markRead(); // the mount sees none of its reads
   }
 
   public void endPassthrough(InodeId inode) {
-    kernelCache.passthrough().remove(inode);
+    pageCache.ifOpen(inode, CachedFile::endPassthrough);
   }
 
   /** Opens a file that a job in this process reads: no successor inherits the handle. */
@@ -218,8 +239,8 @@ public final class HandleOperations {
         files.add(
             new OpenedInode(attributes, empty, namespace.meta().scheduler().bootNanos()), owner);
     files.get(handle).setBypassesJournal(bypassesJournal);
-    kernelCache.recordAttributes(attributes);
-    kernelCache.recordOpen(attributes);
+    pageCache.recordAttributes(attributes);
+    pageCache.recordOpen(attributes);
     return new OpenResult(handle, true, false);
   }
 

@@ -3,14 +3,14 @@ package io.curvefs.client.vfs;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.concurrent.Stripes;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -31,10 +31,11 @@ final class ImplicitlyOpenedFiles {
    * Idle timeout. Other mounts may have removed a file, and its space is freed only after the last
    * close.
    */
-  private static final long IDLE_SECONDS = 60;
+  private static final Duration IDLE_MAX = Duration.ofMinutes(1);
 
   private final Opener opener;
   private final OpenFiles files;
+  private final Scheduler scheduler;
 
   /** Each stripe is in least-recently-used order, and its lock guards its handles. */
   private final Stripes<Map<InodeId, ImplicitHandle>> stripes =
@@ -56,7 +57,7 @@ final class ImplicitlyOpenedFiles {
     private final long handle;
     private int readers;
     private boolean finished;
-    private long usedAt = System.nanoTime();
+    private long usedAt;
 
     private ImplicitHandle(InodeId inode, long handle) {
       this.inode = inode;
@@ -68,7 +69,8 @@ final class ImplicitlyOpenedFiles {
     }
   }
 
-  ImplicitlyOpenedFiles(OpenFiles files, Opener opener) {
+  ImplicitlyOpenedFiles(OpenFiles files, Opener opener, Scheduler scheduler) {
+    this.scheduler = scheduler;
     this.files = files;
     this.opener = opener;
   }
@@ -131,7 +133,7 @@ final class ImplicitlyOpenedFiles {
     Map<InodeId, ImplicitHandle> open = stripes.of(use.inode);
     synchronized (open) {
       use.readers--;
-      use.usedAt = System.nanoTime();
+      use.usedAt = scheduler.nanoTime();
       use.finished |= reachedEnd;
       if (use.readers > 0 || !use.finished || !open.remove(use.inode, use)) {
         return;
@@ -148,7 +150,7 @@ final class ImplicitlyOpenedFiles {
 
   /** Closes all files with no read in flight. */
   void closeIdle() throws IOException {
-    close(takeIdleSince(System.nanoTime()));
+    close(takeIdleSince(scheduler.nanoTime()));
   }
 
   /** Removes and returns the files that have not been read since the given time. */
@@ -164,14 +166,13 @@ final class ImplicitlyOpenedFiles {
 
   private void closeIdleLater() {
     if (!idleScanScheduled.get() && !idleScanScheduled.getAndSet(true)) {
-      CompletableFuture.delayedExecutor(IDLE_SECONDS, TimeUnit.SECONDS)
-          .execute(this::closeLongIdle);
+      scheduler.after(IDLE_MAX).execute(this::closeLongIdle);
     }
   }
 
   private void closeLongIdle() {
     try {
-      close(takeIdleSince(System.nanoTime() - TimeUnit.SECONDS.toNanos(IDLE_SECONDS)));
+      close(takeIdleSince(scheduler.nanoTime() - IDLE_MAX.toNanos()));
     } catch (IOException e) {
       log.warn("cannot close idle files: {}", e.getMessage());
     }

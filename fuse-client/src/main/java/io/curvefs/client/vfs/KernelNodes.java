@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.LongSupplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -67,6 +68,7 @@ public final class KernelNodes {
   private final MountState state;
   private final InodeId root;
   private final int nodesMax;
+  private final LongSupplier nanoTime;
 
   /** Both maps are changed under the lock. The lists are immutable, newest first. */
   private final Map<InodeId, List<Node>> byInode = new ConcurrentHashMap<>();
@@ -106,14 +108,14 @@ public final class KernelNodes {
     }
   }
 
-  private static final class Node {
+  private final class Node {
     final long id;
     final StateRecord record;
     volatile Location location;
     volatile boolean isUsed = true;
 
     /** Until when the kernel may resolve names in this node from its cache. */
-    final AtomicLong pinnedUntil = new AtomicLong(System.nanoTime());
+    final AtomicLong pinnedUntil = new AtomicLong(nanoTime.getAsLong());
 
     Node(StateRecord record) {
       this.id = record.get(ID);
@@ -132,13 +134,14 @@ public final class KernelNodes {
     void run() throws IOException;
   }
 
-  KernelNodes(MountState state, InodeId root, int nodesMax) {
+  KernelNodes(MountState state, InodeId root, int nodesMax, LongSupplier nanoTime) {
+    this.nanoTime = nanoTime;
     this.state = state;
     this.root = root;
     this.nodesMax = nodesMax;
     for (StateRecord record : state.inherited(RecordKind.DIRECTORY_NODE)) {
       Node node = new Node(record);
-      node.pinnedUntil.set(System.nanoTime() + KernelNameTracker.LIFETIME_NANOS);
+      node.pinnedUntil.set(nanoTime.getAsLong() + KernelNameTracker.LIFETIME_NANOS);
       add(node);
     }
   }
@@ -264,7 +267,7 @@ public final class KernelNodes {
   void onPin(long directory) {
     Node node = find(directory);
     if (node != null) {
-      long deadline = System.nanoTime() + KernelNameTracker.LIFETIME_NANOS;
+      long deadline = nanoTime.getAsLong() + KernelNameTracker.LIFETIME_NANOS;
       if (deadline - node.pinnedUntil.get() > 0) {
         node.pinnedUntil.accumulateAndGet(
             deadline + PIN_STEP_NANOS, (one, other) -> one - other > 0 ? one : other);
@@ -277,7 +280,7 @@ public final class KernelNodes {
     long left = 0;
     for (Node node : byInode.getOrDefault(inodeOf(directory), List.of())) {
       if (node.id != directory) {
-        left = Math.max(left, node.pinnedUntil.get() - System.nanoTime());
+        left = Math.max(left, node.pinnedUntil.get() - nanoTime.getAsLong());
       }
     }
     return left;

@@ -10,7 +10,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileLock;
 import io.curvefs.runtime.flow.ExponentialBackoff;
 import io.curvefs.runtime.rpc.RpcErrors;
-import io.netty.util.concurrent.DefaultThreadFactory;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -20,7 +20,6 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -43,12 +42,9 @@ final class LockWaitQueue implements AutoCloseable {
   private final FileLocks locks;
 
   /** Starts no thread until a request waits. */
-  private final ScheduledExecutorService thread =
-      Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("lock-waits", true));
+  private final ScheduledExecutorService thread;
 
-  private final ExecutorService requests =
-      Executors.newFixedThreadPool(
-          REQUEST_THREADS, new DefaultThreadFactory("lock-requests", true));
+  private final ExecutorService requests;
 
   /** Files whose waiters are being retried, and whether another round is due. */
   @GuardedBy("this")
@@ -92,7 +88,9 @@ final class LockWaitQueue implements AutoCloseable {
     }
   }
 
-  LockWaitQueue(FileLocks locks) {
+  LockWaitQueue(FileLocks locks, Scheduler scheduler) {
+    this.thread = scheduler.newScheduledPool("lock-waits", 1);
+    this.requests = scheduler.newElasticPool("lock-requests", REQUEST_THREADS);
     this.locks = locks;
   }
 

@@ -16,7 +16,6 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Timestamp;
 import java.io.InterruptedIOException;
 import java.time.Duration;
-import java.util.concurrent.TimeUnit;
 
 /**
  * Resolves names for the kernel, and decides how long it may cache them.
@@ -96,7 +95,7 @@ public final class NameResolver {
     this.pendingLog = pendingLog;
     this.writeback = writeback;
     this.lookedUp = new OpenRetryInodeHolds(namespace);
-    this.retrying = new RetryingThreads(namespace.state(), System::nanoTime);
+    this.retrying = new RetryingThreads(namespace.state(), namespace.meta().scheduler()::nanoTime);
     namespace.state().inherited(RecordKind.KERNEL_DENTRY).forEach(StateRecord::remove);
   }
 
@@ -256,10 +255,8 @@ public final class NameResolver {
     long nanos = nodes.nanosPinnedInOtherNodes(directory);
     if (nanos > 0) {
       namespace.pausePinning();
-      try {
-        TimeUnit.NANOSECONDS.sleep(nanos);
-      } catch (InterruptedException e) {
-        Thread.currentThread().interrupt();
+      namespace.meta().scheduler().pause(Duration.ofNanos(nanos));
+      if (Thread.currentThread().isInterrupted()) {
         throw new InterruptedIOException("interrupted while cached names were expiring");
       }
     }

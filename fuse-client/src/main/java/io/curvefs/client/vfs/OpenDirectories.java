@@ -6,10 +6,13 @@ import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
@@ -27,7 +30,7 @@ public final class OpenDirectories {
   private final SiblingReadAhead siblings;
   private final OpenFiles files;
   private final PendingDataGate pending;
-  private final KernelCacheTracker kernelCache;
+  private final StaleReadGuard staleReads;
   private final ListingFilter filter;
   private final InodeId root;
 
@@ -38,14 +41,14 @@ public final class OpenDirectories {
       NamespaceClient namespace,
       SiblingReadAhead siblings,
       OpenFiles files,
-      KernelCacheTracker kernelCache,
+      StaleReadGuard staleReads,
       ListingFilter filter,
       InodeId root) {
     this.namespace = namespace;
     this.siblings = siblings;
     this.files = files;
     this.pending = files.pending();
-    this.kernelCache = kernelCache;
+    this.staleReads = staleReads;
     this.filter = filter;
     this.root = root;
     this.streams = new HandleTable<>(namespace.state());
@@ -145,6 +148,7 @@ public final class OpenDirectories {
   public void readWithAttributes(long handle, long offset, EntryVisitor visitor)
       throws ErrorCodeException {
     DirectoryStream stream = streams.get(handle);
+    List<Attributes> recorded = new ArrayList<>();
     stream.read(
         offset,
         ENTRIES_AFTER_SEEK,
@@ -152,10 +156,14 @@ public final class OpenDirectories {
           Attributes attributes = attributes(stream, name, inode);
           boolean taken = visitor.visit(name, inode, type, next, attributes);
           if (taken && attributes != null) {
-            kernelCache.recordAttributes(attributes);
+            staleReads.recordAttributes(attributes);
+            recorded.add(attributes);
           }
           return taken;
         });
+    if (files.pageCache().kernel().skipsOpens()) {
+      recorded.forEach(files.pageCache()::beforeReply);
+    }
   }
 
   /** Like {@link AttributeOperations#get}, for an entry returned by a listing. */
@@ -172,10 +180,10 @@ public final class OpenDirectories {
     }
     try {
       Attributes current =
-          kernelCache
-              .passthrough()
-              .apply(open.withUncommitted(() -> pending.show(namespace.attributes(inode))));
-      return kernelCache.lengths().isExtended(current) ? null : current; // left to a lookup
+          files
+              .pageCache()
+              .reported(open.withUncommitted(() -> pending.show(namespace.attributes(inode))));
+      return files.pageCache().isExtended(current) ? null : current; // left to a lookup
     } catch (ErrorCodeException e) {
       return null; // a later lookup reports the error
     }

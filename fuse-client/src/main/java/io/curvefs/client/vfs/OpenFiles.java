@@ -1,15 +1,17 @@
 package io.curvefs.client.vfs;
 
-import io.curvefs.client.file.DirtyRanges.DirtyRange;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
-import io.curvefs.client.file.PageChanges;
+import io.curvefs.client.file.IoAction;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.namespace.NamespaceClient;
-import io.curvefs.client.meta.session.MappedFileClient;
+import io.curvefs.client.pagecache.CachedFile;
+import io.curvefs.client.pagecache.PageCache;
+import io.curvefs.client.pagecache.ServedPages;
+import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -24,30 +26,23 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
-import java.util.function.Consumer;
-import java.util.function.LongSupplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Open files and their handles, including those of earlier workers. All handles of a file share one
  * {@link FileIo}. Thread-safe.
  */
 final class OpenFiles {
-  private static final Logger log = LoggerFactory.getLogger(OpenFiles.class);
-
   private final NamespaceClient namespace;
   private final FileIoProvider data;
-  private final KernelCacheTracker kernelCache;
+  private final PageCache pageCache;
   private final long readAheadBytesMax;
   private final HandleTable<FileHandle> handles;
   private final MountState state;
@@ -59,11 +54,6 @@ final class OpenFiles {
   private final AtomicLong losses = new AtomicLong();
 
   private final ReadProgressTracker reads;
-
-  private volatile Consumer<InodeId> pageWriteBack = inode -> {};
-
-  /** Null if munmap(2) waits for the write-back of its pages. */
-  private volatile @Nullable Consumer<InodeId> pageSync;
 
   /** Set before the final flush of the mount. */
   private volatile boolean refusesWrites;
@@ -77,9 +67,6 @@ final class OpenFiles {
 
     /** Handles that have written to the file. */
     final Set<FileHandle> writers = ConcurrentHashMap.newKeySet();
-
-    /** Handles whose version may have been outdated at their open; see {@link StaleReadGuard}. */
-    final Set<FileHandle> unverified = ConcurrentHashMap.newKeySet();
 
     /**
      * Generation of the file most recently opened with this inode id; see {@link
@@ -96,19 +83,11 @@ final class OpenFiles {
     /** See {@link ControlXattrs#SHARE_IMPORTED}. A new worker forgets it, and copies the data. */
     volatile boolean sharesImportedData;
 
-    final StaleLengthGuard staleLength = new StaleLengthGuard();
-    final ReadWriteRaceDetector races = new ReadWriteRaceDetector();
-
-    /** Handles that allow a shared, writable mapping. The kernel does not report mmap(2). */
-    final Set<FileHandle> mappable = ConcurrentHashMap.newKeySet();
-
-    final MappedWriteCommitter mappedWrites;
     final ReadProgressTracker.FileProgress progress;
 
-    SharedFileState(FileIo data, ReadProgressTracker.FileProgress progress, LongSupplier nanoTime) {
+    SharedFileState(FileIo data, ReadProgressTracker.FileProgress progress) {
       this.progress = progress;
       this.data = data;
-      this.mappedWrites = new MappedWriteCommitter(nanoTime);
     }
   }
 
@@ -121,21 +100,11 @@ final class OpenFiles {
     INTERNAL
   }
 
-  @FunctionalInterface
-  interface IoAction {
-    void run() throws IOException;
-  }
-
   /** The state of one open(2) call. */
   final class FileHandle {
     final FileIo data;
     final ReadPatternTracker stream;
-
-    /** The file's data version at open. Unknown for an inherited handle, which counts as used. */
-    final long version;
-
-    /** The file's length at that version. */
-    final long length;
+    final CachedFile.Handle cached;
 
     private final SharedFileState file;
     private final int generation;
@@ -146,46 +115,35 @@ final class OpenFiles {
     /** Whether an earlier worker dropped dirty data of the file, or died with some. */
     private final boolean inheritsLoss;
 
-    private final AtomicBoolean used = new AtomicBoolean();
     private final AtomicBoolean read = new AtomicBoolean();
 
     private volatile boolean hasWritten;
 
     /** The file's {@link FileIo#failures} at the open. */
-    private final long failuresAtOpen;
+    final long failuresAtOpen;
 
     /** The last close(2) has failed, so its caller knows that the data is not durable. */
     private volatile boolean closeFailed;
 
+    /**
+     * @param opened null if an earlier worker has opened the handle
+     */
     private FileHandle(
         SharedFileState file,
-        ReadPatternTracker stream,
-        Attributes opened,
+        @Nullable Attributes opened,
+        int generation,
         @Nullable FileHandleRecord saved) {
       this.file = file;
       this.data = file.data;
-      this.stream = stream;
-      this.version = opened.dataVersion();
-      this.length = opened.length();
-      this.generation = opened.generation();
-      this.failuresAtOpen = data.failures();
+      this.stream = data.stream(readAheadBytesMax);
+      this.generation = generation;
       this.saved = saved;
-      this.inheritsLoss = false;
-    }
-
-    /** Creates a handle that an earlier worker has opened. */
-    private FileHandle(SharedFileState file, ReadPatternTracker stream, FileHandleRecord saved) {
-      this.file = file;
-      this.data = file.data;
-      this.stream = stream;
-      this.version = 0;
-      this.length = 0;
-      this.generation = saved.generation();
-      this.failuresAtOpen = 0;
-      this.saved = saved;
-      this.inheritsLoss = saved.hasLostData();
-      used.set(true);
-      this.hasWritten = saved.hasWritten();
+      synchronized (stripes.of(data.inode())) {
+        this.cached = pageCache.open(data.inode(), opened, saved);
+      }
+      this.failuresAtOpen = opened == null ? 0 : data.failures();
+      this.inheritsLoss = opened == null && saved != null && saved.hasLostData();
+      this.hasWritten = saved != null && saved.hasWritten();
     }
 
     /** Whether a program has opened the handle for writing. */
@@ -204,22 +162,6 @@ final class OpenFiles {
       if (bypasses && saved != null) {
         saved.markBypassesJournal();
       }
-    }
-
-    boolean isUnverified() {
-      return file.unverified.contains(this);
-    }
-
-    /** Records attributes that were requested from the metaserver after the open. */
-    void onRevalidated(Attributes fetched) {
-      if (fetched.dataVersion() == version) {
-        file.unverified.remove(this);
-      }
-    }
-
-    /** Whether these attributes may show a change that preceded the open. */
-    boolean isOutdatedBy(Attributes now) {
-      return now.dataVersion() != version && isUnverified();
     }
 
     boolean sharesImportedData() {
@@ -241,43 +183,24 @@ final class OpenFiles {
       }
     }
 
-    StaleLengthGuard staleLength() {
-      return file.staleLength;
-    }
-
     ReadProgressTracker.FileProgress progress() {
       return file.progress;
     }
 
-    ReadWriteRaceDetector races() {
-      return file.races;
-    }
-
-    /** See {@link ServedPages#add}. */
-    void allowMapping(long dataVersion) {
+    /** Under the stripe's lock, so that a release cannot end the file's registration after it. */
+    void allowMapping() {
       synchronized (stripes.of(data.inode())) {
-        file.mappable.add(this);
-        kernelCache.served().add(data.inode(), dataVersion);
+        pageCache.allowMapping(cached);
       }
     }
 
     /** Returns null unless the file may be mapped. */
     ServedPages.@Nullable ServedFile served() throws ErrorCodeException {
-      ServedPages.ServedFile served = kernelCache.served().find(data.inode());
+      ServedPages.ServedFile served = cached.file().served();
       if (served != null && served.version() == ServedPages.UNKNOWN_VERSION) {
         served.setVersionIfUnknown(namespace.lastKnown(data.inode()).dataVersion());
       }
       return served;
-    }
-
-    MappedWriteCommitter mappedWrites() {
-      return file.mappedWrites;
-    }
-
-    void onAppended(long kernelLength, long length) {
-      if (saved != null) {
-        file.staleLength.onAppended(saved, kernelLength, length);
-      }
     }
 
     /** Blocks until all written data is durable. */
@@ -290,34 +213,11 @@ final class OpenFiles {
       try {
         write(end, () -> data.write(offset, src, failuresAtOpen));
       } finally {
-        kernelCache.served().forget(data.inode(), offset, end);
+        pageCache.onOverwritten(data.inode(), offset, end);
       }
     }
 
-    /** Writes pages of a mapping; only their changes if another mount writes to the file too. */
-    void writePages(long offset, ByteBuffer pages) throws IOException {
-      ServedPages.ServedFile served = served();
-      if (served == null) {
-        write(offset, pages);
-        return;
-      }
-      PageChanges changes = served.changes(offset, pages);
-      write(
-          offset + pages.remaining(),
-          () -> {
-            if (!served.isShared()) {
-              data.writePages(pages.slice(), changes, failuresAtOpen);
-              return;
-            }
-            for (DirtyRange range : changes.ranges().all()) {
-              ByteBuffer part = pages.slice(pages.position() + range.from(), range.length());
-              data.write(offset + range.from(), part, failuresAtOpen);
-            }
-          });
-      served.record(offset, pages);
-    }
-
-    private void write(long end, IoAction write) throws IOException {
+    void write(long end, IoAction write) throws IOException {
       if (refusesWrites) {
         throw new ErrorCodeException(ErrorCode.EROFS, "the mount is shutting down");
       }
@@ -360,7 +260,7 @@ final class OpenFiles {
         return; // a reader neither waits for the data of writers nor gets their errors
       }
       TierTrace.current().served(ServiceTier.WRITES, 0);
-      file.mappedWrites.onDescriptorClosed();
+      cached.file().mappedWrites().onDescriptorClosed();
       try {
         flush(data::flush);
         closeFailed = false;
@@ -380,11 +280,11 @@ final class OpenFiles {
   OpenFiles(
       NamespaceClient namespace,
       FileIoProvider data,
-      KernelCacheTracker kernelCache,
+      PageCache pageCache,
       PendingDataGate pending,
       long readAheadBytesMax) {
-    this.kernelCache = kernelCache;
-    this.reads = new ReadProgressTracker(kernelCache::mayHavePages);
+    this.pageCache = pageCache;
+    this.reads = new ReadProgressTracker(pageCache::mayHavePages);
     this.pending = pending;
     this.namespace = namespace;
     this.data = data;
@@ -392,6 +292,10 @@ final class OpenFiles {
     this.state = namespace.state();
     this.handles = new HandleTable<>(state);
     FileHandleRecord.inherit(state).forEach(this::inherit);
+  }
+
+  PageCache pageCache() {
+    return pageCache;
   }
 
   PendingDataGate pending() {
@@ -402,20 +306,15 @@ final class OpenFiles {
   private void inherit(FileHandleRecord saved) {
     SharedFileState shared = acquire(saved.inode(), saved.generation(), saved.isWritable());
     shared.data.inherited(saved.generation());
-    shared.staleLength.inherit(saved);
     if (shared.data.failures() > 0) { // the journal's recovery has already dropped data
       saved.markLostData();
     }
     if (saved.bypassesJournal()) {
       shared.data.setBypassesJournal(true);
     }
-    FileHandle handle = new FileHandle(shared, shared.data.stream(readAheadBytesMax), saved);
+    FileHandle handle = new FileHandle(shared, null, saved.generation(), saved);
     if (saved.hasWritten()) {
       shared.writers.add(handle);
-    }
-    if (saved.isWritable()) { // the record has neither fact, so both are assumed
-      handle.allowMapping(ServedPages.UNKNOWN_VERSION);
-      shared.mappedWrites.onDescriptorClosed();
     }
     if (saved.hasWritten() || saved.hasLostData()) {
       writtenBeforeRestart.add(saved.inode());
@@ -430,13 +329,8 @@ final class OpenFiles {
     Map<InodeId, SharedFileState> files = stripes.of(inode);
     synchronized (files) {
       SharedFileState shared =
-          files.computeIfAbsent(
-              inode,
-              id ->
-                  new SharedFileState(
-                      data.open(id), reads.track(id), namespace.meta().scheduler()::nanoTime));
+          files.computeIfAbsent(inode, id -> new SharedFileState(data.open(id), reads.track(id)));
       shared.handles++;
-      kernelCache.lengths().add(inode);
       shared.generation = Math.max(shared.generation, generation);
       if (writable && shared.dirty == null) {
         DirtyFileRecord dirty =
@@ -444,56 +338,31 @@ final class OpenFiles {
                 state,
                 inode,
                 end -> {
-                  shared.staleLength.onDataLost(end);
+                  pageCache.ifOpen(inode, file -> file.onDataLost(end));
                   losses.incrementAndGet();
                 });
         shared.dirty = dirty;
-        shared.races.enable();
         shared.data.setDurabilityListener(dirty);
       }
       return shared;
     }
   }
 
-  void onTruncated(InodeId inode) {
+  void onTruncated(InodeId inode, long length) {
     Map<InodeId, SharedFileState> files = stripes.of(inode);
     synchronized (files) {
       SharedFileState file = files.get(inode);
-      if (file != null) {
-        DirtyFileRecord dirty = file.dirty;
-        if (dirty != null) {
-          dirty.onTruncated();
-        }
-        file.staleLength.onTruncated();
-        file.unverified.clear();
+      DirtyFileRecord dirty = file == null ? null : file.dirty;
+      if (dirty != null) {
+        dirty.onTruncated();
       }
-    }
-  }
-
-  /** Lets all handles of a file read its later versions, which the holder of a lock expects. */
-  void onLocked(InodeId inode) {
-    Map<InodeId, SharedFileState> files = stripes.of(inode);
-    synchronized (files) {
-      SharedFileState file = files.get(inode);
-      if (file != null) {
-        file.unverified.clear();
-      }
-    }
-  }
-
-  /** Returns a copy of the file's {@linkplain FileHandle#isUnverified unverified} handles. */
-  List<FileHandle> unverifiedHandles(InodeId inode) {
-    Map<InodeId, SharedFileState> files = stripes.of(inode);
-    synchronized (files) {
-      SharedFileState file = files.get(inode);
-      return file == null ? List.of() : List.copyOf(file.unverified);
+      pageCache.onTruncated(inode, length);
     }
   }
 
   /** See {@link Vfs#resume}. */
-  void resume(StalePageListener pages) {
-    writtenBeforeRestart.forEach(kernelCache::localWritesLost);
-    writtenBeforeRestart.forEach(pages::onStale);
+  void resume() {
+    writtenBeforeRestart.forEach(pageCache::onWrittenBeforeRestart);
   }
 
   /** See {@link Vfs#refuseWrites}. */
@@ -529,11 +398,8 @@ final class OpenFiles {
   }
 
   boolean isOpenForWriting(InodeId inode) {
-    Map<InodeId, SharedFileState> files = stripes.of(inode);
-    synchronized (files) {
-      SharedFileState file = files.get(inode);
-      return file != null && file.staleLength.hasWriter();
-    }
+    CachedFile file = pageCache.find(inode);
+    return file != null && file.hasWriter();
   }
 
   /** Increases whenever an open file loses dirty data. Starts above 0 if one has lost some. */
@@ -583,14 +449,12 @@ final class OpenFiles {
         owner == HandleOwner.INTERNAL
             ? null
             : FileHandleRecord.add(state, file.inode(), handle, attributes.generation(), writable);
-    if (saved != null) {
-      shared.staleLength.onOpened(saved);
-    }
-    FileHandle added = new FileHandle(shared, file.stream(readAheadBytesMax), attributes, saved);
-    if (opened.isVerified() && added.version == opened.attributes().dataVersion()) {
-      shared.unverified.removeIf(earlier -> earlier.version == added.version);
+    FileHandle added = new FileHandle(shared, attributes, attributes.generation(), saved);
+    if (opened.isVerified() && added.cached.isAt(opened.attributes())) {
+      added.cached.file().onVerified(attributes.dataVersion());
     } else if (owner == HandleOwner.READER && shared.dirty == null && !file.isDirty()) {
-      shared.unverified.add(added); // otherwise this mount's own commits change the version
+      // Otherwise this mount's own commits change the version.
+      added.cached.file().onUnverified(added.cached);
     }
     handles.put(handle, added);
     return handle;
@@ -620,9 +484,7 @@ final class OpenFiles {
    */
   FileHandle use(long handle) throws ErrorCodeException {
     FileHandle open = get(handle);
-    if (!open.used.get() && open.used.compareAndSet(false, true)) {
-      kernelCache.recordFirstUse(open.data.inode(), open.version);
-    }
+    pageCache.recordUse(open.cached);
     return open;
   }
 
@@ -661,84 +523,6 @@ final class OpenFiles {
     }
   }
 
-  /** See {@link Vfs#setPageWriteBack}. */
-  void setPageWriteBack(Consumer<InodeId> writeBack) {
-    pageWriteBack = writeBack;
-  }
-
-  /** See {@link Vfs#setPageSync}. */
-  void setPageSync(Consumer<InodeId> sync) {
-    pageSync = sync;
-    namespace.meta().mappedFiles().start(this::flushRecalled, mappableFiles());
-  }
-
-  boolean needsPageSync() {
-    return pageSync != null;
-  }
-
-  /**
-   * See {@link HandleOperations#registerIfMappable}. The registration lasts until the release of
-   * the last mappable handle, because the kernel may write back through any of them.
-   */
-  void registerIfMappable(long handle) throws ErrorCodeException {
-    if (!needsPageSync()) {
-      return;
-    }
-    FileHandle open = get(handle);
-    InodeId inode = open.data.inode();
-    MappedFileClient mapped = namespace.meta().mappedFiles();
-    if (open.file.mappable.contains(open)) {
-      mapped.add(inode);
-      mapped.update(inode);
-    }
-  }
-
-  private void flushRecalled(InodeId inode) {
-    syncPages(inode);
-    FileIo file = find(inode);
-    try {
-      if (file != null) {
-        file.flush();
-      }
-    } catch (IOException e) {
-      log.warn("inode {}: cannot flush mapped pages for another mount: {}", inode, e.getMessage());
-    }
-  }
-
-  /** Whether the kernel may have dirty pages of a file, which only a mapping causes. */
-  boolean mayBeMapped(InodeId inode) {
-    Map<InodeId, SharedFileState> files = stripes.of(inode);
-    synchronized (files) {
-      SharedFileState file = files.get(inode);
-      return file != null && !file.mappable.isEmpty();
-    }
-  }
-
-  /** Returns the files that {@link #mayBeMapped}. */
-  List<InodeId> mappableFiles() {
-    return allFiles().stream()
-        .filter(file -> !file.mappable.isEmpty())
-        .map(file -> file.data.inode())
-        .toList();
-  }
-
-  /**
-   * Blocks until the kernel has sent what was written through the mappings of a file. Not for a
-   * request that holds the kernel's lock of the file.
-   */
-  void syncPages(InodeId inode) {
-    if (mayBeMapped(inode)) {
-      Objects.requireNonNullElse(pageSync, pageWriteBack).accept(inode);
-    }
-  }
-
-  /** As {@link #syncPages}, for any request. Old kernels omit the pages that they have queued. */
-  void writeBackPages(InodeId inode) {
-    if (mayBeMapped(inode)) {
-      pageWriteBack.accept(inode);
-    }
-  }
-
   /**
    * As {@link #flush}, before a file gets a new name. Also fails while a writer whose data was
    * dropped has the file open.
@@ -750,7 +534,7 @@ final class OpenFiles {
       shared = files.get(inode);
     }
     List<FileHandle> writers = shared == null ? List.of() : List.copyOf(shared.writers);
-    writeBackPages(inode);
+    pageCache.writeBackPages(inode);
     flush(inode);
     for (FileHandle writer : writers) {
       writer.throwIfDataDropped();
@@ -807,7 +591,7 @@ final class OpenFiles {
   void release(long handle) throws IOException {
     FileHandle released = handles.remove(handle);
     if (released.saved != null) {
-      released.file.staleLength.onReleased(released.saved);
+      released.cached.file().beforeRelease(released.cached);
       released.saved.remove();
     }
     InodeId inode = released.data.inode();
@@ -821,20 +605,19 @@ final class OpenFiles {
       }
     } finally {
       released.file.writers.remove(released);
-      released.file.unverified.remove(released);
       boolean last = false;
       boolean isUnmapped = false;
       Map<InodeId, SharedFileState> files = stripes.of(inode);
       synchronized (files) {
         SharedFileState shared = files.get(inode);
-        if (released.file.mappable.remove(released) && released.file.mappable.isEmpty()) {
-          kernelCache.served().remove(inode);
+        boolean wasMappable = pageCache.mayBeMapped(inode);
+        pageCache.release(released.cached);
+        if (wasMappable && !pageCache.mayBeMapped(inode)) {
           namespace.meta().mappedFiles().remove(inode);
           isUnmapped = true;
         }
         if (shared != null && --shared.handles == 0) {
           files.remove(inode);
-          kernelCache.lengths().remove(inode);
           if (shared.dirty != null) {
             shared.dirty.close();
           }

@@ -5,6 +5,6 @@ package io.curvefs.client.vfs;
  *
  * @param keepPages whether the pages that the kernel has cached are still valid
  * @param lengthChanged whether the kernel may have a stale length; see {@link
- *     HandleOperations#refreshLength}
+ *     FileRequests#finishOpen}
  */
 public record OpenResult(long handle, boolean keepPages, boolean lengthChanged) {}

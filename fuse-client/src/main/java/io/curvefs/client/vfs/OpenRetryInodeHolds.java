@@ -3,14 +3,15 @@ package io.curvefs.client.vfs;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.github.benmanes.caffeine.cache.RemovalCause;
-import com.github.benmanes.caffeine.cache.Scheduler;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -23,15 +24,7 @@ final class OpenRetryInodeHolds {
   private static final int FILES_MAX = 10_000;
 
   private final NamespaceClient namespace;
-  private final Cache<InodeId, Held> held =
-      Caffeine.newBuilder()
-          .maximumSize(FILES_MAX)
-          .expireAfterAccess(HELD_MAX)
-          .scheduler(Scheduler.systemScheduler())
-          .executor(Runnable::run)
-          .removalListener(
-              (@Nullable InodeId inode, @Nullable Held last, RemovalCause cause) -> release(last))
-          .build();
+  private final Cache<InodeId, Held> held;
 
   /** Compared by identity, so that each open is closed once. */
   private static final class Held {
@@ -48,6 +41,20 @@ final class OpenRetryInodeHolds {
 
   OpenRetryInodeHolds(NamespaceClient namespace) {
     this.namespace = namespace;
+    Scheduler scheduler = namespace.meta().scheduler();
+    this.held =
+        Caffeine.newBuilder()
+            .maximumSize(FILES_MAX)
+            .expireAfterAccess(HELD_MAX)
+            .ticker(scheduler::nanoTime)
+            .scheduler(
+                (executor, cleanUp, delay, unit) ->
+                    CompletableFuture.runAsync(
+                        cleanUp, scheduler.after(Duration.ofNanos(unit.toNanos(delay)))))
+            .executor(Runnable::run)
+            .removalListener(
+                (@Nullable InodeId inode, @Nullable Held last, RemovalCause cause) -> release(last))
+            .build();
     for (StateRecord open : namespace.state().inherited(RecordKind.HELD_FILE)) {
       namespace.state().afterResends(() -> close(open));
     }

@@ -6,6 +6,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.namespace.UploadWaiter;
+import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.PendingWrite;
@@ -24,7 +25,7 @@ import org.jspecify.annotations.Nullable;
  * fsync cannot starve a reader. Without a record of a file, all its known marks are required.
  * Thread-safe.
  */
-public final class PendingDataGate {
+public final class PendingDataGate implements StaleReadGuard.PendingUploads {
   private static final int FILES_MAX = 10_000;
 
   private final NamespaceClient namespace;
@@ -91,7 +92,8 @@ public final class PendingDataGate {
   }
 
   /** Whether another mount has data of the file that these attributes lack. */
-  boolean isPending(Attributes file) {
+  @Override
+  public boolean isPending(Attributes file) {
     return !foreignMarks(file).isEmpty();
   }
 
@@ -127,8 +129,8 @@ public final class PendingDataGate {
     return file.withPendingLength(length).withContent(length, file.dataVersion() - 1);
   }
 
-  /** Whether the kernel got the file's present length as a pending length, at a data version. */
-  boolean wasShownAt(long dataVersion, Attributes file) {
+  @Override
+  public boolean wasShownAt(long dataVersion, Attributes file) {
     Required shown = required.getIfPresent(file.id());
     return shown != null
         && shown.dataVersion == dataVersion

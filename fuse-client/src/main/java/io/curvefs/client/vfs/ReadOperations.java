@@ -6,6 +6,9 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.pagecache.PageCache;
+import io.curvefs.client.pagecache.ServedPages;
+import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
@@ -17,14 +20,14 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ReadOperations {
   /** For shorter reads, a copy is cheaper than a second cache lookup. */
-  private static final int BORROWED_BYTES_MIN = 128 << 10;
+  static final int BORROWED_BYTES_MIN = 128 << 10;
 
   private final NamespaceClient namespace;
   private final OpenFiles files;
   private final PendingDataGate pending;
   private final ImplicitlyOpenedFiles unopened;
   private final SiblingReadAhead siblings;
-  private final KernelCacheTracker kernelCache;
+  private final PageCache pageCache;
   private final StaleReadGuard staleReads;
   private final VfsOptions options;
 
@@ -33,7 +36,7 @@ public final class ReadOperations {
       OpenFiles files,
       ImplicitlyOpenedFiles unopened,
       SiblingReadAhead siblings,
-      KernelCacheTracker kernelCache,
+      PageCache pageCache,
       StaleReadGuard staleReads,
       VfsOptions options) {
     this.namespace = namespace;
@@ -41,7 +44,7 @@ public final class ReadOperations {
     this.pending = files.pending();
     this.unopened = unopened;
     this.siblings = siblings;
-    this.kernelCache = kernelCache;
+    this.pageCache = pageCache;
     this.staleReads = staleReads;
     this.options = options;
   }
@@ -86,7 +89,7 @@ public final class ReadOperations {
   /** Fails if the handle must not read that version. A read may learn of one, so call it after. */
   private Attributes lastKnown(OpenFiles.FileHandle open) throws ErrorCodeException {
     Attributes known = open.data.withUncommitted(() -> lastCommitted(open.data.inode()));
-    staleReads.check(open, known);
+    staleReads.check(open.cached, known);
     return known;
   }
 
@@ -101,8 +104,7 @@ public final class ReadOperations {
   /**
    * Like {@link #read}, for the kernel's page cache.
    *
-   * @throws ErrorCodeException EIO if the kernel might return zeros in place of lost appends; see
-   *     {@link StaleLengthGuard}
+   * @throws ErrorCodeException EIO if the kernel might return zeros in place of lost appends
    */
   public void readPages(long handle, long offset, ByteBuffer dst) throws IOException {
     OpenFiles.FileHandle open = files.get(handle);
@@ -112,7 +114,7 @@ public final class ReadOperations {
     if (served != null) {
       served.record(offset, dst.slice(dst.position() - count, count), count + dst.remaining());
     }
-    if (dst.hasRemaining() && open.staleLength().wouldPad(end)) {
+    if (dst.hasRemaining() && open.cached.file().wouldPad(end)) {
       throw FileIo.dataDropped(open.data.inode());
     }
   }
@@ -120,11 +122,7 @@ public final class ReadOperations {
   /** Whether {@link #readPages} would fail at the end of the file. */
   public boolean hasStaleLength(long handle) throws ErrorCodeException {
     OpenFiles.FileHandle open = files.get(handle);
-    return open.staleLength().isActive() && open.staleLength().wouldPad(lastKnown(open).length());
-  }
-
-  public ReadWriteRaceDetector races(long handle) throws ErrorCodeException {
-    return files.get(handle).races();
+    return open.cached.file().wouldPad(0) && open.cached.file().wouldPad(lastKnown(open).length());
   }
 
   /**
@@ -152,12 +150,11 @@ public final class ReadOperations {
     } catch (ErrorCodeException e) {
       throw staleReads.onReadFailed(inode, e);
     }
-    if (range != null && open.isUnverified()) {
-      Attributes after = namespace.lastCached(inode);
-      if (after == null || open.isOutdatedBy(after)) {
-        range.close();
-        return null;
-      }
+    if (range != null
+        && open.cached.isOutdatedBy(null)
+        && open.cached.isOutdatedBy(namespace.lastCached(inode))) {
+      range.close();
+      return null;
     }
     return range;
   }
@@ -175,15 +172,15 @@ public final class ReadOperations {
         return null; // a writer could not open the file while the kernel reads the copy
       }
       CachedPlainFile copy = pending.isPending(known) ? null : open.data.localCopy(known);
-      return lastKnown(open).dataVersion() == open.version ? copy : null;
+      return open.cached.isAt(lastKnown(open)) ? copy : null;
     } catch (ErrorCodeException e) {
       return null; // subsequent reads report the error
     }
   }
 
   /**
-   * Reads from a file that the kernel has not opened; see {@link Vfs#setStalePageListener}. Removal
-   * by another mount is detected only if it precedes the first read.
+   * Reads from a file that the kernel has not opened. Removal by another mount is detected only if
+   * it precedes the first read.
    *
    * @return the number of bytes read, as for {@link #read}
    */
@@ -197,7 +194,7 @@ public final class ReadOperations {
         before = lastCommitted(inode);
       }
       staleReads.checkUnopened(before);
-      kernelCache.recordUnopenedRead(before);
+      pageCache.recordUnopenedRead(before);
       int count = read(use.handle(), offset, dst);
       Attributes after = lastCommitted(inode);
       staleReads.checkUnopened(after);

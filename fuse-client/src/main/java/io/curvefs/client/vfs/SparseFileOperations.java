@@ -4,6 +4,7 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.usage.FileSystemUsage;
+import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.client.vfs.OpenFiles.FileHandle;
 import io.curvefs.error.ErrorCode;
@@ -30,20 +31,20 @@ public final class SparseFileOperations {
   private final OpenFiles files;
   private final PendingDataGate pending;
   private final QuotaEnforcer quotas;
-  private final KernelCacheTracker seen;
+  private final PageCache pageCache;
   private final VfsOptions options;
 
   SparseFileOperations(
       NamespaceClient namespace,
       OpenFiles files,
       QuotaEnforcer quotas,
-      KernelCacheTracker seen,
+      PageCache pageCache,
       VfsOptions options) {
     this.namespace = namespace;
     this.files = files;
     this.pending = files.pending();
     this.quotas = quotas;
-    this.seen = seen;
+    this.pageCache = pageCache;
     this.options = options;
   }
 
@@ -77,8 +78,8 @@ public final class SparseFileOperations {
 
   private void punchHole(FileIo file, long offset, long length) throws IOException {
     file.punchHole(offset, length)
-        .ifPresent(after -> seen.changedLocally(after.id(), after.dataVersion()));
-    seen.served().forget(file.inode(), offset, offset + length);
+        .ifPresent(after -> pageCache.changedLocally(after.id(), after.dataVersion()));
+    pageCache.onOverwritten(file.inode(), offset, offset + length);
   }
 
   private FileHandle toChange(long handle, long offset, long length) throws ErrorCodeException {
@@ -141,7 +142,7 @@ public final class SparseFileOperations {
                 .setSpan(FileSpan.newBuilder().setBegin(begin).setEnd(end))
                 .setKind(kind));
     if (lengthens && after.length() == end) {
-      seen.changedLocally(file.inode(), after.dataVersion());
+      pageCache.changedLocally(file.inode(), after.dataVersion());
       file.changed();
     }
   }
@@ -188,7 +189,7 @@ public final class SparseFileOperations {
       try {
         Attributes after = file.setAttributes(set, () -> extendIfUnchanged(set));
         if (set.hasBasedOn()) {
-          seen.changedLocally(file.inode(), after.dataVersion());
+          pageCache.changedLocally(file.inode(), after.dataVersion());
           file.changed();
         }
         return;
@@ -225,7 +226,7 @@ public final class SparseFileOperations {
       throw new ErrorCodeException(ErrorCode.ENXIO);
     }
     pending.awaitRequired(inode);
-    return seek(inode, offset, toHole, files.mayBeMapped(inode));
+    return seek(inode, offset, toHole, pageCache.mayBeMapped(inode));
   }
 
   private long seek(InodeId inode, long offset, boolean toHole, boolean mayHaveDirtyPages)
@@ -235,7 +236,7 @@ public final class SparseFileOperations {
     long length = holes.length();
     long found = toHole ? holes.nextHole(offset, length) : holes.nextData(offset, length);
     if (mayHaveDirtyPages && (toHole ? found < length : found > offset)) {
-      files.writeBackPages(inode);
+      pageCache.writeBackPages(inode);
       return seek(inode, offset, toHole, false);
     }
     if (offset >= length || (!toHole && found == length)) {

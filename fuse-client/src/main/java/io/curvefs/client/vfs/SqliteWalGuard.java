@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.US_ASCII;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
@@ -47,7 +48,7 @@ final class SqliteWalGuard {
   private static final int WAL_VERSION = 2;
 
   private final OpenFiles files;
-  private final KernelCacheTracker kernelCache;
+  private final PageCache pageCache;
 
   /** SQLite retries a denied lock many times a second. */
   private final Set<InodeId> recentlyLogged =
@@ -58,9 +59,9 @@ final class SqliteWalGuard {
               .<InodeId, Boolean>build()
               .asMap());
 
-  SqliteWalGuard(OpenFiles files, KernelCacheTracker kernelCache) {
+  SqliteWalGuard(OpenFiles files, PageCache pageCache) {
     this.files = files;
-    this.kernelCache = kernelCache;
+    this.pageCache = pageCache;
   }
 
   /**
@@ -77,7 +78,7 @@ final class SqliteWalGuard {
     }
     OpenFiles.FileHandle open = files.get(handle);
     FileIo file = open.data;
-    if (!kernelCache.isCurrent(now)) {
+    if (!pageCache.isCurrent(now)) {
       file.changed();
     }
     ByteBuffer header = ByteBuffer.allocate(READ_VERSION_OFFSET + 1);

@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -74,15 +75,12 @@ final class SqliteWalIndex {
                 .anyMatch(lock -> lock.getFirst() <= READ_LAST && lock.getLast() >= READ_FIRST));
   }
 
-  /**
-   * Invalidates the header of an index. Leaves a file with any other content unchanged.
-   *
-   * @param pages writes back and drops the kernel's pages of a file, and returns when that is done
-   */
-  void invalidate(InodeId index, StalePageListener pages) throws IOException {
-    files.withLostData().forEach(pages::onStale); // the recovery must not find lost frames there
+  /** Invalidates the header of an index. Leaves a file with any other content unchanged. */
+  void invalidate(InodeId index) throws IOException {
+    PageCache pages = files.pageCache();
+    files.withLostData().forEach(pages::dropPages); // the recovery must not find lost frames there
     for (int attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      pages.onStale(index);
+      pages.dropPages(index);
       if (!files.withContent(index, this::invalidateIfValid)) {
         return;
       }

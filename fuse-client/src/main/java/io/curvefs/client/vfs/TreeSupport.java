@@ -10,6 +10,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.quota.BatchQuotaEnforcer;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.error.ErrorCodeException;
@@ -22,9 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -38,9 +37,8 @@ public final class TreeSupport implements TreeServices {
   private final ListingFilter listingFilter;
   private final EntryOperations entries;
   private final FileCloner clones;
-
-  private volatile BiConsumer<InodeId, ByteString> kernelEntries = (parent, name) -> {};
-  private volatile Consumer<InodeId> kernelAttributes = inode -> {};
+  private final PageCache pageCache;
+  private final KernelNodes nodes;
 
   TreeSupport(
       NamespaceClient namespace,
@@ -48,13 +46,16 @@ public final class TreeSupport implements TreeServices {
       QuotaEnforcer quotas,
       ListingFilter listingFilter,
       EntryOperations entries,
-      FileCloner clones) {
+      FileCloner clones,
+      KernelNodes nodes) {
     this.namespace = namespace;
     this.files = files;
     this.quotas = new BatchQuotaEnforcer(namespace, quotas);
     this.listingFilter = listingFilter;
     this.entries = entries;
     this.clones = clones;
+    this.pageCache = files.pageCache();
+    this.nodes = nodes;
   }
 
   @Override
@@ -84,15 +85,11 @@ public final class TreeSupport implements TreeServices {
     return Objects.requireNonNull(sliceUploader()).upload(block);
   }
 
-  /** Connects the kernel's caches. */
-  public void setKernel(BiConsumer<InodeId, ByteString> entries, Consumer<InodeId> attributes) {
-    kernelEntries = entries;
-    kernelAttributes = attributes;
-  }
-
   @Override
   public void invalidateKernelEntry(InodeId parent, ByteString name) {
-    kernelEntries.accept(parent, name);
+    for (long node : nodes.nodesOf(parent)) {
+      pageCache.kernel().invalidateEntry(node, name);
+    }
   }
 
   @Override
@@ -109,12 +106,14 @@ public final class TreeSupport implements TreeServices {
 
   @Override
   public void invalidateKernelAttributes(InodeId inode) {
-    kernelAttributes.accept(inode);
+    for (long node : nodes.nodesOf(inode)) {
+      pageCache.kernel().invalidateAttributes(node);
+    }
   }
 
   @Override
   public Map<InodeId, String> drainAll() throws IOException {
-    files.mappableFiles().forEach(files::syncPages);
+    pageCache.mappableFiles().forEach(pageCache::syncPages);
     return files.drainAll();
   }
 
@@ -125,7 +124,7 @@ public final class TreeSupport implements TreeServices {
 
   @Override
   public void drain(InodeId file) throws IOException {
-    files.syncPages(file);
+    pageCache.syncPages(file);
     files.drain(file);
   }
 

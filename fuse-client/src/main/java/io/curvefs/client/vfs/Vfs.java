@@ -5,13 +5,15 @@ import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.usage.FileSystemUsage;
+import io.curvefs.client.pagecache.PageCache;
+import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.WritebackMode;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
-import java.util.function.Consumer;
 
 /**
  * Wires together the classes that implement POSIX operations on inode numbers and handles, and
@@ -36,8 +38,9 @@ public final class Vfs {
   private final TreeSupport trees;
   private final FileLocks locks;
   private final QuotaEnforcer quotas;
-  private final KernelCacheTracker kernelCache;
+  private final PageCache pageCache;
   private final StaleReadGuard staleReads;
+  private final FileRequests requests;
   private final XattrHandler xattrs;
   private final ListingFilter listingFilter;
   private final VfsOptions options;
@@ -45,26 +48,28 @@ public final class Vfs {
   /**
    * Creates the file system layer.
    *
-   * @param kernelCache the listener that {@code data} reports to
+   * @param pageCache the listener that {@code data} reports to
    */
   public Vfs(
       NamespaceClient namespace,
       FileIoProvider data,
-      KernelCacheTracker kernelCache,
+      PageCache pageCache,
       ControlXattrs control,
       VfsOptions options) {
     this.namespace = namespace;
+    Scheduler scheduler = namespace.meta().scheduler();
     PendingDataGate pending = new PendingDataGate(namespace, options.root());
-    this.files = new OpenFiles(namespace, data, kernelCache, pending, options.readAheadBytesMax());
+    this.files = new OpenFiles(namespace, data, pageCache, pending, options.readAheadBytesMax());
     SiblingReadAhead siblings = data.siblings();
-    this.kernelCache = kernelCache;
+    this.pageCache = pageCache;
     this.quotas = new QuotaEnforcer(namespace, files::find);
-    this.staleReads = new StaleReadGuard(namespace, files, kernelCache);
+    this.staleReads = new StaleReadGuard(namespace, pageCache, pending);
     WritebackSelector writeback = new WritebackSelector(namespace, options.writeback());
     this.attributes =
         new AttributeOperations(
-            namespace, files, quotas, kernelCache, staleReads, writeback, options);
-    this.nodes = new KernelNodes(state(), options.root(), KernelNodes.NODES_MAX);
+            namespace, files, quotas, pageCache, staleReads, writeback, options);
+    this.nodes =
+        new KernelNodes(state(), options.root(), KernelNodes.NODES_MAX, scheduler::nanoTime);
     this.snapshots = new SnapshotCachePolicy(namespace, options.root());
     PrivateDirectories privateDirectories =
         new PrivateDirectories(namespace::lastCached, namespace::leasedAttributes);
@@ -83,24 +88,26 @@ public final class Vfs {
     this.entries =
         new EntryOperations(
             namespace, privateDirectories, files, quotas, listingFilter, writeback, options);
-    this.locks = new FileLocks(namespace, files, kernelCache, options.strictLocks());
+    this.locks = new FileLocks(namespace, files, pageCache, options.strictLocks());
     this.handles =
         new HandleOperations(
-            namespace, files, entries, locks, kernelCache, staleReads, writeback, options);
-    ImplicitlyOpenedFiles unopened = new ImplicitlyOpenedFiles(files, handles::openImplicitly);
+            namespace, files, entries, locks, pageCache, staleReads, writeback, options);
+    ImplicitlyOpenedFiles unopened =
+        new ImplicitlyOpenedFiles(files, handles::openImplicitly, scheduler);
     this.reads =
-        new ReadOperations(namespace, files, unopened, siblings, kernelCache, staleReads, options);
+        new ReadOperations(namespace, files, unopened, siblings, pageCache, staleReads, options);
     this.writes = new WriteOperations(namespace, files, quotas, locks);
-    this.clones = new FileCloner(namespace, files, quotas, kernelCache);
-    this.trees = new TreeSupport(namespace, files, quotas, listingFilter, entries, clones);
+    this.clones = new FileCloner(namespace, files, quotas, pageCache);
+    this.trees = new TreeSupport(namespace, files, quotas, listingFilter, entries, clones, nodes);
     this.xattrs =
         new XattrHandler(
             namespace, files, control, new AclXattrs(namespace, files, attributes::set), options);
     this.options = options;
     this.directories =
-        new OpenDirectories(namespace, siblings, files, kernelCache, listingFilter, options.root());
-    this.space = new SparseFileOperations(namespace, files, quotas, kernelCache, options);
-    VfsHandover handover = new VfsHandover(state(), data, files, directories, kernelCache);
+        new OpenDirectories(namespace, siblings, files, staleReads, listingFilter, options.root());
+    this.space = new SparseFileOperations(namespace, files, quotas, pageCache, options);
+    this.requests = new FileRequests(this, files, pageCache, staleReads);
+    VfsHandover handover = new VfsHandover(state(), data, files, directories, pageCache);
     handover.inheritKernelCache();
     state().register(handover);
   }
@@ -110,39 +117,15 @@ public final class Vfs {
   }
 
   /**
-   * Registers the listener for stale pages. Required if the kernel sends no open and close requests
-   * (see {@link ReadOperations#readUnopened}).
+   * Starts the work that notifies the kernel, and invalidates the pages of the files that were
+   * being written when the previous worker ended. Call it once, just before requests are served.
    */
-  public void setStalePageListener(StalePageListener listener) {
-    kernelCache.setStalePageListener(listener);
-    new KernelAttributeExpirer(namespace, kernelCache).start();
-  }
-
-  /** Sets what invalidates the kernel's attributes of a file. It must not block. */
-  public void setAttributeInvalidator(Consumer<InodeId> invalidator) {
-    kernelCache.setAttributeInvalidator(invalidator);
-  }
-
-  /** Sets what makes the kernel write back the dirty pages of a file, and waits for that. */
-  public void setPageWriteBack(Consumer<InodeId> writeBack) {
-    files.setPageWriteBack(writeBack);
-  }
-
-  /**
-   * Like {@link #setPageWriteBack}, and also waits for the pages that the kernel has queued. Only
-   * for kernels whose munmap(2) does not wait for them. Call it before requests are served.
-   */
-  public void setPageSync(Consumer<InodeId> sync) {
-    files.setPageSync(sync);
-  }
-
-  /**
-   * Invalidates the kernel's pages of the files that were being written when the previous worker
-   * ended: their data may be lost, or an invalidation may have been pending. Call it just before
-   * requests are served again.
-   */
-  public void resume(StalePageListener pages) {
-    files.resume(pages);
+  public void resume() {
+    staleReads.start();
+    if (pageCache.kernel().queuesMappedPages()) {
+      namespace.meta().mappedFiles().start(handles::flushRecalled, pageCache.mappableFiles());
+    }
+    files.resume();
   }
 
   /**
@@ -198,8 +181,8 @@ public final class Vfs {
     return files.pending();
   }
 
-  public StaleReadGuard staleReads() {
-    return staleReads;
+  public FileRequests requests() {
+    return requests;
   }
 
   public WriteOperations writes() {
@@ -218,8 +201,8 @@ public final class Vfs {
     return xattrs;
   }
 
-  public OpenFileLengths lengths() {
-    return kernelCache.lengths();
+  public PageCache pageCache() {
+    return pageCache;
   }
 
   public FileLocks locks() {
@@ -246,7 +229,7 @@ public final class Vfs {
   /** Invalidates all cached metadata, and treats everything that the kernel has cached as stale. */
   public void invalidateCaches() {
     namespace.invalidateAll();
-    kernelCache.invalidateAll();
+    pageCache.invalidateAll();
   }
 
   /** Returns the number of open files with dirty data. */

@@ -2,6 +2,8 @@ package io.curvefs.client.vfs;
 
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.pagecache.CachedVersions;
+import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.state.HandoverParticipant;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
@@ -20,7 +22,7 @@ final class VfsHandover implements HandoverParticipant {
   private final FileIoProvider data;
   private final OpenFiles files;
   private final OpenDirectories directories;
-  private final KernelCacheTracker kernelCache;
+  private final PageCache pageCache;
   private final List<StateRecord> cachedVersions = new ArrayList<>();
 
   /** The errors of the last flush. */
@@ -31,24 +33,22 @@ final class VfsHandover implements HandoverParticipant {
       FileIoProvider data,
       OpenFiles files,
       OpenDirectories directories,
-      KernelCacheTracker kernelCache) {
+      PageCache pageCache) {
     this.state = state;
     this.data = data;
     this.files = files;
     this.directories = directories;
-    this.kernelCache = kernelCache;
+    this.pageCache = pageCache;
   }
 
-  /** Tells the tracker what is known of the kernel's caches when this worker starts. */
+  /** Records what is known of the kernel's caches when this worker starts. */
   void inheritKernelCache() {
     if (state.origin() != MountState.Origin.MOUNT) {
-      kernelCache.assumeUntrackedPages();
+      pageCache.assumeUntrackedPages();
     }
     for (StateRecord file : state.inherited(RecordKind.CACHED_VERSIONS)) {
       if (state.origin() == MountState.Origin.UPGRADE) { // otherwise requests were served since
-        kernelCache.restore(
-            new InodeId(file.get(0)),
-            new KernelCacheTracker.CachedVersions(file.get(1), file.get(2)));
+        pageCache.restore(new InodeId(file.get(0)), new CachedVersions(file.get(1), file.get(2)));
       }
       file.remove();
     }
@@ -79,7 +79,7 @@ final class VfsHandover implements HandoverParticipant {
     }
     directories.saveAllOffsets();
     for (InodeId inode : files.openForReadingOnly()) {
-      KernelCacheTracker.CachedVersions cached = kernelCache.versionsOf(inode);
+      CachedVersions cached = pageCache.versionsOf(inode);
       cachedVersions.add(
           state.add(RecordKind.CACHED_VERSIONS, inode.value(), cached.length(), cached.pages()));
     }

@@ -1,9 +1,13 @@
 package io.curvefs.client.vfs;
 
+import io.curvefs.client.file.DirtyRanges.DirtyRange;
 import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.pagecache.CachedFile;
+import io.curvefs.client.pagecache.ServedPages;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;
@@ -54,14 +58,40 @@ public final class WriteOperations {
   }
 
   /**
-   * Writes pages of a mapped file, and may flush them; see {@link MappedWriteCommitter}. Fails if
-   * only a part fits: the kernel treats any byte count as success, so msync(2) would hide the loss.
+   * Writes pages of a mapped file, and may flush them. Fails if only a part fits: the kernel treats
+   * any byte count as success, so msync(2) would hide the loss.
    */
   public void writePages(long handle, long offset, ByteBuffer src, boolean isOnePage)
       throws IOException {
     OpenFiles.FileHandle open = toWrite(handle, offset + src.remaining());
-    open.mappedWrites()
-        .serve(offset, isOnePage, () -> open.writePages(offset, src), () -> flushPages(open));
+    open.cached
+        .file()
+        .mappedWrites()
+        .serve(offset, isOnePage, () -> writeChanges(open, offset, src), () -> flushPages(open));
+  }
+
+  /** Writes whole pages, or only their changes if another mount writes to the file too. */
+  private static void writeChanges(OpenFiles.FileHandle open, long offset, ByteBuffer pages)
+      throws IOException {
+    ServedPages.ServedFile served = open.served();
+    if (served == null) {
+      open.write(offset, pages);
+      return;
+    }
+    PageChanges changes = served.changes(offset, pages);
+    open.write(
+        offset + pages.remaining(),
+        () -> {
+          if (!served.isShared()) {
+            open.data.writePages(pages.slice(), changes, open.failuresAtOpen);
+            return;
+          }
+          for (DirtyRange range : changes.ranges().all()) {
+            ByteBuffer part = pages.slice(pages.position() + range.from(), range.length());
+            open.data.write(offset + range.from(), part, open.failuresAtOpen);
+          }
+        });
+    served.record(offset, pages);
   }
 
   /** An error in the reply would fail the next msync(2), even if its own flush succeeded. */
@@ -126,7 +156,8 @@ public final class WriteOperations {
 
   /** Reports the file's length after an append, according to the kernel and in fact. */
   public void onAppended(long handle, long kernelLength, long length) throws ErrorCodeException {
-    files.get(handle).onAppended(kernelLength, length);
+    CachedFile.Handle cached = files.get(handle).cached;
+    cached.file().onAppended(cached, kernelLength, length);
   }
 
   /**
@@ -135,7 +166,7 @@ public final class WriteOperations {
    */
   public void flush(long handle) throws IOException {
     OpenFiles.FileHandle open = files.use(handle);
-    open.mappedWrites().onSynced();
+    open.cached.file().mappedWrites().onSynced();
     open.flush();
     if (locks.areHeldOn(open.data.inode())) {
       open.data.drain();

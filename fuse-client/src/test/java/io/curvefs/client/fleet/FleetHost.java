@@ -14,10 +14,11 @@ import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.pagecache.Kernel;
+import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.FileLocks;
-import io.curvefs.client.vfs.KernelCacheTracker;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
@@ -31,6 +32,7 @@ import io.curvefs.proto.FileLock;
 import io.curvefs.proto.FileType;
 import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.libc.NativeMemory;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -65,7 +67,7 @@ final class FleetHost {
             null,
             bucket,
             TieredCacheOptions.DEFAULTS);
-    KernelCacheTracker kernel = new KernelCacheTracker(options.knownFiles());
+    PageCache kernel = new PageCache(Kernel.NONE, Scheduler.SYSTEM, options.knownFiles());
     ObjectFileIoProvider data =
         new ObjectFileIoProvider(
             namespace,

@@ -17,9 +17,9 @@ import io.curvefs.client.file.writeback.journal.JournalSegmentStore;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.vfs.ControlXattrs;
-import io.curvefs.client.vfs.KernelCacheTracker;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
 import io.curvefs.id.InodeId;
@@ -53,6 +53,7 @@ public final class LocalMount implements AutoCloseable {
   public final ObjectStore objects;
   public final ObjectFileIoProvider data;
   public final Vfs vfs;
+  public final FakeKernel kernel = new FakeKernel();
   public final PagePool pool;
   public final DirtyMemoryLimiter buffer;
   private final TieredBlockCache cache;
@@ -222,7 +223,7 @@ public final class LocalMount implements AutoCloseable {
                 meta, sources, journal == null ? source : Writeback.source(journal, source)),
             TieredCacheOptions.DEFAULTS);
     buffer = new DirtyMemoryLimiter(pool, writeBufferBytes, Duration.ofSeconds(200));
-    KernelCacheTracker seen = new KernelCacheTracker(1_000);
+    PageCache seen = new PageCache(kernel, Scheduler.SYSTEM, 1_000);
     data =
         new ObjectFileIoProvider(
             namespace,

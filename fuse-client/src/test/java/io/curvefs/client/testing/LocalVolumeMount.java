@@ -9,12 +9,13 @@ import io.curvefs.client.file.volume.VolumeMeters;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.vfs.ControlXattrs;
-import io.curvefs.client.vfs.KernelCacheTracker;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.space.device.BlockDevice;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -35,6 +36,7 @@ public final class LocalVolumeMount implements AutoCloseable {
   public final NamespaceClient namespace;
   public final VolumeFileIoProvider contents;
   public final Vfs vfs;
+  public final FakeKernel kernel = new FakeKernel();
   private final PagePool pool;
 
   public LocalVolumeMount(LocalCluster cluster, String fileSystem) throws IOException {
@@ -57,7 +59,7 @@ public final class LocalVolumeMount implements AutoCloseable {
     meta = cluster.connect(fileSystem, MetaOptions.DEFAULTS, registry, state);
     namespace = new NamespaceClient(meta, MetaOptions.DEFAULTS);
     pool = new PagePool(64 << 20);
-    KernelCacheTracker seen = new KernelCacheTracker(1_000);
+    PageCache seen = new PageCache(kernel, Scheduler.SYSTEM, 1_000);
     VolumeMeters meters = new VolumeMeters();
     RegisteredVolumeOpener volumes = new RegisteredVolumeOpener(meta);
     contents =

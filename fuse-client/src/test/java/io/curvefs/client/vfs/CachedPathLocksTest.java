@@ -122,9 +122,12 @@ class CachedPathLocksTest {
         .entryTimeouts(KernelNodes.ROOT, WallClock.SYSTEM.now(), false)
         .grant(NAME, vfs.attributes().get(inode));
     mount.namespace.pinName(InodeId.ROOT, NAME, inode, () -> {});
-    long handle = vfs.handles().open(inode, OpenMode.READ).handle();
-    vfs.handles().refreshLength(handle, () -> {});
-    assertThat(vfs.reads().read(handle, 0, ByteBuffer.allocate(BYTES))).isEqualTo(BYTES);
+    long handle = vfs.requests().open(inode, OpenFlags.READ_ONLY, 1).handle();
+    vfs.requests().finishOpen(new OpenResult(handle, true, true), OpenFlags.READ_ONLY);
+    vfs.requests().getattrForRead(inode, handle);
+    ByteBuffer data = ByteBuffer.allocate(BYTES);
+    vfs.requests().read(new FileRequests.Io(1, inode, handle, 0, OpenFlags.READ_ONLY, true), data);
+    assertThat(data.position()).isEqualTo(BYTES);
     mount.pool.release(mount.pool.acquire(Duration.ZERO)); // as a read from the disk cache does
     vfs.writes().flushOnClose(handle);
     vfs.handles().release(handle);

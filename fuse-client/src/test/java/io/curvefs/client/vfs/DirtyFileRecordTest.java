@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.client.state.MountState;
 import io.curvefs.id.InodeId;
 import org.junit.jupiter.api.Test;

@@ -19,7 +19,7 @@ class KernelNodesTest {
   private static final long DONE = 4;
 
   private MountState state = MountState.inMemory();
-  private KernelNodes nodes = new KernelNodes(state, InodeId.ROOT, 2000);
+  private KernelNodes nodes = new KernelNodes(state, InodeId.ROOT, 2000, System::nanoTime);
 
   private long lookUp(long parent) {
     return nodes.assign(parent, NAME, JOB, true);
@@ -27,7 +27,7 @@ class KernelNodesTest {
 
   private void restart() {
     state = state.afterCrash();
-    nodes = new KernelNodes(state, InodeId.ROOT, 2000);
+    nodes = new KernelNodes(state, InodeId.ROOT, 2000, System::nanoTime);
   }
 
   @Test

@@ -36,9 +36,10 @@ class MappedFileRecallTest extends OnLocalMount {
     final AtomicInteger syncs = new AtomicInteger();
     volatile CompletableFuture<Boolean> gate = CompletableFuture.completedFuture(true);
 
-    OldKernel(Vfs vfs) throws IOException {
-      this.vfs = vfs;
-      vfs.setPageSync(inode -> sync());
+    OldKernel(LocalMount mount) throws IOException {
+      vfs = mount.vfs;
+      mount.kernel.onSyncPages = this::sync;
+      vfs.resume();
       handle = vfs.handles().open(file, OpenMode.WRITE).handle();
       vfs.handles().allowMapping(handle);
     }
@@ -75,7 +76,7 @@ class MappedFileRecallTest extends OnLocalMount {
     file = vfs.handles().inodeOf(created);
     vfs.attributes().set(SetAttributes.newBuilder().setInode(file.value()).setLength(8L * PAGE));
     vfs.handles().release(created);
-    kernel = new OldKernel(vfs);
+    kernel = new OldKernel(mount);
   }
 
   @AfterEach
@@ -100,7 +101,7 @@ class MappedFileRecallTest extends OnLocalMount {
 
   @Test
   void a_mount_registers_once_and_until_its_last_mappable_handle_is_released() throws IOException {
-    try (OldKernel second = new OldKernel(vfs)) {
+    try (OldKernel second = new OldKernel(mount)) {
       kernel.closeDescriptor();
       kernel.closeDescriptor();
       kernel.close();
@@ -133,7 +134,7 @@ class MappedFileRecallTest extends OnLocalMount {
 
   @Test
   void two_mapped_writers_can_recall_each_other_at_once() throws Exception {
-    try (OldKernel theirs = new OldKernel(other.vfs)) {
+    try (OldKernel theirs = new OldKernel(other)) {
       kernel.closeDescriptor();
       theirs.closeDescriptor();
       CompletableFuture<Boolean> gate = new CompletableFuture<>();

@@ -44,15 +44,15 @@ class MappedFilesTest extends OnLocalMount {
 
   /** Has the kernel keep a dirty page until the mount asks for it. */
   private void dirtySecondPage() {
-    vfs.setPageWriteBack(
-        inode -> {
+    mount.kernel.onDropPages =
+        (inode, from) -> {
           writtenBack.add(inode);
           try {
             vfs.writes().writePages(handle, PAGE, random(1, PAGE), true);
           } catch (IOException e) {
             throw new UncheckedIOException(e);
           }
-        });
+        };
   }
 
   private ByteBuffer secondPageElsewhere() throws IOException {

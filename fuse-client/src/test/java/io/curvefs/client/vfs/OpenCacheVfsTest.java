@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.UnaryOperator;
@@ -263,6 +264,15 @@ class OpenCacheVfsTest {
     mount.vfs.handles().release(handle);
   }
 
+  /** Returns the files whose pages are dropped from now on. */
+  private static List<InodeId> skipOpens(LocalMount mount) {
+    List<InodeId> dropped = new CopyOnWriteArrayList<>();
+    mount.kernel.skipsOpens = true;
+    mount.kernel.onDropPages = (inode, from) -> dropped.add(inode);
+    mount.vfs.resume();
+    return dropped;
+  }
+
   private static String readUnopened(LocalMount by, InodeId inode, int bytes) throws IOException {
     ByteBuffer dst = ByteBuffer.allocate(bytes);
     by.vfs.reads().readUnopened(inode, 0, dst);
@@ -272,7 +282,7 @@ class OpenCacheVfsTest {
   @Test
   void a_file_read_without_opening_it_is_open_until_it_was_read_to_its_end() throws IOException {
     InodeId inode = write(other, root, "one");
-    mount.vfs.setStalePageListener(stale -> {});
+    skipOpens(mount);
 
     assertThat(readUnopened(mount, inode, 2)).isEqualTo("on");
     assertThat(mount.vfs.openHandles()).isEqualTo(1);
@@ -288,22 +298,22 @@ class OpenCacheVfsTest {
   @Test
   void pages_read_without_opening_a_file_are_stale_once_news_of_it_have_come() throws IOException {
     InodeId inode = write(other, root, "one");
-    List<InodeId> stale = new ArrayList<>();
-    mount.vfs.setStalePageListener(stale::add);
+    List<InodeId> stale = skipOpens(mount);
     readUnopened(mount, inode, 100);
 
     mount.namespace.freshAttributes(inode);
-    mount.vfs.attributes().get(inode);
+    mount.vfs.requests().getattr(inode);
     assertThat(stale).as("nothing has changed").isEmpty();
 
     overwrite(other, inode, "TWO");
     mount.namespace.freshAttributes(inode);
     mount.vfs.attributes().get(inode);
-    mount.vfs.attributes().get(inode);
+    mount.vfs.requests().getattr(inode);
     assertThat(stale).containsExactly(inode);
     assertThat(readUnopened(mount, inode, 100)).isEqualTo("TWO");
 
     mount.vfs.invalidateCaches();
+    mount.vfs.pageCache().awaitDrops(inode);
     assertThat(stale).as("nothing may be kept").containsExactly(inode, inode);
   }
 
@@ -311,15 +321,14 @@ class OpenCacheVfsTest {
   void a_read_that_finds_a_newer_version_than_the_pages_fails_until_the_next_open()
       throws IOException {
     InodeId inode = write(other, root, "one");
-    List<InodeId> stale = new ArrayList<>();
     LocalMount asking = new LocalMount(cluster, "fs" + number);
-    asking.vfs.setStalePageListener(stale::add);
+    List<InodeId> stale = skipOpens(asking);
     readUnopened(asking, inode, 100);
     overwrite(other, inode, "TWO");
     assertStale(() -> readUnopened(asking, inode, 100));
     assertStale(() -> readUnopened(asking, inode, 100));
 
-    asking.vfs.attributes().get(inode);
+    asking.vfs.requests().getattr(inode);
     assertThat(stale).containsExactly(inode);
     assertThat(readUnopened(asking, inode, 100)).isEqualTo("TWO");
     asking.close();
@@ -341,7 +350,7 @@ class OpenCacheVfsTest {
 
     mount.namespace.invalidateAll();
     assertStale(() -> read(mount, handle));
-    assertStale(() -> mount.vfs.staleReads().beforeAttributes(handle));
+    assertStale(() -> mount.vfs.requests().getattrForRead(inode, handle));
     assertThat(read(mount, inode)).isEqualTo("TWO and more");
     assertStale(() -> read(mount, handle));
     mount.vfs.handles().release(handle);
@@ -357,7 +366,7 @@ class OpenCacheVfsTest {
 
     overwrite(other, inode, "one two");
     mount.namespace.expire(inode);
-    mount.vfs.staleReads().beforeAttributes(handle);
+    mount.vfs.requests().getattrForRead(inode, handle);
     mount.vfs.attributes().get(inode);
     assertThat(read(mount, handle)).isEqualTo("one two");
     mount.vfs.handles().release(handle);

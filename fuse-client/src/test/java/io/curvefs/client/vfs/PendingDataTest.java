@@ -228,7 +228,8 @@ class PendingDataTest extends OnLocalMount {
 
   @Test
   void a_kernel_without_opens_reads_a_file_that_was_uploaded_after_its_stat() throws IOException {
-    vfs.setStalePageListener(inode -> {});
+    mount.kernel.skipsOpens = true;
+    vfs.resume();
     journal.mark(file, DATA);
     stat();
     journal.uploadNext();

@@ -15,6 +15,7 @@ import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;
+import io.curvefs.client.testing.FakeKernel;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LocalVolumeMount;
@@ -60,6 +61,7 @@ class RestartedFilesTest {
   private FaultyObjectStore objects;
   private boolean isStoreDown;
   private Vfs vfs;
+  private FakeKernel kernel;
   private MetaClient meta;
   private FileIoProvider data;
   private Closeable worker;
@@ -105,6 +107,7 @@ class RestartedFilesTest {
     if (storage == Storage.VOLUME) {
       LocalVolumeMount mount = new LocalVolumeMount(cluster, fileSystem, device -> device, state);
       vfs = mount.vfs;
+      kernel = mount.kernel;
       meta = mount.meta;
       data = mount.contents;
       worker = mount::crash;
@@ -112,6 +115,7 @@ class RestartedFilesTest {
       LossySegments journal = storage == Storage.WRITEBACK ? segments : null;
       LocalMount mount = new LocalMount(cluster, fileSystem, this::faulty, journal, state);
       vfs = mount.vfs;
+      kernel = mount.kernel;
       meta = mount.meta;
       data = mount.data;
       worker = mount::crash;
@@ -213,7 +217,9 @@ class RestartedFilesTest {
       vfs.writes().flushOnClose(reader);
       assertThat(refusal(() -> vfs.writes().flush(reader))).isEqualTo(ErrorCode.EIO);
       List<InodeId> invalidated = new ArrayList<>();
-      vfs.resume(invalidated::add);
+      kernel.onDropPages = (inode, from) -> invalidated.add(inode);
+      vfs.resume();
+      vfs.pageCache().awaitDrops(file);
       assertThat(invalidated).containsExactly(file);
       upgrade();
     }
@@ -328,7 +334,7 @@ class RestartedFilesTest {
   void appends_that_are_dropped_without_a_crash_make_the_length_stale() throws IOException {
     mount(Storage.BUCKET);
     List<InodeId> invalidated = new ArrayList<>();
-    vfs.setAttributeInvalidator(invalidated::add);
+    kernel.onInvalidateAttributes = invalidated::add;
     writePart(handle, 0);
     data.close(); // drops dirty data
     assertThat(vfs.reads().hasStaleLength(handle)).isTrue();
@@ -508,9 +514,10 @@ class RestartedFilesTest {
     close(handle);
     upgrade();
     List<InodeId> invalidated = new ArrayList<>();
-    vfs.setStalePageListener(invalidated::add);
-    vfs.attributes().get(file);
-    vfs.attributes().get(file);
+    kernel.skipsOpens = true;
+    kernel.onDropPages = (inode, from) -> invalidated.add(inode);
+    vfs.requests().getattr(file);
+    vfs.requests().getattr(file);
     assertThat(invalidated).containsExactly(file);
   }
 

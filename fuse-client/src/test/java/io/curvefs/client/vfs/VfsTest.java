@@ -239,10 +239,12 @@ class VfsTest extends OnLocalMount {
       assertThat(stale.keepPages()).isFalse();
       OpenResult meanwhile = other.vfs.handles().open(inode, OpenMode.READ);
       assertThat(meanwhile.keepPages()).as("the kernel is just dropping them").isFalse();
-      List<String> invalidations = new ArrayList<>();
-      other.vfs.handles().refreshLength(stale.handle(), () -> invalidations.add("first"));
-      other.vfs.handles().refreshLength(meanwhile.handle(), () -> invalidations.add("second"));
-      assertThat(invalidations).containsExactly("first");
+      List<InodeId> invalidated = new ArrayList<>();
+      other.kernel.onInvalidateAttributes = invalidated::add;
+      other.vfs.requests().finishOpen(stale, OpenFlags.READ_ONLY);
+      assertThat(invalidated).containsExactly(inode);
+      other.vfs.requests().finishOpen(meanwhile, OpenFlags.READ_ONLY);
+      assertThat(invalidated).containsExactly(inode);
       other.vfs.handles().release(meanwhile.handle());
       other.vfs.handles().release(stale.handle());
       assertThat(other.vfs.attributes().get(inode).length()).isEqualTo(1_500);

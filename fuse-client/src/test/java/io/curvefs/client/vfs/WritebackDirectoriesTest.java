@@ -6,6 +6,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.usage.QuotaClient;
+import io.curvefs.client.pagecache.Kernel;
+import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.tree.TreeJobContext;
@@ -18,6 +20,7 @@ import io.curvefs.proto.InodeExtras;
 import io.curvefs.proto.Quota;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.WritebackMode;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -47,7 +50,7 @@ class WritebackDirectoriesTest extends WritebackFixture {
     return new Vfs(
         mount.namespace,
         mount.data,
-        new KernelCacheTracker(1_000),
+        new PageCache(Kernel.NONE, Scheduler.SYSTEM, 1_000),
         new LocalMount.NoControl(),
         new VfsOptions(InodeId.ROOT, false, 0, false, false, mode));
   }

@@ -8,9 +8,13 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.pagecache.CachedFile;
+import io.curvefs.client.pagecache.Kernel;
+import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.lang.ref.WeakReference;
@@ -94,9 +98,10 @@ class WritebackVfsTest extends WritebackFixture {
 
   private static WeakReference<PageChanges.Origin> writeUnchangedPage(FileIo file)
       throws IOException {
-    ServedPages served = new ServedPages(0);
-    served.add(file.inode(), 1);
-    PageChanges.Origin origin = Objects.requireNonNull(served.find(file.inode()));
+    PageCache cache = new PageCache(Kernel.NONE, Scheduler.SYSTEM, 100);
+    CachedFile.Handle handle = cache.open(file.inode(), null, null);
+    cache.allowMapping(handle);
+    PageChanges.Origin origin = Objects.requireNonNull(handle.file().served());
     PageChanges changes = new PageChanges(0, new DirtyRanges(), origin);
     file.writePages(ByteBuffer.allocate(4096), changes, file.failures());
     return new WeakReference<>(origin);

@@ -1,5 +1,9 @@
 package io.curvefs.client.fuse.jnr;
 
+import static io.curvefs.client.vfs.OpenFlags.ACCESS_MODE;
+import static io.curvefs.client.vfs.OpenFlags.READ_ONLY;
+import static io.curvefs.client.vfs.OpenFlags.WRITE_ONLY;
+
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
@@ -27,11 +31,8 @@ import org.jspecify.annotations.Nullable;
  */
 record CreateRaceResolver(Vfs vfs, FuseReplies replies, WallClock clock, boolean acls) {
   /** Flags of open(2). */
-  private static final int ACCESS_MODE = 3;
-
-  private static final int READ_ONLY = 0;
-  private static final int WRITE_ONLY = 1;
   private static final int EXCLUSIVE = 0200;
+
   private static final int TRUNCATE = 01000;
 
   /** Each further attempt needs another host to create and remove the name once more. */
@@ -110,6 +111,6 @@ record CreateRaceResolver(Vfs vfs, FuseReplies replies, WallClock clock, boolean
     }
     DeleterScope.run(
         replies.credentials(request).asDeleter(),
-        () -> vfs.lengths().onTruncated(vfs.attributes().set(set)));
+        () -> vfs.pageCache().beforeTruncateReply(vfs.attributes().set(set)));
   }
 }

@@ -18,7 +18,6 @@ import io.curvefs.proto.FileType;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /** Maps the FUSE requests that resolve or change names to VFS calls. Thread-safe. */
@@ -39,13 +38,7 @@ final class FuseNameCallbacks {
   private final boolean acls;
   private final FuseOpcodeTranslator opcodeShim;
   private final MappedPageSync pageSync;
-  private final Consumer<Attributes> beforeReply;
 
-  /**
-   * Creates the request handlers.
-   *
-   * @param beforeReply prepares the kernel's caches for the attributes of an existing inode
-   */
   FuseNameCallbacks(
       Vfs vfs,
       FuseReplies replies,
@@ -53,8 +46,7 @@ final class FuseNameCallbacks {
       boolean noOpen,
       boolean acls,
       FuseOpcodeTranslator opcodeShim,
-      MappedPageSync pageSync,
-      Consumer<Attributes> beforeReply) {
+      MappedPageSync pageSync) {
     this.vfs = vfs;
     this.nodes = vfs.nodes();
     this.replies = replies;
@@ -63,7 +55,6 @@ final class FuseNameCallbacks {
     this.acls = acls;
     this.opcodeShim = opcodeShim;
     this.pageSync = pageSync;
-    this.beforeReply = beforeReply;
   }
 
   void install(FuseCallbackTable callbacks) {
@@ -81,10 +72,10 @@ final class FuseNameCallbacks {
   private void lookup(long request, long parent, long nameAddress) throws IOException {
     InodeId directory = nodes.inodeOf(parent);
     ByteString name = FuseRequestRunner.name(nameAddress);
-    InodeId synced = pageSync.resolve(request, name);
+    InodeId synced = pageSync.resolve(replies, request, name);
     if (synced != null) {
       Attributes file = vfs.attributes().get(synced);
-      beforeReply.accept(file);
+      vfs.pageCache().beforeReply(file);
       replies.entry(request, synced.value(), file, Duration.ZERO);
       return;
     }
@@ -112,7 +103,7 @@ final class FuseNameCallbacks {
       }
       return;
     }
-    beforeReply.accept(found);
+    vfs.pageCache().beforeReply(found);
     if (isDots) {
       replies.entry(request, nodes.assignParent(parent, found.id()), found, Duration.ZERO);
     } else if (found.id().equals(vfs.root())) {
@@ -175,7 +166,7 @@ final class FuseNameCallbacks {
     // The kernel takes the file length from this reply, so the attributes must include uncommitted
     // writes.
     Attributes linked = vfs.attributes().get(nodes.inodeOf(inode));
-    beforeReply.accept(linked);
+    vfs.pageCache().beforeReply(linked);
     replyEntry(request, newParent, name, linked);
   }
 

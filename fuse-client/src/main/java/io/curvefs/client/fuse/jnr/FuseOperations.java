@@ -9,11 +9,11 @@ import io.curvefs.client.meta.usage.FileSystemUsage;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;
 import io.curvefs.client.state.StateRecord;
-import io.curvefs.client.vfs.OpenMode;
+import io.curvefs.client.vfs.FileRequests;
+import io.curvefs.client.vfs.FileRequests.OpenReply;
+import io.curvefs.client.vfs.OpenFlags;
 import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.client.vfs.Vfs;
-import io.curvefs.error.ErrorCode;
-import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.runtime.libc.LinuxAbi;
@@ -23,7 +23,6 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.time.Duration;
-import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -31,16 +30,6 @@ import org.slf4j.LoggerFactory;
 /** Maps FUSE requests to VFS calls. Thread-safe. */
 final class FuseOperations {
   private static final Logger log = LoggerFactory.getLogger(FuseOperations.class);
-
-  /** O_ACCMODE and its O_RDONLY, open(2). */
-  private static final int ACCESS_MODE = 3;
-
-  private static final int READ_ONLY = 0;
-  private static final int WRITE_ONLY = 1;
-  private static final int READ_WRITE = 2;
-
-  /** O_APPEND. */
-  private static final int APPEND = 02000;
 
   /** A bucket has no limit on files, but df needs a total. */
   private static final long TOTAL_FILES = 1L << 40;
@@ -51,8 +40,6 @@ final class FuseOperations {
   private final FuseMetrics metrics;
   private final FuseRequestRunner requests;
   private final WallClock clock;
-  private final LongConsumer invalidateAttributes;
-  private final PageInvalidator pages;
   private final boolean noOpen;
   private final @Nullable PassthroughFiles passthroughFiles;
   private final FuseOpcodeTranslator opcodeShim;
@@ -63,7 +50,6 @@ final class FuseOperations {
   /**
    * Creates the request handlers.
    *
-   * @param pages invalidates stale pages in the kernel
    * @param noOpen whether the kernel skips open requests
    * @param acls whether the kernel enforces ACLs
    * @param passthroughFiles the passthrough files, or null if passthrough is disabled
@@ -76,8 +62,6 @@ final class FuseOperations {
       FuseMetrics metrics,
       FuseRequestRunner requests,
       WallClock clock,
-      LongConsumer invalidateAttributes,
-      PageInvalidator pages,
       boolean noOpen,
       boolean acls,
       @Nullable PassthroughFiles passthroughFiles,
@@ -89,15 +73,11 @@ final class FuseOperations {
     this.metrics = metrics;
     this.requests = requests;
     this.clock = clock;
-    this.invalidateAttributes = invalidateAttributes;
-    this.pages = pages;
     this.noOpen = noOpen;
     this.passthroughFiles = passthroughFiles;
     this.opcodeShim = opcodeShim;
     this.pageSync = pageSync;
-    this.names =
-        new FuseNameCallbacks(
-            vfs, replies, clock, noOpen, acls, opcodeShim, pageSync, this::beforeReply);
+    this.names = new FuseNameCallbacks(vfs, replies, clock, noOpen, acls, opcodeShim, pageSync);
     this.creates = new CreateRaceResolver(vfs, replies, clock, acls);
   }
 
@@ -131,10 +111,6 @@ final class FuseOperations {
     }
   }
 
-  private boolean isResent() {
-    return vfs.state().currentRequest().isResent();
-  }
-
   void install(FuseCallbackTable callbacks) {
     names.install(callbacks);
     callbacks.set(FuseOperation.GETATTR, this::getattr);
@@ -156,43 +132,12 @@ final class FuseOperations {
   // ---- attributes ----
 
   private void getattr(long request, long inode, long fileInfo) throws IOException {
-    boolean isForRead = fileInfo != 0;
-    if (noOpen) {
-      vfs.staleReads().beforeUnopenedAttributes(requests.inode(inode), isForRead);
-    } else if (isForRead) {
-      vfs.staleReads().beforeAttributes(FuseReplies.handle(fileInfo));
-    }
-    Attributes found = attributesEvenIfRemoved(requests.inode(inode), isForRead && !noOpen);
-    if (noOpen && !isForRead) {
-      vfs.staleReads().rejectIfRemoved(found);
-    }
-    vfs.snapshots().rejectIfDeleted(found);
-    beforeReply(found);
-    replies.attributes(request, found);
-  }
-
-  private Attributes attributesEvenIfRemoved(InodeId inode, boolean isForRead)
-      throws ErrorCodeException {
-    try {
-      return isForRead ? vfs.attributes().getForRead(inode) : vfs.attributes().get(inode);
-    } catch (ErrorCodeException e) {
-      // Only ESTALE makes the kernel look up a name again that it has cached without a lease.
-      boolean isFinal =
-          e.errorCode() == ErrorCode.ENOENT && !noOpen && vfs.paths().areNamesCurrent();
-      Attributes open = isFinal ? vfs.directories().removedWhileOpen(inode) : null;
-      if (open == null) {
-        throw e;
-      }
-      return open;
-    }
-  }
-
-  /** Invalidates stale pages before the caller can see new attributes. */
-  private void beforeReply(Attributes found) {
-    if (noOpen) {
-      pages.await();
-    }
-    vfs.lengths().beforeReply(found);
+    InodeId id = requests.inode(inode);
+    replies.attributes(
+        request,
+        fileInfo == 0
+            ? vfs.requests().getattr(id)
+            : vfs.requests().getattrForRead(id, FuseReplies.handle(fileInfo)));
   }
 
   private void setattr(long request, long inode, long stat, long toSet, long fileInfo)
@@ -204,18 +149,13 @@ final class FuseOperations {
     if (opcodeShim.clearsSetuid() || set.hasUid() || set.hasGid() || toSet == 0) {
       vfs.attributes().clearSetuidBits(set, replies.credentials(request));
     }
+    DeleterScope.Work<IOException> change =
+        () -> replies.attributes(request, vfs.requests().setattr(set));
     if (vfs.attributes().mayKeepContent(set)) {
-      DeleterScope.run(replies.credentials(request).asDeleter(), () -> vfs.attributes().set(set));
+      DeleterScope.run(replies.credentials(request).asDeleter(), change);
     } else {
-      vfs.attributes().set(set);
+      change.run();
     }
-    Attributes after = vfs.attributes().get(requests.inode(inode));
-    if (set.hasLength()) {
-      vfs.lengths().onTruncated(after);
-    } else {
-      vfs.lengths().beforeReply(after);
-    }
-    replies.attributes(request, after);
   }
 
   private void statfs(long request, long inode) throws IOException {
@@ -251,12 +191,12 @@ final class FuseOperations {
     long handle = opened.handle();
     boolean delivered = false;
     try {
-      allowMappingIfReadWrite(handle, fileInfo);
+      OpenReply caching = vfs.requests().finishOpen(opened, flags(fileInfo));
       Attributes attributes = vfs.attributes().get(vfs.handles().inodeOf(handle));
-      beforeReply(attributes);
+      vfs.pageCache().beforeReply(attributes);
       long node = vfs.nodes().assign(parent, name, attributes);
       Duration timeout = names.entryTimeouts(parent).grant(name, attributes);
-      delivered = replies.created(request, fileInfo, opened, node, attributes, timeout);
+      delivered = replies.created(request, fileInfo, handle, caching, node, attributes, timeout);
     } finally {
       if (!delivered) {
         abortOpen(FuseOperation.CREATE, () -> vfs.handles().release(handle));
@@ -264,17 +204,10 @@ final class FuseOperations {
     }
   }
 
-  private void allowMappingIfReadWrite(long handle, long fileInfo) throws ErrorCodeException {
-    if ((FuseReplies.flags(fileInfo) & ACCESS_MODE) == READ_WRITE) {
-      vfs.handles().allowMapping(handle);
-    }
-  }
-
-  private static OpenMode access(int flags) {
-    if ((flags & ACCESS_MODE) == READ_ONLY) {
-      return OpenMode.READ;
-    }
-    return (flags & APPEND) != 0 ? OpenMode.APPEND : OpenMode.WRITE;
+  /** Returns the {@link OpenFlags}. The value of O_DIRECT depends on the architecture. */
+  private static int flags(long fileInfo) {
+    int flags = FuseReplies.flags(fileInfo);
+    return (flags & LinuxAbi.O_DIRECT) != 0 ? flags | OpenFlags.DIRECT : flags & ~OpenFlags.DIRECT;
   }
 
   private void open(long request, long inode, long fileInfo) throws IOException {
@@ -282,17 +215,14 @@ final class FuseOperations {
       replies.notImplemented(request); // the kernel sends no further open requests
       return;
     }
-    if (pageSync.openedBy(request) != null) {
+    if (pageSync.openedBy(replies, request) != null) {
       replies.openedReadOnly(request, fileInfo, MappedPageSync.HANDLE, true, 0, false);
       return;
     }
     releaseUndelivered(FuseOperation.OPEN, handle -> closeIfOpen(inode, handle));
-    int thread = replies.callerThread(request);
-    OpenMode access = access(FuseReplies.flags(fileInfo));
-    if (vfs.paths().isRetry(thread) && access == OpenMode.APPEND) {
-      access = OpenMode.WRITE; // the kernel retries the path walk only once; see write()
-    }
-    OpenResult opened = vfs.handles().open(requests.inode(inode), access);
+    int flags = flags(fileInfo);
+    OpenResult opened =
+        vfs.requests().open(requests.inode(inode), flags, replies.callerThread(request));
     long handle = opened.handle();
     boolean delivered = false;
     int local =
@@ -300,28 +230,21 @@ final class FuseOperations {
             ? 0
             : passthroughFiles.open(inode, () -> vfs.reads().localCopy(handle));
     try {
-      allowMappingIfReadWrite(handle, fileInfo);
       if (local > 0) {
         vfs.handles().beginPassthrough(handle);
       }
-      if (opened.lengthChanged()) {
-        vfs.handles().refreshLength(handle, () -> invalidateAttributes.accept(inode));
-      }
-      if ((FuseReplies.flags(fileInfo) & ACCESS_MODE) != WRITE_ONLY
-          && vfs.reads().hasStaleLength(handle)) {
-        delivered = replies.openedDirect(request, fileInfo, handle);
-        return;
-      }
+      OpenReply caching = vfs.requests().finishOpen(opened, flags);
+      boolean isReadOnly = (flags & OpenFlags.ACCESS_MODE) == OpenFlags.READ_ONLY;
       delivered =
-          access == OpenMode.READ
+          (isReadOnly && !caching.isDirect())
               ? replies.openedReadOnly(
                   request,
                   fileInfo,
                   handle,
-                  opened.keepPages(),
+                  caching.keepPages(),
                   local,
                   vfs.locks().needsClose(requests.inode(inode)))
-              : replies.opened(request, fileInfo, handle, opened.keepPages());
+              : replies.opened(request, fileInfo, handle, caching);
     } finally {
       if (!delivered) {
         abortOpen(FuseOperation.OPEN, () -> close(inode, handle));
@@ -331,11 +254,8 @@ final class FuseOperations {
 
   private void read(long request, long inode, long size, long offset, long fileInfo)
       throws IOException {
-    if (usesPageCache(fileInfo) && !noOpen) {
-      vfs.reads().races(FuseReplies.handle(fileInfo)).add(opcodeShim.uniqueId(), offset, size);
-    }
-    try (PagedBytesRange cached =
-        noOpen ? null : vfs.reads().borrow(FuseReplies.handle(fileInfo), offset, (int) size)) {
+    FileRequests.Io read = io(inode, offset, fileInfo);
+    try (PagedBytesRange cached = vfs.requests().borrow(read, (int) size)) {
       if (cached != null) {
         metrics.read(cached.length());
         replies.data(request, cached.buffers());
@@ -346,7 +266,7 @@ final class FuseOperations {
     try {
       ByteBuffer data =
           pooled == ReadBufferPool.NONE ? replies.dataBuffer() : readBuffers.buffer(pooled);
-      readInto(data.limit((int) Math.min(size, data.capacity())), inode, offset, fileInfo);
+      vfs.requests().read(read, data.limit((int) Math.min(size, data.capacity())));
       metrics.read(data.position());
       replies.data(request, data.flip());
     } finally {
@@ -354,23 +274,14 @@ final class FuseOperations {
     }
   }
 
-  private void readInto(ByteBuffer data, long inode, long offset, long fileInfo)
-      throws IOException {
-    boolean fillsPages = usesPageCache(fileInfo);
-    if (noOpen) {
-      vfs.reads().readUnopened(requests.inode(inode), offset, data);
-    } else if (!fillsPages) {
-      vfs.reads().read(FuseReplies.handle(fileInfo), offset, data);
-    } else {
-      vfs.reads().readPages(FuseReplies.handle(fileInfo), offset, data);
-    }
-    if (fillsPages
-        && data.limit() > NativeMemory.PAGE_BYTES
-        && data.remaining() >= NativeMemory.PAGE_BYTES) {
-      // Read-ahead in a file that has shrunk. Of several short replies, the kernel takes the length
-      // from the first and pads the others with zeros. After an error it reads one page at a time.
-      throw new ErrorCodeException(ErrorCode.ESTALE);
-    }
+  private FileRequests.Io io(long inode, long offset, long fileInfo) {
+    return new FileRequests.Io(
+        opcodeShim.uniqueId(),
+        requests.inode(inode),
+        FuseReplies.handle(fileInfo),
+        offset,
+        flags(fileInfo),
+        FuseReplies.lockOwner(fileInfo) == 0); // only direct I/O names a lock owner
   }
 
   private void write(long request, long inode, long buffer, long size, long offset, long fileInfo)
@@ -379,51 +290,16 @@ final class FuseOperations {
     ByteBuffer data = NativeMemory.buffer(buffer, (int) size);
     if (opcodeShim.clearsSetuid()
         && vfs.attributes().clearSetuidBits(requests.inode(inode), replies.credentials(request))) {
-      invalidateAttributes.accept(inode);
+      vfs.pageCache().invalidateAttributes(requests.inode(inode));
     }
     int written = (int) size;
     if (FuseReplies.isMmapWriteback(fileInfo)) {
       vfs.writes().writePages(handle, offset, data, size <= NativeMemory.PAGE_BYTES);
     } else {
-      // The parts of a direct write arrive in any order, so they must keep the offsets that the
-      // kernel assigned.
-      boolean appends = (FuseReplies.flags(fileInfo) & APPEND) != 0 && !isDirect(fileInfo);
-      long at = appends ? vfs.writes().appendOffset(handle, offset) : offset;
-      written = vfs.writes().write(handle, at, data);
-      vfs.lengths().onWritten(requests.inode(inode), offset + written);
-      if (appends) {
-        vfs.writes().onAppended(handle, offset + written, at + written);
-      }
-      if (at != offset) {
-        pages.onStale(requests.inode(inode)); // the kernel cached the data at the wrong offset
-      } else if (!isDirect(fileInfo) && leavesStalePages(fileInfo, at, size)) {
-        pages.onStale(requests.inode(inode));
-        pages.await();
-      }
+      written = vfs.requests().write(io(inode, offset, fileInfo), data);
     }
     metrics.written(written);
     replies.written(request, written);
-  }
-
-  /** Whether the page cache may lack the data of a write without O_DIRECT that was just served. */
-  private boolean leavesStalePages(long fileInfo, long offset, long size) throws IOException {
-    return !usesPageCache(fileInfo) // older kernels invalidate pages only for O_DIRECT
-        || isResent() // it is unknown which reads an earlier worker has served
-        || vfs.reads()
-            .races(FuseReplies.handle(fileInfo))
-            .hasOvertaken(opcodeShim.uniqueId(), offset, size);
-  }
-
-  /**
-   * Whether a read or write goes through the page cache, as a mapping does even with O_DIRECT. Only
-   * direct I/O names a lock owner.
-   */
-  private static boolean usesPageCache(long fileInfo) {
-    return FuseReplies.lockOwner(fileInfo) == 0;
-  }
-
-  private static boolean isDirect(long fileInfo) {
-    return (FuseReplies.flags(fileInfo) & LinuxAbi.O_DIRECT) != 0;
   }
 
   private void flush(long request, long inode, long fileInfo) throws IOException {
@@ -432,15 +308,8 @@ final class FuseOperations {
       return;
     }
     long handle = FuseReplies.handle(fileInfo);
-    if (handle == MappedPageSync.HANDLE) {
-      replies.done(request);
-      return;
-    }
-    try {
-      vfs.handles().registerIfMappable(handle);
-      vfs.writes().flushOnClose(handle);
-    } finally {
-      vfs.locks().closed(requests.inode(inode), FuseReplies.lockOwner(fileInfo));
+    if (handle != MappedPageSync.HANDLE) {
+      vfs.requests().flush(requests.inode(inode), handle, FuseReplies.lockOwner(fileInfo));
     }
     replies.done(request);
   }
@@ -481,7 +350,7 @@ final class FuseOperations {
     boolean delivered =
         isImmutable
             ? replies.openedImmutableDirectory(request, handle)
-            : replies.opened(request, fileInfo, handle, false);
+            : replies.opened(request, fileInfo, handle, new OpenReply(false, false));
     if (!delivered) {
       abortOpen(FuseOperation.OPENDIR, () -> vfs.directories().release(handle));
     }
@@ -495,9 +364,6 @@ final class FuseOperations {
     if (opcodeShim.wantsAttributes()) {
       ReaddirPlusReply reply = replies.readdirPlus(data);
       vfs.directories().readWithAttributes(handle, offset, reply);
-      if (noOpen) {
-        pages.await();
-      }
       reply.finish(names.entryTimeouts(inode), vfs.nodes(), inode);
     } else {
       vfs.directories()

@@ -4,8 +4,8 @@ import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
+import io.curvefs.client.vfs.FileRequests.OpenReply;
 import io.curvefs.client.vfs.KernelNodes;
-import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.nio.ByteBuffer;
@@ -202,8 +202,8 @@ final class FuseReplies {
    * @return whether the reply was delivered; false if the calling process was interrupted or has
    *     exited
    */
-  boolean opened(long request, long fileInfo, long handle, boolean keepPages) {
-    setHandle(fileInfo, handle, keepPages);
+  boolean opened(long request, long fileInfo, long handle, OpenReply caching) {
+    setHandle(fileInfo, handle, caching);
     return completeRequest().fuse_reply_open(request, fileInfo) == 0;
   }
 
@@ -220,7 +220,7 @@ final class FuseReplies {
       boolean keepPages,
       int localFile,
       boolean needsFlush) {
-    setHandle(fileInfo, handle, keepPages);
+    NativeMemory.putLong(fileInfo + HANDLE, handle);
     int kind = localFile > 0 ? FOPEN_PASSTHROUGH : keepPages ? FOPEN_KEEP_CACHE : 0;
     return openedWithFlags(request, handle, needsFlush ? kind : kind | FOPEN_NO_FLUSH, localFile);
   }
@@ -238,29 +238,26 @@ final class FuseReplies {
     return completeRequest().fuse_reply_buf(request, out, OPEN_OUT_BYTES) == 0;
   }
 
-  /** Like {@link #opened}, for a handle whose reads and writes bypass the page cache. */
-  boolean openedDirect(long request, long fileInfo, long handle) {
-    NativeMemory.putInt(fileInfo + BITS, NativeMemory.getInt(fileInfo + BITS) | DIRECT_IO);
-    return opened(request, fileInfo, handle, false);
-  }
-
   /** Replies to a create request; see {@link #opened}. */
   boolean created(
       long request,
       long fileInfo,
-      OpenResult opened,
+      long handle,
+      OpenReply caching,
       long node,
       Attributes attributes,
       Duration timeout) {
-    setHandle(fileInfo, opened.handle(), opened.keepPages());
+    setHandle(fileInfo, handle, caching);
     return completeRequest().fuse_reply_create(request, entry(node, attributes, timeout), fileInfo)
         == 0;
   }
 
-  private static void setHandle(long fileInfo, long handle, boolean keepPages) {
+  private static void setHandle(long fileInfo, long handle, OpenReply caching) {
     NativeMemory.putLong(fileInfo + HANDLE, handle);
-    int bits = NativeMemory.getInt(fileInfo + BITS);
-    NativeMemory.putInt(fileInfo + BITS, keepPages ? bits | KEEP_CACHE : bits & ~KEEP_CACHE);
+    int others = NativeMemory.getInt(fileInfo + BITS) & ~(KEEP_CACHE | DIRECT_IO);
+    NativeMemory.putInt(
+        fileInfo + BITS,
+        others | (caching.keepPages() ? KEEP_CACHE : 0) | (caching.isDirect() ? DIRECT_IO : 0));
   }
 
   static long handle(long fileInfo) {

@@ -5,9 +5,9 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 
 /**
- * Runs the waits for uploads of other hosts, which may take hours. Such a wait ends when its caller
- * is killed, and its thread does not count against the pool's limit. An upgrade leaves the request
- * to the next worker, unless it is a write. Thread-safe.
+ * Runs the waits for uploads of other hosts, which may take hours, and for the kernel's pages. The
+ * caller of such a wait can be killed, and its thread does not count against the pool's limit. An
+ * upgrade leaves the request to the next worker, unless it is a write. Thread-safe.
  */
 record IdleRequests(
     InFlightFuseRequests inFlight, FuseRequestGate gate, FuseRequestThreadPool threads)

@@ -3,14 +3,14 @@ package io.curvefs.client.fuse.jnr;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.accesslog.AccessLog;
 import io.curvefs.client.activity.JobAccounting;
+import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.client.vfs.OpenFileLengths;
 import io.curvefs.client.vfs.Vfs;
-import io.curvefs.id.InodeId;
 import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.runtime.time.WallClock;
+import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -19,7 +19,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.LongStream;
 import jnr.ffi.LibraryLoader;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -51,10 +50,6 @@ public final class JnrFuseMount {
 
   private static final long RESEND_POLL_MILLIS = 100;
 
-  /** Tests set the property to treat a new kernel like an old one. */
-  private static final String KERNEL_RELEASE =
-      System.getProperty("curvefs.fuse.kernel_release", System.getProperty("os.version"));
-
   private final LibFuse libFuse;
   private final Vfs vfs;
   private final MountState state;
@@ -72,9 +67,6 @@ public final class JnrFuseMount {
   private final long session;
   private final FuseRequestLoop loop;
   private final FuseRequestThreadPool threads;
-  private final KernelNotifier kernel;
-  private final PageInvalidator pages;
-  private final MappedPageSync pageSync;
 
   /**
    * Mounts the file system, unless the connection is inherited.
@@ -91,7 +83,8 @@ public final class JnrFuseMount {
       JobAccounting jobs,
       @Nullable AccessLog accessLog,
       MountState state,
-      FuseConnection connection)
+      FuseConnection connection,
+      KernelNotifier kernel)
       throws IOException {
     this.vfs = vfs;
     this.state = state;
@@ -124,27 +117,9 @@ public final class JnrFuseMount {
               + ": see the libfuse error above; the mount point must be an empty directory, and"
               + " /dev/fuse must be accessible");
     }
-    this.kernel = new KernelNotifier(connection);
-    this.pages = new PageInvalidator(kernel::dropPages, registry);
-    vfs.setAttributeInvalidator(inode -> kernel.invalidateAttributes(inode.value()));
-    // No other notification makes the kernel write back pages.
-    vfs.setPageWriteBack(inode -> kernel.dropPages(inode.value()));
-    this.pageSync = new MappedPageSync(mountPoint, replies::callerThread);
-    if (options.noOpen()) {
-      vfs.setStalePageListener(pages);
-    } else {
-      vfs.lengths()
-          .setKernel(
-              new OpenFileLengths.Kernel(
-                  pages,
-                  pages::await,
-                  (inode, length) ->
-                      pages.await(inode, kernel.raiseLength(inode.value(), length))));
-    }
-    vfs.trees()
-        .setKernel(
-            (parent, name) -> nodesOf(parent).forEach(node -> kernel.invalidateEntry(node, name)),
-            inode -> nodesOf(inode).forEach(kernel::invalidateAttributes));
+    FunctionCounter.builder(
+            "curvefs.fuse.invalidations.timeouts", vfs.pageCache(), PageCache::timeouts)
+        .register(registry);
     FuseOpcodeTranslator newer = new FuseOpcodeTranslator();
     PassthroughFiles localFiles =
         options.localFiles().isEmpty()
@@ -160,11 +135,12 @@ public final class JnrFuseMount {
             () -> serve(options.priorityBoost()),
             inFlight::check,
             DRAIN_TIMEOUT);
-    vfs.pending().setRequests(mountPoint.toString(), new IdleRequests(inFlight, gate, threads));
+    IdleRequests idle = new IdleRequests(inFlight, gate, threads);
+    kernel.idleRequests = idle;
+    vfs.pending().setRequests(mountPoint.toString(), idle);
     FuseRequestRunner requests = new FuseRequestRunner(vfs, replies, metrics);
     this.callbacks = new FuseCallbackTable(requests, trace);
     if (!options.localLocks()) {
-      vfs.locks().setPageInvalidator(inode -> kernel.dropPages(inode.value()));
       new FuseLockCallbacks(vfs.locks(), replies, inFlight, metrics).install(callbacks);
     }
     new FuseFileRangeCallbacks(vfs, replies, requests, newer).install(callbacks);
@@ -176,13 +152,11 @@ public final class JnrFuseMount {
             metrics,
             requests,
             clock,
-            kernel::invalidateAttributes,
-            pages,
             options.noOpen(),
             options.acls(),
             localFiles,
             newer,
-            pageSync)
+            kernel.pageSync)
         .install(callbacks);
     this.session = newSession();
     if (session == 0) {
@@ -203,28 +177,11 @@ public final class JnrFuseMount {
 
   /** Starts serving requests. */
   public void start() {
-    if (MappedPageSync.isNeeded(KERNEL_RELEASE)) {
-      vfs.setPageSync(this::syncPages);
-    }
-    vfs.resume(pages);
+    vfs.resume();
     threads.start();
     if (connection.isInherited()) {
       AbandonableCallRunner.daemon("fuse-resume", this::finishPredecessor).start();
     }
-  }
-
-  private void syncPages(InodeId inode) {
-    if (!pageSync.sync(inode)) {
-      log.warn(
-          "inode {}: cannot open it through the mount point to wait for its mapped pages, so a"
-              + " reader may miss the last writes; call msync before munmap",
-          inode);
-      kernel.dropPages(inode.value());
-    }
-  }
-
-  private LongStream nodesOf(InodeId inode) {
-    return LongStream.of(vfs.nodes().nodesOf(inode));
   }
 
   /** Drops the previous worker's unclaimed notes, once its requests have been served. */
@@ -419,6 +376,6 @@ public final class JnrFuseMount {
    */
   public void awaitUnmounted() throws InterruptedException {
     threads.awaitEnd();
-    pages.close();
+    vfs.pageCache().close();
   }
 }

@@ -3,16 +3,24 @@ package io.curvefs.client.fuse.jnr;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.client.pagecache.Kernel;
 import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.runtime.libc.NativeThreads;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
+import java.nio.file.Path;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Sends notifications to the kernel; see enum fuse_notify_code of linux/fuse.h. Errors are ignored:
@@ -23,7 +31,14 @@ import java.util.concurrent.Executors;
  * notifications are therefore sent by threads that do not share the process's descriptors, so that
  * the successor can get its file locks and ports.
  */
-final class KernelNotifier {
+public final class KernelNotifier implements Kernel {
+  private static final Logger log = LoggerFactory.getLogger(KernelNotifier.class);
+
+  /** Tests set the property to treat a new kernel like an old one. */
+  private static final boolean QUEUES_MAPPED_PAGES =
+      MappedPageSync.isNeeded(
+          System.getProperty("curvefs.fuse.kernel_release", System.getProperty("os.version")));
+
   private static final int INVAL_INODE = 2;
   private static final int INVAL_ENTRY = 3;
   private static final int STORE = 4;
@@ -40,8 +55,15 @@ final class KernelNotifier {
 
   private final FuseConnection connection;
   private final ExecutorService isolatedThreads;
+  private final boolean noOpen;
+  final MappedPageSync pageSync;
 
-  KernelNotifier(FuseConnection connection) {
+  /** Null until the request threads exist. */
+  volatile @Nullable IdleRequests idleRequests;
+
+  public KernelNotifier(FuseConnection connection, Path mountPoint, boolean noOpen) {
+    this.noOpen = noOpen;
+    this.pageSync = new MappedPageSync(mountPoint);
     this.connection = connection;
     this.isolatedThreads =
         Executors.newCachedThreadPool(
@@ -79,17 +101,49 @@ final class KernelNotifier {
     write(descriptor, message(-error.code(), requestId, 0));
   }
 
-  /** Invalidates the cached attributes of an inode, including its length. Does not block. */
-  void invalidateAttributes(long kernelInode) {
-    write(connection.descriptor(), inodeMessage(kernelInode, -1));
+  @Override
+  public boolean skipsOpens() {
+    return noOpen;
   }
 
-  /**
-   * Invalidates the cached attributes and all cached pages. Waits for reads of those pages that are
-   * in flight.
-   */
-  void dropPages(long kernelInode) {
-    writeIsolated(inodeMessage(kernelInode, 0));
+  @Override
+  public boolean queuesMappedPages() {
+    return QUEUES_MAPPED_PAGES;
+  }
+
+  @Override
+  public int pageBytes() {
+    return NativeMemory.PAGE_BYTES;
+  }
+
+  @Override
+  public void invalidateAttributes(long node) {
+    write(connection.descriptor(), inodeMessage(node, -1));
+  }
+
+  @Override
+  public void dropPages(InodeId inode, long from) {
+    writeIsolated(inodeMessage(inode.value(), from));
+  }
+
+  @Override
+  public void syncPages(InodeId inode) {
+    if (!pageSync.sync(inode)) {
+      log.warn(
+          "inode {}: cannot open it through the mount point to wait for its mapped pages, so a"
+              + " reader may miss the last writes; call msync before munmap",
+          inode);
+      dropPages(inode, 0);
+    }
+  }
+
+  @Override
+  public void runIdle(Runnable wait) {
+    try {
+      Objects.requireNonNull(idleRequests).runIdle(cancellation -> wait.run());
+    } catch (ErrorCodeException e) {
+      // The caller was killed, and the kernel rejects the reply.
+    }
   }
 
   /**
@@ -98,10 +152,11 @@ final class KernelNotifier {
    * first, waits for a read of that page, and then fails the copy with EFAULT, leaving the page as
    * it was.
    */
-  CompletableFuture<?> raiseLength(long kernelInode, long length) {
+  @Override
+  public void raiseLength(InodeId inode, long length) {
     ByteBuffer store =
         message(STORE, 0, 3 * Long.BYTES + 1)
-            .putLong(kernelInode)
+            .putLong(inode.value())
             .putLong(length - 1)
             .putInt(1)
             .putInt(0)
@@ -116,16 +171,17 @@ final class KernelNotifier {
         .putLong(1)
         .put(store);
     int descriptor = connection.notificationDescriptor();
-    return CompletableFuture.runAsync(
-        () -> {
-          LibC.INSTANCE.writev(descriptor, vector, 2);
-          NativeMemory.free(vector);
-        },
-        isolatedThreads);
+    CompletableFuture.runAsync(
+            () -> {
+              LibC.INSTANCE.writev(descriptor, vector, 2);
+              NativeMemory.free(vector);
+            },
+            isolatedThreads)
+        .join();
   }
 
-  /** Invalidates a directory entry. Waits for the kernel's lock of the directory. */
-  void invalidateEntry(long kernelParent, ByteString name) {
+  @Override
+  public void invalidateEntry(long kernelParent, ByteString name) {
     writeIsolated(
         message(INVAL_ENTRY, 0, 2 * Long.BYTES + name.size() + 1)
             .putLong(kernelParent)

@@ -14,7 +14,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
-import java.util.function.LongToIntFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -36,19 +35,14 @@ final class MappedPageSync {
   private static final int STANDARD_ERROR = 2;
 
   private final Path mountPoint;
-  private final LongToIntFunction callerThread;
   private final String prefix = ".curvefs-sync-" + UUID.randomUUID() + "-";
   private final Map<Long, InodeId> byThread = new ConcurrentHashMap<>();
   private final ExecutorService threads =
       Executors.newCachedThreadPool(
           work -> AbandonableCallRunner.daemon("fuse-notify", () -> runIsolated(work)));
 
-  /**
-   * @param callerThread returns the id of the thread that has caused a request
-   */
-  MappedPageSync(Path mountPoint, LongToIntFunction callerThread) {
+  MappedPageSync(Path mountPoint) {
     this.mountPoint = mountPoint.toAbsolutePath();
-    this.callerThread = callerThread;
   }
 
   /** Whether munmap(2) of this release of Linux returns before its pages are written back. */
@@ -96,13 +90,13 @@ final class MappedPageSync {
   }
 
   /** Returns the file that a request's caller is opening for a sync; null for any other caller. */
-  @Nullable InodeId openedBy(long request) {
-    return byThread.isEmpty() ? null : byThread.get((long) callerThread.applyAsInt(request));
+  @Nullable InodeId openedBy(FuseReplies replies, long request) {
+    return byThread.isEmpty() ? null : byThread.get((long) replies.callerThread(request));
   }
 
   /** Like {@link #openedBy}, for the lookup of a name. */
-  @Nullable InodeId resolve(long request, ByteString name) {
-    InodeId inode = openedBy(request);
+  @Nullable InodeId resolve(FuseReplies replies, long request, ByteString name) {
+    InodeId inode = openedBy(replies, request);
     return inode != null && name.toStringUtf8().startsWith(prefix) ? inode : null;
   }
 }

@@ -97,13 +97,11 @@ class FuseOperationsTest {
             metrics,
             requests,
             WallClock.SYSTEM,
-            inode -> {},
-            new PageInvalidator(inode -> {}, registry),
             false,
             true,
             null,
             new FuseOpcodeTranslator(),
-            new MappedPageSync(Path.of("/mnt"), replies::callerThread))
+            new MappedPageSync(Path.of("/mnt")))
         .install(callbacks);
   }
 

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.cache.DirectoryListingCache.DirectoryRead;
-import io.curvefs.client.vfs.KernelCacheFixture;
+import io.curvefs.client.pagecache.KernelCacheFixture;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;

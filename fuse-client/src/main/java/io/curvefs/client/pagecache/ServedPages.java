@@ -1,6 +1,6 @@
-package io.curvefs.client.vfs;
+package io.curvefs.client.pagecache;
 
-import static io.curvefs.client.vfs.PageSummary.PAGE_BYTES;
+import static io.curvefs.client.pagecache.PageSummary.PAGE_BYTES;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.file.DirtyRanges;
@@ -14,7 +14,6 @@ import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Set;
 import java.util.TreeMap;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -28,11 +27,11 @@ import org.slf4j.LoggerFactory;
  * mappings.</b> Every other change of that copy removes the summary. A page without one counts as
  * changed entirely, so the least recently used summaries can be evicted.
  */
-final class ServedPages {
+public final class ServedPages {
   private static final Logger log = LoggerFactory.getLogger(ServedPages.class);
 
   /** The data version of a file that an earlier worker has opened. */
-  static final long UNKNOWN_VERSION = -1;
+  public static final long UNKNOWN_VERSION = -1;
 
   /** The first change under a new Raft leader gives a version of 1 modulo this. */
   private static final int ERA_VERSIONS = 1 << 20;
@@ -42,7 +41,6 @@ final class ServedPages {
   /** The heap that a group takes without its summaries. */
   private static final int GROUP_BYTES = 160 + 4 * GROUP_PAGES;
 
-  private final Map<InodeId, ServedFile> files = new ConcurrentHashMap<>();
   private final long bytesMax;
 
   /** Guards the summaries of all files. It is not held while pages are examined. */
@@ -69,37 +67,6 @@ final class ServedPages {
 
   ServedPages(long bytesMax) {
     this.bytesMax = bytesMax;
-  }
-
-  /** Starts tracking a file, unless it is tracked. The kernel has no older pages than this. */
-  void add(InodeId inode, long dataVersion) {
-    files.computeIfAbsent(inode, id -> new ServedFile(id, dataVersion));
-  }
-
-  void remove(InodeId inode) {
-    ServedFile file = files.remove(inode);
-    if (file != null) {
-      file.forget(0, Long.MAX_VALUE);
-    }
-  }
-
-  @Nullable ServedFile find(InodeId inode) {
-    return files.get(inode);
-  }
-
-  /** Call it when a range changes other than through a mapping. */
-  void forget(InodeId inode, long begin, long end) {
-    ServedFile file = files.get(inode);
-    if (file != null) {
-      file.forget(begin, end);
-    }
-  }
-
-  void changedLocally(InodeId inode, long dataVersion) {
-    ServedFile file = files.get(inode);
-    if (file != null) {
-      file.changedLocally(dataVersion);
-    }
   }
 
   @GuardedBy("lock")
@@ -132,7 +99,7 @@ final class ServedPages {
   }
 
   /** The pages of one file. Offsets of pages must be aligned; buffers keep their positions. */
-  final class ServedFile implements PageChanges.Origin {
+  public final class ServedFile implements PageChanges.Origin {
     private final InodeId inode;
     private final AtomicBoolean hasWarned = new AtomicBoolean();
 
@@ -151,18 +118,19 @@ final class ServedPages {
     @GuardedBy("this")
     private long version;
 
-    private ServedFile(InodeId inode, long version) {
+    /** The kernel has no older pages than this version. */
+    ServedFile(InodeId inode, long version) {
       this.inode = inode;
       this.version = version;
     }
 
     /** Records pages that the kernel is about to get, or has written back. */
-    void record(long offset, ByteBuffer pages) {
+    public void record(long offset, ByteBuffer pages) {
       record(offset, pages, pages.remaining());
     }
 
     /** Records a reply that the kernel pads with zeros to the length of its request. */
-    void record(long offset, ByteBuffer pages, int paddedBytes) {
+    public void record(long offset, ByteBuffer pages, int paddedBytes) {
       long[][] summaries = new long[pageCount(paddedBytes)][];
       int filled = pageCount(pages.remaining());
       for (int i = 0; i < summaries.length; i++) {
@@ -208,7 +176,7 @@ final class ServedPages {
     }
 
     /** Compares pages that the kernel is writing back with their summaries. */
-    PageChanges changes(long offset, ByteBuffer pages) {
+    public PageChanges changes(long offset, ByteBuffer pages) {
       isWritten = true;
       warnIfConflicting();
       long[] @Nullable [] summaries = new long[pageCount(pages.remaining())][];
@@ -241,13 +209,13 @@ final class ServedPages {
       return version;
     }
 
-    synchronized void setVersionIfUnknown(long dataVersion) {
+    public synchronized void setVersionIfUnknown(long dataVersion) {
       if (version == UNKNOWN_VERSION) {
         version = dataVersion;
       }
     }
 
-    private synchronized void changedLocally(long dataVersion) {
+    synchronized void changedLocally(long dataVersion) {
       if (version == UNKNOWN_VERSION || version == dataVersion - 1) {
         version = dataVersion;
       } else if (version < dataVersion && dataVersion % ERA_VERSIONS == 1) {

@@ -1,4 +1,4 @@
-package io.curvefs.client.vfs;
+package io.curvefs.client.pagecache;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -12,7 +12,6 @@ import io.curvefs.testing.TestSeed;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.List;
-import java.util.Objects;
 import java.util.Random;
 import org.junit.jupiter.api.Test;
 import org.slf4j.LoggerFactory;
@@ -21,15 +20,10 @@ class ServedPagesTest {
   private static final InodeId FILE = new InodeId(7);
   private static final int MIB = 1 << 20;
 
-  private final ServedPages served = new ServedPages(16 << 10);
-
-  private ServedPages.ServedFile file() {
-    served.add(FILE, 5);
-    return Objects.requireNonNull(served.find(FILE));
-  }
+  private final ServedPages.ServedFile file = new ServedPages(16 << 10).new ServedFile(FILE, 5);
 
   private List<DirtyRange> changes(long offset, byte[] pages) {
-    return file().changes(offset, ByteBuffer.wrap(pages)).ranges().all();
+    return file.changes(offset, ByteBuffer.wrap(pages)).ranges().all();
   }
 
   @Test
@@ -39,7 +33,7 @@ class ServedPagesTest {
     byte[] stored = new byte[20_000];
     byte[] pages = stored.clone();
     for (int round = 0; round < 2000; round++) {
-      file().record(0, ByteBuffer.wrap(pages));
+      file.record(0, ByteBuffer.wrap(pages));
       int from = random.nextInt(pages.length);
       int to = Math.min(pages.length, from + 1 + random.nextInt(1 << random.nextInt(13)));
       Arrays.fill(pages, from, to, (byte) (random.nextBoolean() ? 0 : round));
@@ -53,7 +47,7 @@ class ServedPagesTest {
   @Test
   void only_gaps_of_256_bytes_separate_changes_also_across_pages() {
     byte[] pages = new byte[8192];
-    file().record(0, ByteBuffer.wrap(pages));
+    file.record(0, ByteBuffer.wrap(pages));
     pages[4000] = 1;
     pages[4256] = 1;
     pages[4513] = 1;
@@ -65,7 +59,7 @@ class ServedPagesTest {
   void an_evicted_page_counts_as_changed() {
     byte[] zeros = new byte[MIB];
     for (long number = 0; number < 20; number++) {
-      file().record(number * MIB, ByteBuffer.wrap(zeros));
+      file.record(number * MIB, ByteBuffer.wrap(zeros));
     }
     assertThat(changes(0, zeros)).containsExactly(new DirtyRange(0, MIB));
     assertThat(changes(19L * MIB, zeros)).isEmpty();
@@ -86,7 +80,7 @@ class ServedPagesTest {
 
   @Test
   void mapped_writes_to_a_shared_file_log_one_warning() {
-    assertThat(logOf(file()::markShared)).isEmpty();
+    assertThat(logOf(file::markShared)).isEmpty();
     assertThat(logOf(() -> changes(0, new byte[1])))
         .singleElement()
         .asString()
@@ -98,19 +92,18 @@ class ServedPagesTest {
   void a_new_leader_is_not_reported_as_another_host() {
     long first = InodeVersionCalculator.next(5, 77);
     changes(0, new byte[1]);
-    assertThat(logOf(() -> served.changedLocally(FILE, first))).isEmpty();
-    assertThat(file().isShared()).as("the jump may hide another host's change").isTrue();
-    assertThat(logOf(() -> served.changedLocally(FILE, first + 1))).isEmpty();
+    assertThat(logOf(() -> file.changedLocally(first))).isEmpty();
+    assertThat(file.isShared()).as("the jump may hide another host's change").isTrue();
+    assertThat(logOf(() -> file.changedLocally(first + 1))).isEmpty();
     assertThat(logOf(() -> changes(0, new byte[1]))).isEmpty();
-    assertThat(logOf(() -> served.changedLocally(FILE, first + 3))).hasSize(1);
+    assertThat(logOf(() -> file.changedLocally(first + 3))).hasSize(1);
   }
 
   @Test
   void a_file_is_shared_once_a_commit_skips_a_version() {
-    ServedPages.ServedFile file = file();
-    served.changedLocally(FILE, 6);
+    file.changedLocally(6);
     assertThat(file.isShared()).isFalse();
-    served.changedLocally(FILE, 8);
+    file.changedLocally(8);
     assertThat(file.isShared()).isTrue();
     assertThat(file.version()).isEqualTo(6);
   }

@@ -1,9 +1,10 @@
-package io.curvefs.client.vfs;
+package io.curvefs.client.pagecache;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.vfs.OpenFiles.IoAction;
+import io.curvefs.client.file.IoAction;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
@@ -18,7 +19,8 @@ class MappedWriteCommitterTest {
   private static final long PAGE = 4096;
 
   private final AtomicLong now = new AtomicLong();
-  private final MappedWriteCommitter committer = new MappedWriteCommitter(now::get);
+  private final MappedWriteCommitter committer =
+      new MappedWriteCommitter(now::get, new Semaphore(1));
   private final AtomicInteger written = new AtomicInteger();
   private final AtomicInteger durable = new AtomicInteger();
   private final AtomicInteger flushes = new AtomicInteger();
@@ -28,8 +30,12 @@ class MappedWriteCommitterTest {
     durable.set(written.get());
   }
 
-  private void writeBack(long page) throws IOException {
-    committer.serve(page * PAGE, true, written::incrementAndGet, this::flush);
+  private void writeBack(long page) {
+    try {
+      committer.serve(page * PAGE, true, written::incrementAndGet, this::flush);
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
   }
 
   private FutureTask<Boolean> start(long page, IoAction flush) {
@@ -44,7 +50,7 @@ class MappedWriteCommitterTest {
   }
 
   @Test
-  void pages_are_left_to_close_until_a_descriptor_has_been_closed() throws IOException {
+  void pages_are_left_to_close_until_a_descriptor_has_been_closed() {
     writeBack(7);
     assertThat(flushes).hasValue(0);
 
@@ -84,8 +90,27 @@ class MappedWriteCommitterTest {
   }
 
   @Test
-  void an_invalidation_does_not_cause_a_flush_for_each_page() throws IOException {
+  void ascending_pages_are_flushed_unless_a_notification_is_running() {
     committer.onDescriptorClosed();
+    committer.runInvalidation(
+        () -> {
+          for (int page = 0; page < 1000; page++) {
+            now.addAndGet(TimeUnit.SECONDS.toNanos(1));
+            writeBack(page);
+          }
+        });
+    assertThat(flushes).hasValue(2);
+
+    for (int page = 1000; page < 1005; page++) { // one munmap(2) each
+      writeBack(page);
+      assertThat(durable).hasValue(page + 1);
+    }
+  }
+
+  @Test
+  void the_invalidation_after_a_reply_ends_with_a_pause() {
+    committer.onDescriptorClosed();
+    committer.expectInvalidation();
     for (int page = 0; page < 1000; page++) {
       writeBack(page);
     }
@@ -97,8 +122,9 @@ class MappedWriteCommitterTest {
   }
 
   @Test
-  void the_page_that_follows_a_series_of_msync_calls_is_flushed() throws IOException {
+  void the_page_that_follows_a_series_of_msync_calls_is_flushed() {
     committer.onDescriptorClosed();
+    committer.expectInvalidation();
     for (int page = 0; page < 10; page++) {
       writeBack(page);
       committer.onSynced();

@@ -1,4 +1,4 @@
-package io.curvefs.client.vfs;
+package io.curvefs.client.pagecache;
 
 import io.curvefs.client.file.DirtyRanges.DirtyRange;
 import java.nio.ByteBuffer;

@@ -1,8 +1,5 @@
-package io.curvefs.client.vfs;
+package io.curvefs.client.state;
 
-import io.curvefs.client.state.MountState;
-import io.curvefs.client.state.RecordKind;
-import io.curvefs.client.state.StateRecord;
 import io.curvefs.id.InodeId;
 import java.util.HashMap;
 import java.util.List;
@@ -11,8 +8,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** The part of a file handle that survives the worker: a {@link RecordKind#FILE_HANDLE} record. */
-record FileHandleRecord(StateRecord record) {
+public record FileHandleRecord(StateRecord record) {
   private static final Logger log = LoggerFactory.getLogger(FileHandleRecord.class);
+
+  /** The field of a {@link RecordKind#DIRTY_FILE} record with the end of its data. */
+  public static final int WRITTEN_END = 1;
 
   private static final int INODE = 0;
   private static final int HANDLE = 1;
@@ -23,7 +23,7 @@ record FileHandleRecord(StateRecord record) {
   private static final int STALE_LENGTH = 6;
   private static final int BYPASSES_JOURNAL = 7;
 
-  static FileHandleRecord add(
+  public static FileHandleRecord add(
       MountState state, InodeId inode, long handle, int generation, boolean writable) {
     return new FileHandleRecord(
         state.add(RecordKind.FILE_HANDLE, inode.value(), handle, generation, writable ? 1 : 0));
@@ -33,11 +33,10 @@ record FileHandleRecord(StateRecord record) {
    * Returns the handles of earlier workers. Those of files whose dirty data died with a worker are
    * marked as having lost data.
    */
-  static List<FileHandleRecord> inherit(MountState state) {
+  public static List<FileHandleRecord> inherit(MountState state) {
     List<StateRecord> dirty = state.inherited(RecordKind.DIRTY_FILE);
     Map<InodeId, Long> lostEnds = new HashMap<>();
-    dirty.forEach(
-        file -> lostEnds.put(new InodeId(file.get(0)), file.get(DirtyFileRecord.WRITTEN_END)));
+    dirty.forEach(file -> lostEnds.put(new InodeId(file.get(0)), file.get(WRITTEN_END)));
     List<FileHandleRecord> handles =
         state.inherited(RecordKind.FILE_HANDLE).stream().map(FileHandleRecord::new).toList();
     for (FileHandleRecord handle : handles) {
@@ -58,56 +57,56 @@ record FileHandleRecord(StateRecord record) {
     return handles;
   }
 
-  InodeId inode() {
+  public InodeId inode() {
     return new InodeId(record.get(INODE));
   }
 
-  long handle() {
+  public long handle() {
     return record.get(HANDLE);
   }
 
-  int generation() {
+  public int generation() {
     return (int) record.get(GENERATION);
   }
 
-  boolean isWritable() {
+  public boolean isWritable() {
     return record.get(WRITABLE) != 0;
   }
 
-  boolean hasWritten() {
+  public boolean hasWritten() {
     return record.get(HAS_WRITTEN) != 0;
   }
 
-  void markWritten() {
+  public void markWritten() {
     record.set(HAS_WRITTEN, 1);
   }
 
-  boolean hasLostData() {
+  public boolean hasLostData() {
     return record.get(HAS_LOST_DATA) != 0;
   }
 
-  void markLostData() {
+  public void markLostData() {
     record.set(HAS_LOST_DATA, 1);
   }
 
-  /** See {@link StaleLengthGuard}. */
-  long staleLength() {
+  /** The length that the kernel may have because of lost data, or 0. */
+  public long staleLength() {
     return record.get(STALE_LENGTH);
   }
 
-  void setStaleLength(long length) {
+  public void setStaleLength(long length) {
     record.set(STALE_LENGTH, length);
   }
 
-  boolean bypassesJournal() {
+  public boolean bypassesJournal() {
     return record.get(BYPASSES_JOURNAL) != 0;
   }
 
-  void markBypassesJournal() {
+  public void markBypassesJournal() {
     record.set(BYPASSES_JOURNAL, 1);
   }
 
-  void remove() {
+  public void remove() {
     record.remove();
   }
 }

@@ -1,0 +1,9 @@
+package io.curvefs.client.file;
+
+import java.io.IOException;
+
+/** A write or flush that the callee runs at the right moment. */
+@FunctionalInterface
+public interface IoAction {
+  void run() throws IOException;
+}

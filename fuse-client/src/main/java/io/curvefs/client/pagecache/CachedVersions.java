@@ -1,0 +1,64 @@
+package io.curvefs.client.pagecache;
+
+import io.curvefs.client.meta.table.RecordReader;
+import io.curvefs.client.meta.table.RecordWriter;
+
+/**
+ * The data versions of the length and the pages that the kernel has cached of a file, open or
+ * closed. This mount's writes pass through the kernel's caches, and so advance both.
+ *
+ * @param length may be {@link #unconfirmed}
+ */
+public record CachedVersions(long length, long pages) {
+  static final long NONE = -1;
+  static final CachedVersions NOTHING = new CachedVersions(NONE, NONE);
+
+  /**
+   * Encodes or decodes a version that was returned to the kernel in place of another one. Linux
+   * discards a reply's attributes if it has accepted others since it sent the request, so it may
+   * have kept the older length. Only an invalidation rules that out.
+   */
+  private static long unconfirmed(long version) {
+    return NONE - 1 - version;
+  }
+
+  /** Returns the version of the last length that was returned to the kernel. */
+  long lastLength() {
+    return length < NONE ? unconfirmed(length) : length;
+  }
+
+  boolean hasPagesOtherThan(long version) {
+    return pages != NONE && pages != version;
+  }
+
+  CachedVersions afterReply(long version) {
+    boolean isCertain = length == NONE || length == version;
+    return new CachedVersions(isCertain ? version : unconfirmed(version), pages);
+  }
+
+  CachedVersions afterLocalChange(long version) {
+    return new CachedVersions(advanced(length, version), advanced(pages, version));
+  }
+
+  private static long advanced(long cached, long version) {
+    if (cached == version - 1) {
+      return version;
+    }
+    return cached != NONE && cached == unconfirmed(version - 1) ? unconfirmed(version) : cached;
+  }
+
+  CachedVersions withPages(long version) {
+    return new CachedVersions(length, version);
+  }
+
+  byte[] encode() {
+    RecordWriter out = new RecordWriter().signed(length);
+    return (pages == NONE ? out : out.signed(pages - length)).toBytes();
+  }
+
+  static CachedVersions decode(byte[] record) {
+    RecordReader in = new RecordReader(record);
+    long length = in.signed();
+    return new CachedVersions(length, in.hasMore() ? length + in.signed() : NONE);
+  }
+}

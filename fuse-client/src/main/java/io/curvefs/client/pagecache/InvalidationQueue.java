@@ -1,0 +1,107 @@
+package io.curvefs.client.pagecache;
+
+import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.Scheduler;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Drops the pages of files on other threads. A file has at most one drop running and one queued. A
+ * drop waits for the file's reads, so one that a request needs gets a thread of its own. The
+ * others, of which there may be millions, share a few. Thread-safe.
+ */
+final class InvalidationQueue {
+  private static final Logger log = LoggerFactory.getLogger(InvalidationQueue.class);
+
+  private static final int SHARED_THREADS = 4;
+
+  private final Consumer<InodeId> dropPages;
+  private final ExecutorService sharedThreads;
+  private final ExecutorService ownThreads;
+
+  /** Changed under the monitor. */
+  private final Map<InodeId, Drops> files = new ConcurrentHashMap<>();
+
+  /** The newest drop of a file is queued, unless it is the running one. */
+  private record Drops(
+      @Nullable CompletableFuture<Boolean> running, CompletableFuture<Boolean> newest) {}
+
+  InvalidationQueue(Scheduler scheduler, Consumer<InodeId> dropPages) {
+    this.dropPages = dropPages;
+    this.sharedThreads = scheduler.newElasticPool("fuse-invalidate", SHARED_THREADS);
+    this.ownThreads = scheduler.newCachedPool("fuse-invalidate-file");
+  }
+
+  /** Queues a drop for the shared threads. */
+  void add(InodeId inode) {
+    add(inode, sharedThreads);
+  }
+
+  /** Starts a drop regardless of other files. */
+  void start(InodeId inode) {
+    add(inode, ownThreads);
+  }
+
+  private synchronized void add(InodeId inode, ExecutorService threads) {
+    Drops drops = files.get(inode);
+    if (drops == null && !threads.isShutdown()) {
+      files.put(inode, new Drops(null, new CompletableFuture<>()));
+      threads.execute(() -> run(inode));
+    } else if (drops != null && drops.newest.equals(drops.running)) {
+      files.put(inode, new Drops(drops.running, new CompletableFuture<>()));
+    }
+  }
+
+  /** Starts a file's drops regardless of other files. Returns their end, or null if it has none. */
+  @Nullable CompletableFuture<Boolean> expedite(InodeId inode) {
+    if (!files.containsKey(inode)) {
+      return null;
+    }
+    synchronized (this) {
+      Drops drops = files.get(inode);
+      if (drops != null && drops.running == null) {
+        ownThreads.execute(() -> run(inode));
+      }
+      return drops == null ? null : drops.newest.copy();
+    }
+  }
+
+  private void run(InodeId inode) {
+    for (var drop = next(inode, null); drop != null; drop = next(inode, drop)) {
+      try {
+        dropPages.accept(inode);
+      } catch (RuntimeException e) { // keep running, or later drops would wait forever
+        log.error("cannot invalidate the page cache of inode {}", inode, e);
+      }
+      drop.complete(true);
+    }
+  }
+
+  /** Claims the queued drop, unless another thread runs this file's drops. */
+  private synchronized @Nullable CompletableFuture<Boolean> next(
+      InodeId inode, @Nullable CompletableFuture<Boolean> finished) {
+    Drops drops = files.get(inode);
+    if (drops == null || (finished == null && drops.running != null)) {
+      return null;
+    }
+    if (drops.newest.equals(finished)) {
+      files.remove(inode);
+      return null;
+    }
+    files.put(inode, new Drops(drops.newest, drops.newest));
+    return drops.newest;
+  }
+
+  synchronized void close() {
+    files.values().forEach(drops -> drops.newest.complete(true));
+    files.clear();
+    sharedThreads.shutdown();
+    ownThreads.shutdown();
+  }
+}

@@ -1,0 +1,213 @@
+package io.curvefs.client.vfs;
+
+import static io.curvefs.client.vfs.OpenFlags.ACCESS_MODE;
+import static io.curvefs.client.vfs.OpenFlags.APPEND;
+import static io.curvefs.client.vfs.OpenFlags.DIRECT;
+import static io.curvefs.client.vfs.OpenFlags.READ_ONLY;
+import static io.curvefs.client.vfs.OpenFlags.READ_WRITE;
+import static io.curvefs.client.vfs.OpenFlags.WRITE_ONLY;
+
+import io.curvefs.cache.page.PagedBytesRange;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.pagecache.CachedFile;
+import io.curvefs.client.pagecache.PageCache;
+import io.curvefs.client.pagecache.StaleReadGuard;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.SetAttributes;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Serves the requests that involve the kernel's page cache, for a real or a simulated kernel. Each
+ * runs an operation, and reports it to the {@link PageCache} before the reply. Thread-safe.
+ */
+public final class FileRequests {
+  private final Vfs vfs;
+  private final OpenFiles files;
+  private final PageCache cache;
+  private final StaleReadGuard staleReads;
+
+  /**
+   * A read or write.
+   *
+   * @param id increases in the order in which the kernel sends requests
+   * @param flags the descriptor's {@link OpenFlags}
+   * @param usesPageCache false for direct I/O; a mapping uses the page cache even with O_DIRECT
+   */
+  public record Io(
+      long id, InodeId inode, long handle, long offset, int flags, boolean usesPageCache) {
+    boolean has(int flag) {
+      return (flags & flag) != 0;
+    }
+  }
+
+  /**
+   * @param isDirect whether the handle's reads and writes bypass the page cache
+   */
+  public record OpenReply(boolean keepPages, boolean isDirect) {}
+
+  FileRequests(Vfs vfs, OpenFiles files, PageCache cache, StaleReadGuard staleReads) {
+    this.vfs = vfs;
+    this.files = files;
+    this.cache = cache;
+    this.staleReads = staleReads;
+  }
+
+  private boolean skipsOpens() {
+    return cache.kernel().skipsOpens();
+  }
+
+  /** Serves stat(2), and the permission check of an open. */
+  public Attributes getattr(InodeId inode) throws ErrorCodeException {
+    if (skipsOpens()) {
+      staleReads.beforeOpen(inode);
+    }
+    Attributes found = attributesEvenIfRemoved(inode, false);
+    if (skipsOpens() && found.isRegular() && found.nlink() == 0 && files.find(inode) == null) {
+      // The file could be deleted under a new reader, so the kernel must look its path up again.
+      throw new ErrorCodeException(ErrorCode.ESTALE);
+    }
+    return reply(found);
+  }
+
+  /** Serves a read that has reached the cached length, and would end at the one in the reply. */
+  public Attributes getattrForRead(InodeId inode, long handle) throws ErrorCodeException {
+    if (skipsOpens()) {
+      staleReads.checkUnopened(inode);
+    } else {
+      staleReads.checkLength(files.get(handle).cached);
+    }
+    return reply(attributesEvenIfRemoved(inode, !skipsOpens()));
+  }
+
+  private Attributes reply(Attributes found) throws ErrorCodeException {
+    vfs.snapshots().rejectIfDeleted(found);
+    cache.beforeReply(found);
+    return found;
+  }
+
+  private Attributes attributesEvenIfRemoved(InodeId inode, boolean isForRead)
+      throws ErrorCodeException {
+    try {
+      return isForRead ? vfs.attributes().getForRead(inode) : vfs.attributes().get(inode);
+    } catch (ErrorCodeException e) {
+      // Only ESTALE makes the kernel look up a name again that it has cached without a lease.
+      boolean isFinal =
+          e.errorCode() == ErrorCode.ENOENT && !skipsOpens() && vfs.paths().areNamesCurrent();
+      Attributes open = isFinal ? vfs.directories().removedWhileOpen(inode) : null;
+      if (open == null) {
+        throw e;
+      }
+      return open;
+    }
+  }
+
+  public Attributes setattr(SetAttributes.Builder set) throws IOException {
+    vfs.attributes().set(set);
+    Attributes after = vfs.attributes().get(new InodeId(set.getInode()));
+    if (set.hasLength()) {
+      cache.beforeTruncateReply(after);
+    } else {
+      cache.beforeReply(after);
+    }
+    return after;
+  }
+
+  /** Like {@link HandleOperations#open}. The reply needs {@link #finishOpen}. */
+  public OpenResult open(InodeId inode, int flags, int thread) throws ErrorCodeException {
+    // The kernel retries the path walk only once. The mount places each append anyway.
+    boolean isRetry = vfs.paths().isRetry(thread);
+    OpenMode write = (flags & APPEND) != 0 && !isRetry ? OpenMode.APPEND : OpenMode.WRITE;
+    return vfs.handles().open(inode, (flags & ACCESS_MODE) == READ_ONLY ? OpenMode.READ : write);
+  }
+
+  /** Prepares the reply to an open or create. After a failure the caller releases the handle. */
+  public OpenReply finishOpen(OpenResult opened, int flags) throws ErrorCodeException {
+    CachedFile.Handle handle = files.get(opened.handle()).cached;
+    if ((flags & ACCESS_MODE) == READ_WRITE) {
+      vfs.handles().allowMapping(opened.handle());
+    }
+    if (opened.lengthChanged()) {
+      cache.refreshLength(handle);
+    }
+    boolean wouldPad =
+        (flags & ACCESS_MODE) != WRITE_ONLY && vfs.reads().hasStaleLength(opened.handle());
+    boolean keepPages = opened.keepPages() && !wouldPad;
+    handle.file().onOpenReply(keepPages);
+    return new OpenReply(keepPages, wouldPad);
+  }
+
+  /** See {@link ReadOperations#borrow}. */
+  public @Nullable PagedBytesRange borrow(Io read, int bytes) throws IOException {
+    if (skipsOpens() || bytes < ReadOperations.BORROWED_BYTES_MIN) {
+      return null;
+    }
+    beforeRead(read, bytes);
+    return vfs.reads().borrow(read.handle, read.offset, bytes);
+  }
+
+  private void beforeRead(Io read, int bytes) throws ErrorCodeException {
+    if (read.usesPageCache) {
+      files.get(read.handle).cached.file().beforeRead(read.id, read.offset, bytes);
+    }
+  }
+
+  /** Fills a buffer from position 0, unless the file ends first. */
+  public void read(Io read, ByteBuffer dst) throws IOException {
+    if (skipsOpens()) {
+      vfs.reads().readUnopened(read.inode, read.offset, dst);
+    } else if (read.usesPageCache) {
+      beforeRead(read, dst.remaining());
+      vfs.reads().readPages(read.handle, read.offset, dst);
+    } else {
+      vfs.reads().read(read.handle, read.offset, dst);
+    }
+    int page = cache.kernel().pageBytes();
+    if (read.usesPageCache && dst.limit() > page && dst.remaining() >= page) {
+      // Read-ahead in a file that has shrunk. Of several short replies, the kernel takes the length
+      // from the first and pads the others with zeros. After an error it reads one page at a time.
+      throw new ErrorCodeException(ErrorCode.ESTALE);
+    }
+  }
+
+  /** Serves write(2), and returns the number of bytes written. */
+  public int write(Io write, ByteBuffer src) throws IOException {
+    CachedFile file = files.get(write.handle).cached.file();
+    int bytes = src.remaining();
+    // The parts of a write with O_DIRECT arrive in any order, so they keep the kernel's offsets.
+    boolean appends = write.has(APPEND) && !write.has(DIRECT);
+    long at = appends ? vfs.writes().appendOffset(write.handle, write.offset) : write.offset;
+    int written = vfs.writes().write(write.handle, at, src);
+    file.onWritten(write.offset + written);
+    if (appends) {
+      vfs.writes().onAppended(write.handle, write.offset + written, at + written);
+    }
+    if (at != write.offset) {
+      cache.startDrop(write.inode); // the kernel cached the data at the wrong offset
+    } else if (!write.has(DIRECT) && leavesStalePages(write, file, bytes)) {
+      cache.startDrop(write.inode);
+      cache.awaitDrops(write.inode);
+    }
+    return written;
+  }
+
+  /** Whether the page cache may lack the data of a write without O_DIRECT that was just served. */
+  private boolean leavesStalePages(Io write, CachedFile file, int bytes) {
+    return !write.usesPageCache // older kernels invalidate pages only for O_DIRECT
+        || vfs.state().currentRequest().isResent() // an earlier worker's reads are unknown
+        || file.isOvertaken(write.id, write.offset, bytes);
+  }
+
+  /** Serves close(2). */
+  public void flush(InodeId inode, long handle, long lockOwner) throws IOException {
+    try {
+      vfs.handles().registerIfMappable(handle);
+      vfs.writes().flushOnClose(handle);
+    } finally {
+      vfs.locks().closed(inode, lockOwner);
+    }
+  }
+}

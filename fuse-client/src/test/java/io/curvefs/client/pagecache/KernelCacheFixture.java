@@ -1,0 +1,30 @@
+package io.curvefs.client.pagecache;
+
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.runtime.time.Scheduler;
+
+/** Drives a {@link PageCache} for tests in other packages. */
+public final class KernelCacheFixture {
+  private final PageCache cache;
+
+  public KernelCacheFixture(int files) {
+    cache = new PageCache(Kernel.NONE, Scheduler.SYSTEM, files);
+  }
+
+  /** Records a lookup, an open and a read. */
+  public void read(Attributes file) {
+    cache.recordAttributes(file);
+    CachedFile.Handle handle = cache.open(file.id(), file, null);
+    cache.recordOpen(file);
+    cache.recordUse(handle);
+    cache.release(handle);
+  }
+
+  public boolean keepsPages(Attributes file) {
+    return cache.recordOpen(file).pagesAreCurrent();
+  }
+
+  public void clear() {
+    cache.invalidateAll();
+  }
+}

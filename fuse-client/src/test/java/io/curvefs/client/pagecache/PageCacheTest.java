@@ -1,0 +1,172 @@
+package io.curvefs.client.pagecache;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.testing.FakeKernel;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
+import io.curvefs.runtime.time.Scheduler;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+@Timeout(60)
+class PageCacheTest {
+  private static final InodeId FILE = new InodeId(7);
+
+  private final FakeKernel kernel = new FakeKernel();
+  private final PageCache cache = new PageCache(kernel, Scheduler.SYSTEM, 1000);
+  private final List<String> sent = new CopyOnWriteArrayList<>();
+  private final CompletableFuture<Boolean> stalledRead = new CompletableFuture<>();
+  private CachedFile.Handle handle;
+
+  private static Attributes at(long version, long length) {
+    return at(FILE, version, length);
+  }
+
+  private static Attributes at(InodeId inode, long version, long length) {
+    return Attributes.of(
+        Inode.newBuilder()
+            .setId(inode.value())
+            .setType(FileType.REGULAR)
+            .setDataVersion(version)
+            .setLength(length)
+            .build());
+  }
+
+  @BeforeEach
+  void open() {
+    kernel.onDropPages = (inode, from) -> sent.add("drop");
+    kernel.onRaiseLength = (inode, length) -> sent.add("raise " + length);
+    handle = open(FILE);
+  }
+
+  private CachedFile.Handle open(InodeId inode) {
+    cache.recordAttributes(at(inode, 1, 10));
+    CachedFile.Handle opened = cache.open(inode, at(inode, 1, 10), null);
+    cache.recordOpen(at(inode, 1, 10));
+    return opened;
+  }
+
+  @AfterEach
+  void close() {
+    stalledRead.complete(true);
+    cache.close();
+  }
+
+  @Test
+  void pages_are_dropped_once_between_the_old_and_the_new_length() {
+    cache.beforeReply(at(2, 20));
+    cache.beforeReply(at(1, 10));
+    cache.beforeReply(at(2, 20));
+    assertThat(sent).containsExactly("raise 10", "drop", "raise 20");
+  }
+
+  @Test
+  void local_changes_and_closed_files_cause_no_notifications() {
+    handle.file().onWritten(20);
+    cache.beforeReply(at(2, 20)); // overtakes the report of the commit
+    cache.changedLocally(FILE, 2);
+    cache.changedLocally(FILE, 3);
+    cache.beforeReply(at(3, 30));
+    cache.release(handle);
+    cache.beforeReply(at(4, 40));
+    assertThat(sent).isEmpty();
+  }
+
+  @Test
+  void a_first_open_raises_a_stale_length_and_drops_pages_only_for_other_readers() {
+    cache.release(handle);
+    cache.open(FILE, at(2, 20), null);
+    cache.recordOpen(at(2, 20));
+    assertThat(sent).containsExactly("raise 20");
+    cache.open(FILE, at(2, 20), null);
+    cache.recordOpen(at(3, 30));
+    assertThat(sent).containsExactly("raise 20", "drop", "raise 30");
+  }
+
+  @Test
+  void a_first_open_does_not_undo_a_truncate_that_overtook_it() {
+    cache.release(handle);
+    cache.recordAttributes(at(3, 0));
+    cache.open(FILE, at(2, 20), null);
+    cache.recordOpen(at(2, 20));
+    assertThat(sent).isEmpty();
+  }
+
+  @Test
+  void a_truncate_during_the_drop_is_not_undone() {
+    kernel.onDropPages =
+        (inode, from) -> {
+          sent.add("drop");
+          cache.beforeTruncateReply(at(3, 0));
+        };
+    cache.beforeReply(at(2, 20));
+    assertThat(sent).containsExactly("raise 10", "drop");
+  }
+
+  @Test
+  void behind_a_stalled_read_the_padded_page_still_goes_before_the_length_grows() {
+    kernel.onDropPages =
+        (inode, from) -> sent.add(from == 0 ? "" + stalledRead.join() : "drop from " + from);
+    cache.beforeReply(at(2, 20));
+    assertThat(sent).containsExactly("raise 10", "drop from 10", "raise 20");
+    assertThat(cache.timeouts()).isOne();
+  }
+
+  @Test
+  void a_lock_raises_the_length_after_its_drop() {
+    cache.invalidate(at(3, 30));
+    assertThat(sent).containsExactly("drop", "raise 30");
+  }
+
+  @Test
+  void stalled_reads_of_other_files_delay_no_drop() {
+    kernel.onDropPages =
+        (inode, from) -> sent.add(inode.equals(FILE) ? "drop" : "" + stalledRead.join());
+    for (int other = 100; other < 110; other++) {
+      cache.startDrop(new InodeId(other));
+    }
+    cache.beforeReply(at(2, 20));
+    assertThat(sent).containsExactly("raise 10", "drop", "raise 20");
+    assertThat(cache.timeouts()).isZero();
+  }
+
+  @Test
+  void without_opens_evicted_files_share_a_few_threads_and_delay_no_reply() {
+    Set<Thread> stalled = ConcurrentHashMap.newKeySet();
+    kernel.skipsOpens = true;
+    kernel.onDropPages =
+        (inode, from) -> {
+          if (!inode.equals(FILE)) {
+            stalled.add(Thread.currentThread());
+            stalledRead.join();
+          }
+          sent.add("drop");
+        };
+    for (int other = 100; other < 10_000; other++) {
+      cache.recordUnopenedRead(at(new InodeId(other), 1, 10));
+    }
+    cache.invalidateAll();
+    cache.recordUnopenedRead(at(1, 10));
+    cache.recordAttributes(at(2, 10));
+    cache.beforeReply(at(2, 10));
+    assertThat(sent).containsExactly("drop");
+    assertThat(stalled).hasSizeLessThanOrEqualTo(4);
+  }
+
+  @Test
+  void the_reply_that_shortens_a_file_for_an_opener_is_not_discarded() {
+    cache.recordOpen(at(2, 0));
+    cache.beforeReply(at(3, 5));
+    assertThat(sent).isEmpty();
+  }
+}
