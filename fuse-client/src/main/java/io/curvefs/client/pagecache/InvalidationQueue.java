@@ -28,9 +28,8 @@ final class InvalidationQueue {
   /** Changed under the monitor. */
   private final Map<InodeId, Drops> files = new ConcurrentHashMap<>();
 
-  /** The newest drop of a file is queued, unless it is the running one. */
-  private record Drops(
-      @Nullable CompletableFuture<Boolean> running, CompletableFuture<Boolean> newest) {}
+  /** The newest drop of a file is the queued one, or else the running one. */
+  private record Drops(boolean isRunning, boolean isQueued, CompletableFuture<Boolean> newest) {}
 
   InvalidationQueue(Scheduler scheduler, Consumer<InodeId> dropPages) {
     this.dropPages = dropPages;
@@ -51,10 +50,10 @@ final class InvalidationQueue {
   private synchronized void add(InodeId inode, ExecutorService threads) {
     Drops drops = files.get(inode);
     if (drops == null && !threads.isShutdown()) {
-      files.put(inode, new Drops(null, new CompletableFuture<>()));
+      files.put(inode, new Drops(false, true, new CompletableFuture<>()));
       threads.execute(() -> run(inode));
-    } else if (drops != null && drops.newest.equals(drops.running)) {
-      files.put(inode, new Drops(drops.running, new CompletableFuture<>()));
+    } else if (drops != null && !drops.isQueued) {
+      files.put(inode, new Drops(true, true, new CompletableFuture<>()));
     }
   }
 
@@ -65,7 +64,7 @@ final class InvalidationQueue {
     }
     synchronized (this) {
       Drops drops = files.get(inode);
-      if (drops != null && drops.running == null) {
+      if (drops != null && !drops.isRunning) {
         ownThreads.execute(() -> run(inode));
       }
       return drops == null ? null : drops.newest.copy();
@@ -73,7 +72,7 @@ final class InvalidationQueue {
   }
 
   private void run(InodeId inode) {
-    for (var drop = next(inode, null); drop != null; drop = next(inode, drop)) {
+    for (var drop = next(inode, false); drop != null; drop = next(inode, true)) {
       try {
         dropPages.accept(inode);
       } catch (RuntimeException e) { // keep running, or later drops would wait forever
@@ -84,17 +83,16 @@ final class InvalidationQueue {
   }
 
   /** Claims the queued drop, unless another thread runs this file's drops. */
-  private synchronized @Nullable CompletableFuture<Boolean> next(
-      InodeId inode, @Nullable CompletableFuture<Boolean> finished) {
+  private synchronized @Nullable CompletableFuture<Boolean> next(InodeId inode, boolean isRunner) {
     Drops drops = files.get(inode);
-    if (drops == null || (finished == null && drops.running != null)) {
+    if (drops == null || (drops.isRunning && !isRunner)) {
       return null;
     }
-    if (drops.newest.equals(finished)) {
+    if (!drops.isQueued) {
       files.remove(inode);
       return null;
     }
-    files.put(inode, new Drops(drops.newest, drops.newest));
+    files.put(inode, new Drops(true, false, drops.newest));
     return drops.newest;
   }
 
