@@ -8,8 +8,8 @@ import io.curvefs.client.file.object.BucketBlockLoader;
 import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.file.writeback.Writeback;
 import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.client.pagecache.Kernel;
 import io.curvefs.client.pagecache.PageCache;
-import io.curvefs.client.testing.FakeKernel;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.OpenMode;
@@ -28,8 +28,8 @@ import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A mount's real code for file data, without a kernel, block caches or read-ahead. File locks and
- * directory quotas have threads of their own, so they must not be used through it.
+ * A mount's real code for file data, without block caches or read-ahead. File locks and directory
+ * quotas have threads of their own, so they must not be used through it.
  */
 public final class DataMount {
   public static final CallerIdentity CALLER = new CallerIdentity(1000, 1000);
@@ -43,27 +43,36 @@ public final class DataMount {
   private static final Duration UPLOAD_DEADLINE = Duration.ofSeconds(30);
 
   private final Vfs vfs;
-  final FakeKernel kernel = new FakeKernel();
   private final ObjectFileIoProvider data;
   private final @Nullable JournalDisk disk;
 
-  /** Creates a data path without write-back. */
+  /** Creates a data path without write-back, whose kernel caches nothing. */
   public DataMount(SimulatedMount mount) {
-    this(mount, mount.store(), null, null);
+    this(mount, Kernel.NONE);
+  }
+
+  public DataMount(SimulatedMount mount, Kernel kernel) {
+    this(mount, kernel, mount.store(), null, null);
   }
 
   /** Creates a data path with write-back, which also uploads what earlier mounts have left. */
   public static DataMount withJournal(SimulatedMount mount, JournalDisk disk) throws IOException {
+    return withJournal(mount, Kernel.NONE, disk);
+  }
+
+  static DataMount withJournal(SimulatedMount mount, Kernel kernel, JournalDisk disk)
+      throws IOException {
     String uuid = mount.meta().fileSystem().getUuid();
     Journal journal = disk.open(mount.process(), UUID.fromString(uuid));
     ObjectStore claiming =
         new JournalClaimingObjectStore(mount.store(), uuid, journal.name(), () -> false);
     return new DataMount(
-        mount, new SlowUplink(claiming, mount.process(), disk::uploadDelay), disk, journal);
+        mount, kernel, new SlowUplink(claiming, mount.process(), disk::uploadDelay), disk, journal);
   }
 
   private DataMount(
       SimulatedMount mount,
+      Kernel kernel,
       ObjectStore store,
       @Nullable JournalDisk disk,
       @Nullable Journal journal) {
@@ -91,6 +100,7 @@ public final class DataMount {
             kernelCache,
             new NoControlXattrs(),
             new VfsOptions(InodeId.ROOT, false, 0));
+    vfs.resume();
   }
 
   public Vfs vfs() {

@@ -2,6 +2,7 @@ package io.curvefs.simulation;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.client.testing.FakeKernel;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.id.InodeId;
@@ -43,9 +44,9 @@ class MappedWriterTest {
       writer = test.mount(test.simulation.newProcess("writer", 0), true);
       reader = test.mount(test.simulation.newProcess("reader", 0), true);
       readerData = on(reader, () -> new DataMount(reader));
-      DataMount writerData = on(writer, () -> new DataMount(writer));
-      writerData.kernel.onSyncPages = this::sync;
-      vfs = writerData.vfs();
+      FakeKernel kernel = new FakeKernel();
+      kernel.onSyncPages = this::sync;
+      vfs = on(writer, () -> new DataMount(writer, kernel)).vfs();
       file =
           on(reader, () -> readerData.create(InodeId.ROOT, ScriptedCluster.name("f"), new byte[1]));
       test.until("the reader gets a lease", this::isLeasedAfterRead);
@@ -53,7 +54,6 @@ class MappedWriterTest {
     }
 
     private long mapAndClose() throws IOException {
-      vfs.resume();
       long opened = vfs.handles().open(file, OpenMode.WRITE).handle();
       vfs.handles().allowMapping(opened);
       vfs.handles().registerIfMappable(opened);

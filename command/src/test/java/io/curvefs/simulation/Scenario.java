@@ -14,6 +14,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.runtime.simulation.SimulatedNetwork;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
+import io.curvefs.simulation.pagecache.SimulatedKernel;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -61,6 +62,7 @@ public final class Scenario {
   private final List<SimulatedHost> hosts = new ArrayList<>();
   private final List<Workload> workloads = new ArrayList<>();
   private final Map<MetaClient, DataMount> dataMounts = new HashMap<>();
+  private final Map<MetaClient, SimulatedKernel> kernels = new HashMap<>();
   private final Journals journals;
   private SimulatedMount observer;
   private FileSystem fileSystem = FileSystem.getDefaultInstance();
@@ -118,12 +120,21 @@ public final class Scenario {
 
   /** Returns the data path of a mount, which all workloads share. */
   public DataMount dataMount(SimulatedMount mount) {
-    return dataMounts.computeIfAbsent(mount.meta(), meta -> new DataMount(mount));
+    return dataMounts.computeIfAbsent(mount.meta(), meta -> new DataMount(mount, kernel(mount)));
+  }
+
+  /** Returns the page cache of a mount. A host may have another release of Linux after a crash. */
+  public SimulatedKernel kernel(SimulatedMount mount) {
+    return kernels.computeIfAbsent(
+        mount.meta(),
+        meta ->
+            new SimulatedKernel(
+                mount.process(), simulation.chance(0.5), () -> dataMount(mount).vfs()));
   }
 
   /** Gives a new mount a data path with write-back. */
   void openJournal(SimulatedMount mount, JournalDisk disk) throws IOException {
-    dataMounts.put(mount.meta(), DataMount.withJournal(mount, disk));
+    dataMounts.put(mount.meta(), DataMount.withJournal(mount, kernel(mount), disk));
   }
 
   /** Mounts with write-back, in a process that runs no actors. */

@@ -29,17 +29,17 @@ import java.util.concurrent.ExecutionException;
 import java.util.function.Predicate;
 
 /** A simulated cluster with one file system, in which only the test causes faults. */
-final class ScriptedCluster {
+public final class ScriptedCluster {
   private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
   private static final Duration SIMULATED_MAX = Duration.ofHours(2);
 
   /** A test, which runs in the simulation's driver. */
   @FunctionalInterface
-  interface Script {
+  public interface Script {
     void run(ScriptedCluster cluster) throws Exception;
   }
 
-  final Simulation simulation;
+  public final Simulation simulation;
   final SimulatedCluster cluster;
   final SimulatedRaft raft;
   final AdminClient admin;
@@ -69,7 +69,7 @@ final class ScriptedCluster {
     observer = mount(simulation.driver(), false);
   }
 
-  static void run(int servers, Script script) {
+  public static void run(int servers, Script script) {
     try (Simulation simulation = new Simulation(1)) {
       simulation
           .driver()
@@ -98,7 +98,7 @@ final class ScriptedCluster {
   }
 
   /** Mounts the file system. Unless the process is the driver, use it through {@link #start}. */
-  SimulatedMount mount(SimulatedProcess process, boolean hasLeases) throws Exception {
+  public SimulatedMount mount(SimulatedProcess process, boolean hasLeases) throws Exception {
     MetaOptions options = SimulatedMount.options(hasLeases, Scenario.LIVENESS_BOUND);
     return await(
         start(
@@ -107,7 +107,7 @@ final class ScriptedCluster {
   }
 
   @CanIgnoreReturnValue
-  InodeId create(InodeId parent, String name, FileType type) throws ErrorCodeException {
+  public InodeId create(InodeId parent, String name, FileType type) throws ErrorCodeException {
     return observer.namespace().mutator().create(entry(parent, name, type)).id();
   }
 

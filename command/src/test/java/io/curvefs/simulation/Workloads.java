@@ -9,6 +9,7 @@ import io.curvefs.simulation.namespace.LifecycleWorkload;
 import io.curvefs.simulation.namespace.LockWorkload;
 import io.curvefs.simulation.namespace.MoveWorkload;
 import io.curvefs.simulation.namespace.NameWorkload;
+import io.curvefs.simulation.pagecache.PageCacheWorkload;
 import io.curvefs.simulation.views.ViewWorkload;
 import java.util.ArrayList;
 import java.util.List;
@@ -36,6 +37,7 @@ final class Workloads {
     ALL.put("locks", LockWorkload::new);
     ALL.put("moves", MoveWorkload::new);
     ALL.put("names", NameWorkload::new);
+    ALL.put("pagecache", PageCacheWorkload::new);
     ALL.put(REWRITES, RewriteWorkload::new);
     ALL.put("views", ViewWorkload::new);
     ALL.put("data", DataWorkload::new);

@@ -20,6 +20,7 @@ import java.util.HexFormat;
 import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -37,9 +38,7 @@ class OldKernelTest {
   /** A script that hangs is left behind, because it may be impossible to kill. */
   private static final String DEFINITIONS =
       """
-      import ctypes, fcntl, mmap, os, subprocess, tempfile
-      libc = ctypes.CDLL(None)
-      libc.mmap.restype = ctypes.c_void_p
+      import subprocess, tempfile
       SIZE = 2 << 20
 
       def bash(uid, script):
@@ -73,6 +72,7 @@ class OldKernelTest {
 
   private static final Deque<Runnable> CLEANUPS = new ArrayDeque<>();
   private static Python guest;
+  private static Python host;
   private static Path outside;
   private static Node store;
 
@@ -92,7 +92,7 @@ class OldKernelTest {
   private static void boot(NamespaceNetwork network, Path shared) {
     List<String> launcher =
         line(network.addTap("guest"), UserModeLinux.LAUNCHER, "--tap", "guest", "--share", shared);
-    guest = new Python(launcher, DEFINITIONS);
+    guest = new Python(launcher, RealPageCache.DEFINITIONS + DEFINITIONS);
     CLEANUPS.push(() -> ProcessHandle.of(guest.pid()).ifPresent(OldKernelTest::halt));
     assertThat(guest.ask("os.uname().release"))
         .as("the kernel of Debian 12's user-mode-linux; see .ci/guest --help")
@@ -115,6 +115,9 @@ class OldKernelTest {
     mount.start();
     CLEANUPS.push(() -> Shell.run("umount", "--lazy", "--no-canonicalize", outside));
     CLEANUPS.push(mount::kill);
+    host = new Python(RealPageCache.DEFINITIONS);
+    CLEANUPS.push(host::close);
+    host.run("os.chdir('" + outside + "')");
   }
 
   /** The bind mounts let the user run a build that is in a private directory. */
@@ -295,6 +298,20 @@ class OldKernelTest {
     }
 
     assertThat(outside("cksum < saves/model")).isEqualTo(checksum);
+  }
+
+  @Nested
+  class PageCacheOfTheGuest extends RealPageCache {
+    PageCacheOfTheGuest() {
+      super(guest, host, store);
+    }
+  }
+
+  @Nested
+  class PageCacheOfThisKernel extends RealPageCache {
+    PageCacheOfThisKernel() {
+      super(host, guest, store);
+    }
   }
 
   private static long gets() {

@@ -1,0 +1,86 @@
+package io.curvefs.simulation.pagecache;
+
+import io.curvefs.id.InodeId;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+
+/**
+ * The versions of a file with one writer at a time. A reader may get each byte, and the length,
+ * from the version that was acknowledged at its open or from a later one.
+ */
+final class FileHistory {
+  final InodeId inode;
+
+  private final List<byte[]> versions = new ArrayList<>(List.of(new byte[0]));
+  private int acknowledged;
+
+  FileHistory(InodeId inode) {
+    this.inode = inode;
+  }
+
+  int length() {
+    return versions.get(versions.size() - 1).length;
+  }
+
+  /** Call it before the write. */
+  void write(int offset, byte[] bytes) {
+    truncate(Math.max(length(), offset + bytes.length));
+    System.arraycopy(bytes, 0, versions.get(versions.size() - 1), offset, bytes.length);
+  }
+
+  void truncate(int length) {
+    versions.add(Arrays.copyOf(versions.get(versions.size() - 1), length));
+  }
+
+  void acknowledge() {
+    acknowledged = versions.size() - 1;
+  }
+
+  int acknowledged() {
+    return acknowledged;
+  }
+
+  int lengthOf(int version) {
+    return versions.get(version).length;
+  }
+
+  /** Checks the result of a read of so many bytes, by a program that opened at a version. */
+  void check(String call, int atOpen, int offset, int count, byte[] read) {
+    List<byte[]> allowed = versions.subList(atOpen, versions.size());
+    int shortest = allowed.stream().mapToInt(version -> version.length).min().orElseThrow();
+    if (read.length < Math.min(count, shortest - offset)) {
+      throw new AssertionError(
+          "%s of inode %s ends at %d, before its length of %d"
+              .formatted(call, inode, offset + read.length, shortest));
+    }
+    int paddedFrom = truncatedTo(allowed);
+    for (int i = 0; i < read.length; i++) {
+      if (!has(allowed, offset + i, read[i]) && (read[i] != 0 || offset + i < paddedFrom)) {
+        throw new AssertionError(
+            "%s of inode %s returns %d at offset %d, which none of the versions %d to %d has"
+                .formatted(call, inode, read[i], offset + i, atOpen, versions.size() - 1));
+      }
+    }
+  }
+
+  /** A read that overlaps a truncation may get zeros beyond it. */
+  private static int truncatedTo(List<byte[]> versions) {
+    int length = Integer.MAX_VALUE;
+    for (int i = 1; i < versions.size(); i++) {
+      if (versions.get(i).length < versions.get(i - 1).length) {
+        length = Math.min(length, versions.get(i).length);
+      }
+    }
+    return length;
+  }
+
+  private static boolean has(List<byte[]> versions, int offset, byte value) {
+    for (byte[] version : versions) {
+      if (offset < version.length && version[offset] == value) {
+        return true;
+      }
+    }
+    return false;
+  }
+}
