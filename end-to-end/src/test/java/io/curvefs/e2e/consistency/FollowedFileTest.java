@@ -14,7 +14,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Several programs read a file while another host appends to it. */
+/** Several programs read a file while another host, or this one, appends to it. */
 @Timeout(300)
 @Tag("volumes")
 @Tag("extended")
@@ -102,6 +102,14 @@ class FollowedFileTest {
       """;
     assertThat(Shell.bash(here.root(), script.formatted(there.path("raised"))))
         .isEqualTo("1\n4\n4\n2\n");
+  }
+
+  @Test
+  void readers_of_a_local_log_get_no_zeros() {
+    try (Python programs = new Python(PROGRAMS)) {
+      assertThat(programs.ask("run(stat, '%1$s', '%1$s')".formatted(here.path("local"))))
+          .isEqualTo("{}");
+    }
   }
 
   @ParameterizedTest

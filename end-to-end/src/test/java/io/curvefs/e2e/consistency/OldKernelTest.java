@@ -251,6 +251,18 @@ class OldKernelTest {
   }
 
   @Test
+  void an_append_reaches_an_open_reader_clears_setuid_and_obeys_o_sync() {
+    inGuest(USER, "echo one > appended; chmod u+s appended");
+    guest.run("log = os.open('appended', os.O_WRONLY | os.O_APPEND | os.O_SYNC)");
+    guest.run("tail = os.open('appended', os.O_RDONLY); os.read(tail, 100)");
+
+    assertThat(guest.ask("os.write(log, b'two '), os.read(tail, 100)")).isEqualTo("(4, b'two ')");
+    assertThat(outside("cat appended")).isEqualTo("one\ntwo");
+    guest.run("os.close(log); os.close(tail)");
+    assertThat(inGuest(USER, "echo >> appended; test ! -u appended; echo done")).isEqualTo("done");
+  }
+
+  @Test
   void locks_exclude_the_other_host_until_the_file_is_closed() {
     try (Python other = new Python("import fcntl\n")) {
       for (String call : List.of("flock", "lockf")) {

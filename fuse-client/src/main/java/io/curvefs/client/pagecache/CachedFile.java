@@ -72,6 +72,22 @@ public final class CachedFile {
   @GuardedBy("this")
   private @Nullable Deque<PageRead> reads;
 
+  /** The kernel has no page that starts at or after this offset. */
+  @GuardedBy("this")
+  private long cachedEnd;
+
+  /** What {@link #cachedEnd} will be once the drop for a direct write has ended. */
+  @GuardedBy("this")
+  private long cachedEndAfterDrop;
+
+  /** The offset of the direct write in progress, or {@link #UNKNOWN}. */
+  @GuardedBy("this")
+  private long writingAt = UNKNOWN;
+
+  /** Where the last write has ended according to the kernel. */
+  @GuardedBy("this")
+  private long writtenEnd;
+
   /** The handle whose content the kernel reads from a backing file, until the last close. */
   private volatile @Nullable Handle passthrough;
 
@@ -150,6 +166,7 @@ public final class CachedFile {
     FileHandleRecord saved = handle.saved;
     if (saved != null && isInherited) {
       staleLength = Math.max(staleLength, saved.staleLength());
+      onCached(UNKNOWN);
     } else if (saved != null && staleLength > 0) {
       setStaleLength(hasWriter() ? staleLength : 0);
       saved.setStaleLength(staleLength);
@@ -268,12 +285,6 @@ public final class CachedFile {
     onLength(now);
   }
 
-  public void onOpenReply(boolean keepsPages) {
-    if (!keepsPages) {
-      mappedWrites.expectInvalidation();
-    }
-  }
-
   /** Records an open that raises no length. */
   synchronized void onOpenedAt(Attributes now, boolean kernelHasLength) {
     if (length == UNKNOWN) {
@@ -356,6 +367,7 @@ public final class CachedFile {
 
   /** Records a read into the page cache. Must be called before the data is read. */
   public synchronized void beforeRead(long request, long offset, long bytes) {
+    onCached(offset + bytes);
     if (reads != null) {
       if (reads.size() == READS_MAX) {
         reads.addFirst(reads.removeFirst().merge(reads.removeFirst()));
@@ -367,6 +379,45 @@ public final class CachedFile {
   /** Records a write that ends at this offset according to the kernel. */
   public synchronized void onWritten(long end) {
     length = Math.max(length, end);
+    writtenEnd = end;
+  }
+
+  /** Records that the kernel may have pages up to this offset. */
+  public synchronized void onCached(long end) {
+    cachedEnd = Math.max(cachedEnd, end);
+    cachedEndAfterDrop = Math.max(cachedEndAfterDrop, end);
+  }
+
+  synchronized boolean isWriting() {
+    return writingAt != UNKNOWN;
+  }
+
+  /** Whether the kernel has placed an append behind data that has not arrived. */
+  synchronized boolean isEarly(long offset, long actualLength) {
+    return offset != writtenEnd
+        && offset != actualLength
+        && offset > (length == UNKNOWN ? actualLength : length);
+  }
+
+  synchronized void beginDirectWrite(long offset) {
+    writingAt = offset;
+  }
+
+  /** Returns whether the pages from this one on must be dropped. Call it after the write. */
+  synchronized boolean beforeDrop(long pageStart) {
+    cachedEndAfterDrop = Math.min(cachedEnd, pageStart);
+    return cachedEnd > pageStart;
+  }
+
+  synchronized void endDirectWrite() {
+    writingAt = UNKNOWN;
+    cachedEnd = cachedEndAfterDrop;
+  }
+
+  /** Returns the page whose padding a length would expose during a direct write, or UNKNOWN. */
+  synchronized long exposedPage(Attributes now, int pageBytes) {
+    long pageStart = writingAt - writingAt % pageBytes;
+    return now.length() > writingAt && cachedEnd > pageStart ? pageStart : UNKNOWN;
   }
 
   /**

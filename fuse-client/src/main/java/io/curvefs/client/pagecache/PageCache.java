@@ -11,6 +11,7 @@ import io.curvefs.client.meta.table.InodeMap;
 import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.time.Scheduler;
+import java.io.InterruptedIOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -43,7 +44,8 @@ import org.slf4j.LoggerFactory;
  *   <li>The zeros that pad the last page never become data. That page is dropped before the length
  *       grows ({@link #beforeReply}), and short reads fail while the length is too long ({@link
  *       CachedFile#wouldPad}).
- *   <li>No page lacks a write of this host that has returned: {@link CachedFile#isOvertaken}.
+ *   <li>No page lacks a write of this host that has returned: {@link CachedFile#isOvertaken},
+ *       {@link #endDirectWrite}.
  *   <li>An open that was not revalidated reads one version, or fails: {@link StaleReadGuard}.
  *   <li>Of a mapped page only the changes are written ({@link ServedPages}), and munmap(2) waits
  *       for them ({@link MappedWriteCommitter}).
@@ -268,6 +270,7 @@ public final class PageCache implements FileDataListener {
     if (file == null) {
       return new CacheValidity(hasLength, hasPages);
     }
+    dropExposedPage(file, now);
     // The mount would not see when the kernel's own invalidation ends; see MappedWriteCommitter.
     boolean dropsPages = !hasPages && file.served() != null && file.mappedWrites().isFlushing();
     if (dropsPages) {
@@ -303,6 +306,19 @@ public final class PageCache implements FileDataListener {
     }
   }
 
+  /** Call it before the reply to an open. */
+  public void beforeOpenReply(CachedFile.Handle handle, boolean keepsPages, boolean onlyAppends) {
+    CachedFile file = handle.file();
+    if (!keepsPages) {
+      file.mappedWrites().expectInvalidation();
+    } else if (mayHavePages(file.inode)) {
+      file.onCached(CachedFile.UNKNOWN);
+    }
+    if (onlyAppends && !file.isShared) {
+      handle.isUsed = true; // it caches no pages, so the next appender need not drop any
+    }
+  }
+
   /** Records a request with a handle, which proves that the kernel has dropped older pages. */
   public void recordUse(CachedFile.Handle handle) {
     if (!handle.isUsed) {
@@ -319,10 +335,12 @@ public final class PageCache implements FileDataListener {
     return file == null ? now : file.reported(now);
   }
 
-  /** Whether {@link #beforeReply} would have to raise the length. */
-  public boolean isExtended(Attributes now) {
+  /** Whether {@link #beforeReply} would have to drop pages of an open file. */
+  public boolean exposesPadding(Attributes now) {
     CachedFile file = files.get(now.id());
-    return file != null && file.isExtended(now);
+    return file != null
+        && (file.isExtended(now)
+            || file.exposedPage(now, kernel.pageBytes()) != CachedFile.UNKNOWN);
   }
 
   /**
@@ -337,7 +355,11 @@ public final class PageCache implements FileDataListener {
       return;
     }
     CachedFile file = files.get(now.id());
-    if (file == null || !file.isNews(now)) {
+    if (file == null) {
+      return;
+    }
+    dropExposedPage(file, now);
+    if (!file.isNews(now)) {
       return;
     }
     if (file.isExtended(now) || !file.notifying.tryAcquire()) {
@@ -426,6 +448,58 @@ public final class PageCache implements FileDataListener {
   private void raiseLength(CachedFile file, long length) {
     if (length > 0) {
       kernel.raiseLength(file.inode, length);
+    }
+  }
+
+  // ---- direct writes ----
+
+  /**
+   * Waits for the turn of a write to a handle that bypasses the page cache, without O_DIRECT. Since
+   * about Linux 6.15, the parts of a large asynchronous write arrive in any order. An append beyond
+   * the known length therefore waits for the part before it, but only briefly: the kernel may have
+   * missed a truncate instead.
+   *
+   * @param actualLength the file's length for an append, otherwise the offset
+   */
+  public void beginDirectWrite(CachedFile file, long offset, long actualLength)
+      throws InterruptedIOException {
+    synchronized (file) {
+      long left = WAIT_MAX.toNanos();
+      try {
+        while (file.isWriting() || (left > 0 && file.isEarly(offset, actualLength))) {
+          boolean isWriting = file.isWriting();
+          long began = scheduler.nanoTime();
+          scheduler.waitOn(file, isWriting ? Long.MAX_VALUE : left);
+          left = isWriting ? WAIT_MAX.toNanos() : left - (scheduler.nanoTime() - began);
+        }
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+        throw new InterruptedIOException("interrupted while an earlier write was in progress");
+      }
+      file.beginDirectWrite(offset);
+    }
+  }
+
+  /** Drops the pages from an offset on, if the kernel may have any. Old kernels would keep them. */
+  public void endDirectWrite(CachedFile file, long offset) {
+    long pageStart = offset - offset % kernel.pageBytes();
+    try {
+      if (file.beforeDrop(pageStart)) {
+        kernel.runIdle(() -> dropPages(file.inode, pageStart));
+      }
+    } finally {
+      synchronized (file) {
+        file.endDirectWrite();
+        scheduler.signalAll(file);
+      }
+    }
+  }
+
+  /** Another reply may bring the kernel the length of a direct write before that write's drop. */
+  private void dropExposedPage(CachedFile file, Attributes now) {
+    long page = file.exposedPage(now, kernel.pageBytes());
+    if (page != CachedFile.UNKNOWN) {
+      kernel.runIdle(() -> dropPages(file.inode, page));
     }
   }
 

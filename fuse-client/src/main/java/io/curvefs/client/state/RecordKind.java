@@ -49,7 +49,7 @@ public enum RecordKind {
   /** Note of an open, create or opendir: the handle for the reply. */
   NEW_HANDLE(13),
 
-  /** Note of an append: its offset. */
+  /** Note of an append: its offset, and 1 if its data has been accepted. */
   APPEND_OFFSET(14),
 
   /**

@@ -79,6 +79,12 @@ final class AclXattrs {
     return name.equals(ACL) ? file.extras().getAcl() : file.extras().getDefaultAcl();
   }
 
+  void removeCapability(InodeId inode) throws IOException {
+    if (!stored(namespace.lastKnown(inode), CAPABILITY).isEmpty()) {
+      change(change(inode, CAPABILITY, ByteString.EMPTY));
+    }
+  }
+
   void remove(InodeId inode, ByteString name) throws IOException {
     if (!stored(namespace.lastKnown(inode), name).isEmpty()) {
       change(change(inode, name, ByteString.EMPTY));

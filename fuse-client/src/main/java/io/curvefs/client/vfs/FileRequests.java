@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import static io.curvefs.client.vfs.OpenFlags.ACCESS_MODE;
 import static io.curvefs.client.vfs.OpenFlags.APPEND;
+import static io.curvefs.client.vfs.OpenFlags.DATA_SYNC;
 import static io.curvefs.client.vfs.OpenFlags.DIRECT;
 import static io.curvefs.client.vfs.OpenFlags.READ_ONLY;
 import static io.curvefs.client.vfs.OpenFlags.READ_WRITE;
@@ -29,6 +30,7 @@ public final class FileRequests {
   private final OpenFiles files;
   private final PageCache cache;
   private final StaleReadGuard staleReads;
+  private final boolean isInBucket;
 
   /**
    * A read or write.
@@ -42,14 +44,23 @@ public final class FileRequests {
     boolean has(int flag) {
       return (flags & flag) != 0;
     }
+
+    /** The parts of a write with O_DIRECT arrive in any order, and keep the kernel's offsets. */
+    boolean appends() {
+      return has(APPEND) && !has(DIRECT);
+    }
   }
+
+  private record Written(long at, int bytes) {}
 
   /**
    * @param isDirect whether the handle's reads and writes bypass the page cache
    */
   public record OpenReply(boolean keepPages, boolean isDirect) {}
 
-  FileRequests(Vfs vfs, OpenFiles files, PageCache cache, StaleReadGuard staleReads) {
+  FileRequests(
+      Vfs vfs, OpenFiles files, PageCache cache, StaleReadGuard staleReads, boolean isInBucket) {
+    this.isInBucket = isInBucket;
     this.vfs = vfs;
     this.files = files;
     this.cache = cache;
@@ -136,8 +147,14 @@ public final class FileRequests {
     boolean wouldPad =
         (flags & ACCESS_MODE) != WRITE_ONLY && vfs.reads().hasStaleLength(opened.handle());
     boolean keepPages = opened.keepPages() && !wouldPad;
-    handle.file().onOpenReply(keepPages);
-    return new OpenReply(keepPages, wouldPad);
+    // The kernel would split a buffered write at a page boundary, where another host's could land.
+    boolean onlyAppends = appendsAtCommit(flags) && (flags & DIRECT) == 0;
+    cache.beforeOpenReply(handle, keepPages, onlyAppends);
+    return new OpenReply(keepPages, wouldPad || onlyAppends);
+  }
+
+  private boolean appendsAtCommit(int flags) {
+    return (flags & (ACCESS_MODE | APPEND)) == (WRITE_ONLY | APPEND) && isInBucket;
   }
 
   /** See {@link ReadOperations#borrow}. */
@@ -177,28 +194,55 @@ public final class FileRequests {
   public int write(Io write, ByteBuffer src) throws IOException {
     CachedFile file = files.get(write.handle).cached.file();
     int bytes = src.remaining();
-    // The parts of a write with O_DIRECT arrive in any order, so they keep the kernel's offsets.
-    boolean appends = write.has(APPEND) && !write.has(DIRECT);
-    long at = appends ? vfs.writes().appendOffset(write.handle, write.offset) : write.offset;
-    int written = vfs.writes().write(write.handle, at, src);
-    file.onWritten(write.offset + written);
-    if (appends) {
-      vfs.writes().onAppended(write.handle, write.offset + written, at + written);
+    if (write.usesPageCache) {
+      file.onCached(write.offset + bytes);
+      Written written = store(write, file, src);
+      if (written.at != write.offset) {
+        cache.startDrop(write.inode); // the kernel cached the data at the wrong offset
+      } else if (vfs.state().currentRequest().isResent() // an earlier worker's reads are unknown
+          || file.isOvertaken(write.id, write.offset, bytes)) {
+        cache.startDrop(write.inode);
+        cache.awaitDrops(write.inode);
+      }
+      return written.bytes;
     }
-    if (at != write.offset) {
-      cache.startDrop(write.inode); // the kernel cached the data at the wrong offset
-    } else if (!write.has(DIRECT) && leavesStalePages(write, file, bytes)) {
-      cache.startDrop(write.inode);
-      cache.awaitDrops(write.inode);
-    }
-    return written;
+    // fcntl(2) may have set O_DIRECT on a handle that bypasses the page cache anyway.
+    return write.has(DIRECT) && !appendsAtCommit(write.flags)
+        ? store(write, file, src).bytes
+        : writeDirect(write, file, src);
   }
 
-  /** Whether the page cache may lack the data of a write without O_DIRECT that was just served. */
-  private boolean leavesStalePages(Io write, CachedFile file, int bytes) {
-    return !write.usesPageCache // older kernels invalidate pages only for O_DIRECT
-        || vfs.state().currentRequest().isResent() // an earlier worker's reads are unknown
-        || file.isOvertaken(write.id, write.offset, bytes);
+  /** For such a handle the kernel leaves the pages, file capabilities and O_SYNC to the mount. */
+  private int writeDirect(Io write, CachedFile file, ByteBuffer src) throws IOException {
+    vfs.xattrs().removeCapability(write.inode);
+    long length = write.appends() ? vfs.writes().lastLength(write.handle) : write.offset;
+    Written written = new Written(write.offset, 0);
+    cache.beginDirectWrite(file, write.offset, length);
+    try {
+      written = store(write, file, src);
+    } finally {
+      cache.endDirectWrite(file, Math.min(write.offset, written.at));
+    }
+    if (write.has(DATA_SYNC)) {
+      vfs.writes().flush(write.handle);
+    }
+    return written.bytes;
+  }
+
+  private Written store(Io write, CachedFile file, ByteBuffer src) throws IOException {
+    int bytes = src.remaining();
+    long at;
+    if (write.appends() && appendsAtCommit(write.flags)) {
+      at = vfs.writes().append(write.handle, src);
+    } else {
+      at = write.appends() ? vfs.writes().appendOffset(write.handle, write.offset) : write.offset;
+      bytes = vfs.writes().write(write.handle, at, src);
+    }
+    file.onWritten(write.offset + bytes);
+    if (write.appends()) {
+      vfs.writes().onAppended(write.handle, write.offset + bytes, at + bytes);
+    }
+    return new Written(at, bytes);
   }
 
   /** Serves close(2). */

@@ -183,7 +183,7 @@ public final class OpenDirectories {
           files
               .pageCache()
               .reported(open.withUncommitted(() -> pending.show(namespace.attributes(inode))));
-      return files.pageCache().isExtended(current) ? null : current; // left to a lookup
+      return files.pageCache().exposesPadding(current) ? null : current; // left to a lookup
     } catch (ErrorCodeException e) {
       return null; // a later lookup reports the error
     }

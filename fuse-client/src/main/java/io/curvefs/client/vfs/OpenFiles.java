@@ -217,6 +217,15 @@ final class OpenFiles {
       }
     }
 
+    void append(long offset, ByteBuffer src) throws IOException {
+      long end = offset + src.remaining();
+      try {
+        write(end, () -> data.append(offset, src, failuresAtOpen));
+      } finally {
+        pageCache.onOverwritten(data.inode(), offset, end);
+      }
+    }
+
     void write(long end, IoAction write) throws IOException {
       if (refusesWrites) {
         throw new ErrorCodeException(ErrorCode.EROFS, "the mount is shutting down");

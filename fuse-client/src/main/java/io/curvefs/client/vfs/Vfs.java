@@ -106,7 +106,9 @@ public final class Vfs {
     this.directories =
         new OpenDirectories(namespace, siblings, files, staleReads, listingFilter, options.root());
     this.space = new SparseFileOperations(namespace, files, quotas, pageCache, options);
-    this.requests = new FileRequests(this, files, pageCache, staleReads);
+    this.requests =
+        new FileRequests(
+            this, files, pageCache, staleReads, !namespace.meta().fileSystem().hasVolumeStorage());
     VfsHandover handover = new VfsHandover(state(), data, files, directories, pageCache);
     handover.inheritKernelCache();
     state().register(handover);

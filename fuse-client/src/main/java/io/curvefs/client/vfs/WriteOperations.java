@@ -121,8 +121,36 @@ public final class WriteOperations {
   }
 
   /**
-   * Returns the offset for an append. Another mount may have extended or truncated the file without
-   * the kernel's knowledge. A resent append gets the same offset again.
+   * Appends data that the commit places, and returns its provisional offset; see {@link
+   * FileIo#append}. A resent request does not append its data again.
+   */
+  long append(long handle, ByteBuffer src) throws IOException {
+    OpenFiles.FileHandle open = files.get(handle);
+    RequestScope request = namespace.state().currentRequest();
+    List<StateRecord> notes = request.inherited(RecordKind.APPEND_OFFSET);
+    if (!notes.isEmpty()) {
+      StateRecord note = notes.get(0);
+      open.throwIfDataDropped();
+      if (note.get(1) == 0) { // an earlier release has noted the offset before its write
+        writeFully(handle, note.get(0), src);
+      }
+      return note.get(0);
+    }
+    long at = endOf(open.data, 0);
+    toWrite(handle, at + src.remaining()).append(at, src);
+    request.note(RecordKind.APPEND_OFFSET, at, 1);
+    return at;
+  }
+
+  /** Returns the length with this mount's writes, however old the rest is. */
+  long lastLength(long handle) throws ErrorCodeException {
+    FileIo file = files.get(handle).data;
+    return file.withUncommitted(() -> namespace.lastKnown(file.inode())).length();
+  }
+
+  /**
+   * Returns the offset for any other append. Another mount may have extended or truncated the file
+   * without the kernel's knowledge. A resent append gets the same offset again.
    *
    * @param offset the end of the file according to the kernel
    */

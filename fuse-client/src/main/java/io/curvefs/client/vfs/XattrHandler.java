@@ -51,6 +51,10 @@ public final class XattrHandler {
     this.options = options;
   }
 
+  void removeCapability(InodeId inode) throws IOException {
+    aclXattrs.removeCapability(inode);
+  }
+
   private boolean isControl(InodeId inode, ByteString name) {
     String text = name.toStringUtf8();
     boolean isRoot = inode.equals(options.root());

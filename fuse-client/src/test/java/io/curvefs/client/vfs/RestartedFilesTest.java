@@ -426,12 +426,15 @@ class RestartedFilesTest {
     mount(kind);
     writePart(handle, 0);
     vfs.state().beginRequest(8, false);
-    vfs.writes().write(handle, vfs.writes().appendOffset(handle, PART), CONTENT.slice(PART, PART));
+    int flags = OpenFlags.WRITE_ONLY | OpenFlags.APPEND;
+    FileRequests.Io append =
+        new FileRequests.Io(8, file, handle, PART, flags, kind == Storage.VOLUME);
+    vfs.requests().write(append, CONTENT.slice(PART, PART));
     vfs.writes().flush(handle); // by another thread, before the reply
     crash();
 
     RequestScope resent = vfs.state().beginRequest(8, true);
-    vfs.writes().write(handle, vfs.writes().appendOffset(handle, PART), CONTENT.slice(PART, PART));
+    assertThat(vfs.requests().write(append, CONTENT.slice(PART, PART))).isEqualTo(PART);
     resent.end();
     assertThat(vfs.writes().appendOffset(handle, PART)).isEqualTo(2 * PART);
     close(handle);

@@ -36,10 +36,10 @@ class SharedLogTest extends WritebackFixture {
     }
 
     void append(byte[] data) throws IOException {
-      where
-          .data
-          .find(file)
-          .append(where.vfs.writes().appendOffset(handle, 0), ByteBuffer.wrap(data), 0);
+      int flags = OpenFlags.WRITE_ONLY | OpenFlags.APPEND;
+      long kernelLength = where.vfs.writes().lastLength(handle);
+      FileRequests.Io write = new FileRequests.Io(0, file, handle, kernelLength, flags, false);
+      where.vfs.requests().write(write, ByteBuffer.wrap(data));
     }
 
     void append(String text) throws IOException {

@@ -20,6 +20,10 @@ final class FuseRequestGate {
   @GuardedBy("this")
   private int parked;
 
+  /** The requests that must end before the gate can close, and wait for other requests. */
+  @GuardedBy("this")
+  private int dependents;
+
   /** Written under the lock. */
   private volatile boolean isClosed;
 
@@ -70,7 +74,7 @@ final class FuseRequestGate {
   private synchronized void park() throws InterruptedException {
     parked++;
     try {
-      while (isClosed) {
+      while (isClosed && dependents == 0) {
         wait();
       }
     } finally {
@@ -87,6 +91,12 @@ final class FuseRequestGate {
   synchronized void endIdle() throws InterruptedException {
     parked--;
     park();
+  }
+
+  /** While the sum is positive, a closing gate lets requests pass. */
+  synchronized void addDependents(int more) {
+    dependents += more;
+    notifyAll();
   }
 
   private synchronized void awaitSignalsSent() {

@@ -23,6 +23,8 @@ record IdleRequests(
     if (request.isRepeatable()) {
       request.setIdle(true);
       gate.beginIdle();
+    } else {
+      gate.addDependents(1);
     }
     try {
       wait.run(() -> requireCaller(request));
@@ -30,6 +32,8 @@ record IdleRequests(
       threads.endIdle();
       if (request.isRepeatable()) {
         resume(request);
+      } else {
+        gate.addDependents(-1);
       }
     }
     requireCaller(request);

@@ -74,6 +74,17 @@ class FuseRequestGateTest {
   }
 
   @Test
+  void requests_pass_a_closed_gate_while_a_write_waits_for_them() throws InterruptedException {
+    assertThat(gate.close(() -> true, LONG)).isTrue();
+    send();
+    gate.addDependents(1);
+    received.acquire();
+    gate.addDependents(-1);
+    answers.release();
+    assertThat(gate.close(() -> true, LONG)).isTrue();
+  }
+
+  @Test
   void the_gate_opens_again_if_a_request_does_not_finish() throws InterruptedException {
     send();
     received.acquire();

@@ -1,0 +1,121 @@
+package io.curvefs.client.vfs;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.client.vfs.FileRequests.Io;
+import io.curvefs.client.vfs.FileRequests.OpenReply;
+import io.curvefs.id.InodeId;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.FutureTask;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** The requests of a descriptor with O_WRONLY | O_APPEND, which bypass the page cache. */
+@Timeout(60)
+class DirectAppendTest extends OnLocalMount {
+  private static final int FLAGS = OpenFlags.WRITE_ONLY | OpenFlags.APPEND;
+  private static final int RECORD = 5000;
+
+  private final List<Long> drops = new CopyOnWriteArrayList<>();
+  private InodeId file;
+  private long appender;
+
+  @BeforeEach
+  void create() throws IOException {
+    mount.kernel.onDropPages = (inode, from) -> drops.add(from);
+    OpenResult created = vfs.handles().createOpen(CALLER, root, name("log"), 0644);
+    assertThat(vfs.requests().finishOpen(created, FLAGS).isDirect()).isTrue();
+    appender = created.handle();
+    file = vfs.handles().inodeOf(appender);
+  }
+
+  @AfterEach
+  void release() throws IOException {
+    vfs.handles().release(appender);
+  }
+
+  private int append(int record, int flags) throws IOException {
+    Io write = new Io(0, file, appender, (long) record * RECORD, flags, false);
+    return vfs.requests().write(write, random(record, RECORD));
+  }
+
+  private OpenReply reopen() throws IOException {
+    vfs.handles().release(appender);
+    OpenResult opened = vfs.requests().open(file, FLAGS, 1);
+    appender = opened.handle();
+    return vfs.requests().finishOpen(opened, FLAGS);
+  }
+
+  private void cacheSecondPage() throws IOException {
+    OpenResult reader = vfs.requests().open(file, OpenFlags.READ_ONLY, 1);
+    vfs.requests().finishOpen(reader, OpenFlags.READ_ONLY);
+    Io read = new Io(0, file, reader.handle(), 4096, OpenFlags.READ_ONLY, true);
+    vfs.requests().read(read, ByteBuffer.allocate(4096));
+    vfs.handles().release(reader.handle());
+  }
+
+  @Test
+  void a_writer_without_readers_causes_no_notification() throws IOException {
+    for (int record = 0; record < 6; record += 2) {
+      append(record, FLAGS);
+      append(record + 1, FLAGS);
+      assertThat(reopen().isDirect()).isTrue();
+    }
+    assertThat(drops).isEmpty();
+  }
+
+  @Test
+  void a_cached_last_page_is_dropped_once_and_survives_the_open() throws IOException {
+    append(0, FLAGS);
+    cacheSecondPage();
+    assertThat(reopen()).isEqualTo(new OpenReply(true, true));
+    append(1, FLAGS);
+    append(2, FLAGS);
+    assertThat(drops).containsExactly(4096L);
+  }
+
+  @Test
+  void a_stat_that_overtakes_the_drop_of_a_write_drops_the_page_itself() throws IOException {
+    append(0, FLAGS);
+    cacheSecondPage();
+    mount.kernel.onDropPages =
+        (inode, from) -> {
+          mount.kernel.onDropPages = (again, offset) -> drops.add(offset);
+          try {
+            assertThat(vfs.requests().getattr(file).length()).isEqualTo(2 * RECORD);
+          } catch (IOException e) {
+            throw new UncheckedIOException(e);
+          }
+        };
+    append(1, FLAGS);
+    assertThat(drops).containsExactly(4096L);
+  }
+
+  @Test
+  void a_synchronous_write_is_committed_before_its_reply() throws IOException {
+    append(0, FLAGS);
+    assertThat(vfs.dirtyFiles()).isOne();
+    append(1, FLAGS | OpenFlags.DATA_SYNC);
+    assertThat(vfs.dirtyFiles()).isZero();
+  }
+
+  @Test
+  void a_part_that_arrives_early_waits_for_the_one_before_it() throws Exception {
+    FutureTask<Integer> second = new FutureTask<>(() -> append(1, FLAGS));
+    Thread thread = new Thread(second);
+    thread.start();
+    while (thread.getState() != Thread.State.TIMED_WAITING && !second.isDone()) {
+      Thread.onSpinWait();
+    }
+    append(0, FLAGS);
+    second.get();
+    assertThat(read(vfs, file, 0, RECORD)).isEqualTo(random(0, RECORD));
+    assertThat(read(vfs, file, RECORD, RECORD)).isEqualTo(random(1, RECORD));
+  }
+}
