@@ -17,6 +17,8 @@ host-loss, and while they append to their logs. On a large machine, add --tls --
   mkdir        All ranks create the same directory unless it exists.
   log          Each rank appends a line a second to its own file. The extents of each log are
                counted every 10 s.
+  shared-log   Each host appends a line a second to the same file, and half of them reopen it for
+               each line. The run fails unless each line is there once, whole and in order.
   checkpoint   Each rank writes a shard of 2 kB, and then lists all shards. It writes a second
                checkpoint and removes its first shard.
   lock         Each host takes and releases the same exclusive lock.
@@ -73,7 +75,9 @@ def add_options(parser: Parser) -> None:
         return sorted(set(map(at_least(2), text.split(","))))
 
     parser.set_defaults(rounds=1, metaservers=3)
-    parser.parts("import", "dataset", "mkdir", "log", "checkpoint", "lock", "shared-lock", "host-loss", "leader-loss")
+    parser.parts(
+        "import", "dataset", "mkdir", "log", "shared-log", "checkpoint", "lock", "shared-lock", "host-loss", "leader-loss"
+    )
     parser.add_argument("--hosts", type=sizes, default="100,1000", metavar="N,...", help="job sizes (%(default)s)")
     parser.count("--per-process", 1000, "hosts in one JVM")
     parser.count("--active", 50, "hosts of a JVM that work at once, except in races and logging")
@@ -192,6 +196,8 @@ class Job(System):
                 self.step("mkdir", "output/run", together=True)
         if "log" in options.only:
             self.log()
+        if "shared-log" in options.only:
+            self.share_log()
         if "checkpoint" in options.only:
             self.checkpoint()
         if "lock" in options.only:
@@ -216,6 +222,13 @@ class Job(System):
             self.step("close")
         extents = max(driver.counters["extents_max"] for driver in self.drivers)
         self.bench.record(self, f"{self.hosts:,} hosts, log: largest chunk", "extents", extents)
+
+    def share_log(self) -> None:
+        with self.phase("shared log"):
+            self.step("share-log", self.options.log_seconds, together=True)
+        self.step("check-log", self.hosts, self.options.log_seconds, once=True)
+        wrong = self.client_counters()["wrong_lines"]
+        require(not wrong, f"{wrong} of {self.hosts * self.options.log_seconds} lines of the shared log are lost or out of order")
 
     def checkpoint(self) -> None:
         with self.phase("checkpoint"):

@@ -129,7 +129,7 @@ class BenchmarkSuitesTest {
 
     assertThat(runs.values())
         .filteredOn(run -> run.has("phase"))
-        .hasSize(12)
+        .hasSize(13)
         .allMatch(run -> run.path("failed_calls").asInt(-1) == 0)
         .anyMatch(run -> run.path("liveness_per_second").asDouble() > 0)
         .filteredOn(run -> run.path("phase").asString().equals("checkpoint"))
@@ -139,7 +139,7 @@ class BenchmarkSuitesTest {
         .matches(run -> run.path("metadata_bytes").asInt() > 0);
     assertThat(runs.values())
         .filteredOn(run -> run.path("row").asString().endsWith("longest heartbeat gap"))
-        .hasSize(12)
+        .hasSize(13)
         .allMatch(run -> run.path("value").asDouble() > 0);
   }
 

@@ -91,6 +91,11 @@ public final class CachedFile {
   /** The handle whose content the kernel reads from a backing file, until the last close. */
   private volatile @Nullable Handle passthrough;
 
+  @GuardedBy("this")
+  private @Nullable Watch watch;
+
+  private record Watch(long version, Runnable onOtherChange) {}
+
   private record PageRead(long request, long offset, long end) {
     PageRead merge(PageRead other) {
       return new PageRead(
@@ -295,7 +300,20 @@ public final class CachedFile {
     }
   }
 
+  /** Runs an action, which must not block, if another host's change precedes the next commit. */
+  public synchronized void watchNextCommit(long dataVersion, Runnable onOtherChange) {
+    if (watch == null) {
+      watch = new Watch(dataVersion, onOtherChange);
+    }
+  }
+
   synchronized void changedLocally(long dataVersion) {
+    if (watch != null && dataVersion > watch.version) {
+      if (dataVersion != watch.version + 1 && dataVersion % ServedPages.ERA_VERSIONS != 1) {
+        watch.onOtherChange.run();
+      }
+      watch = null;
+    }
     if (version == dataVersion - 1) {
       version = dataVersion;
     }

@@ -34,7 +34,7 @@ public final class ServedPages {
   public static final long UNKNOWN_VERSION = -1;
 
   /** The first change under a new Raft leader gives a version of 1 modulo this. */
-  private static final int ERA_VERSIONS = 1 << 20;
+  static final int ERA_VERSIONS = 1 << 20;
 
   private static final int GROUP_PAGES = 64;
 

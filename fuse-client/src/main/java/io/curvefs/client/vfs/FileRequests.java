@@ -30,6 +30,7 @@ public final class FileRequests {
   private final OpenFiles files;
   private final PageCache cache;
   private final StaleReadGuard staleReads;
+  private final AppendConflictLog conflicts;
   private final boolean isInBucket;
 
   /**
@@ -59,7 +60,13 @@ public final class FileRequests {
   public record OpenReply(boolean keepPages, boolean isDirect) {}
 
   FileRequests(
-      Vfs vfs, OpenFiles files, PageCache cache, StaleReadGuard staleReads, boolean isInBucket) {
+      Vfs vfs,
+      OpenFiles files,
+      PageCache cache,
+      StaleReadGuard staleReads,
+      AppendConflictLog conflicts,
+      boolean isInBucket) {
+    this.conflicts = conflicts;
     this.isInBucket = isInBucket;
     this.vfs = vfs;
     this.files = files;
@@ -236,6 +243,9 @@ public final class FileRequests {
       at = vfs.writes().append(write.handle, src);
     } else {
       at = write.appends() ? vfs.writes().appendOffset(write.handle, write.offset) : write.offset;
+      if (write.has(APPEND)) {
+        conflicts.beforeAppend(write.inode, file, at);
+      }
       bytes = vfs.writes().write(write.handle, at, src);
     }
     file.onWritten(write.offset + bytes);

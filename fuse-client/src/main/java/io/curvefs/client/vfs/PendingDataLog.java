@@ -102,7 +102,7 @@ final class PendingDataLog {
         file, CheckpointNames.runDirectory(mountPoint, file.substring(mountPoint.length())));
   }
 
-  private @Nullable String pathOf(InodeId directory) {
+  @Nullable String pathOf(InodeId directory) {
     try {
       DirectoryPathResolver paths = new DirectoryPathResolver(namespace);
       ByteString top = paths.of(root);

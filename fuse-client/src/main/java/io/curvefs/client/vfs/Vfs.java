@@ -108,7 +108,12 @@ public final class Vfs {
     this.space = new SparseFileOperations(namespace, files, quotas, pageCache, options);
     this.requests =
         new FileRequests(
-            this, files, pageCache, staleReads, !namespace.meta().fileSystem().hasVolumeStorage());
+            this,
+            files,
+            pageCache,
+            staleReads,
+            new AppendConflictLog(namespace, writeback, pending.log()),
+            !namespace.meta().fileSystem().hasVolumeStorage());
     VfsHandover handover = new VfsHandover(state(), data, files, directories, pageCache);
     handover.inheritKernelCache();
     state().register(handover);

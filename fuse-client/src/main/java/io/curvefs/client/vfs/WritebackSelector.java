@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.WritebackInheritance;
+import io.curvefs.client.meta.lease.EntryName;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -51,12 +52,14 @@ final class WritebackSelector {
     return entry != null && entry.file == file.value() ? entry : null;
   }
 
-  private boolean tracksNames() {
-    return isOptIn || namespace.meta().pendingWrites().isEnabled();
+  /** Returns the name under which a file was last looked up, unless it is forgotten. */
+  @Nullable EntryName nameOf(InodeId file) {
+    Entry entry = find(file);
+    return entry == null ? null : new EntryName(new InodeId(entry.directory), entry.name);
   }
 
   void onLookup(InodeId directory, ByteString name, Attributes child) {
-    if (child.isRegular() && tracksNames()) {
+    if (child.isRegular()) {
       put(child.id(), directory, name);
     }
   }
@@ -76,7 +79,7 @@ final class WritebackSelector {
   Runnable prepareRename(
       InodeId directory, ByteString name, InodeId newDirectory, ByteString newName)
       throws ErrorCodeException {
-    if (!tracksNames()) {
+    if (!isOptIn && !namespace.meta().pendingWrites().isEnabled()) {
       return () -> {};
     }
     InodeId child = namespace.child(directory, name);

@@ -58,6 +58,7 @@ public final class FleetDriver {
   private static final int PR_FUTEX_HASH = 78;
   private static final int PR_FUTEX_HASH_SET_SLOTS = 1;
   private static final Path LOCK = Path.of("lock");
+  private static final Path SHARED_LOG = Path.of("shared.log");
 
   private final MountSourceAddress source;
   private final MetaOptions options;
@@ -162,6 +163,8 @@ public final class FleetDriver {
       case "open-logs" ->
           eachRank((host, rank) -> handles.put(rank, host.create(fileOf(Path.of("logs"), rank))));
       case "log" -> log(arguments.nextInt());
+      case "share-log" -> appendToSharedLog(arguments.nextInt());
+      case "check-log" -> checkSharedLog(arguments.nextInt(), arguments.nextInt());
       case "close" -> eachRank((host, rank) -> host.close(handles.remove(rank)));
       case "lock" ->
           eachHost((host, number) -> host.close(host.lock(LOCK, FileLock.Type.EXCLUSIVE)));
@@ -216,6 +219,7 @@ public final class FleetDriver {
       host.ensureDirectory(Path.of(directory));
     }
     host.close(host.create(LOCK));
+    host.close(host.create(SHARED_LOG));
     for (int i = 0; i < modules; i += MODULES_PER_PACKAGE) {
       host.ensureDirectory(module(i).getParent());
     }
@@ -268,6 +272,46 @@ public final class FleetDriver {
             }
           }
         });
+  }
+
+  /** Appends a line a second to one log. Every other host reopens it for each line. */
+  private void appendToSharedLog(int seconds) {
+    eachHost(
+        (host, number) -> {
+          long begun = System.nanoTime() + TimeUnit.SECONDS.toNanos(number - firstHost) / hostCount;
+          long handle = -1;
+          for (int second = 0; second < seconds; second++) {
+            TimeUnit.NANOSECONDS.sleep(
+                begun + TimeUnit.SECONDS.toNanos(second) - System.nanoTime());
+            handle = handle < 0 ? host.openToAppend(SHARED_LOG) : handle;
+            host.append(handle, (line(number, second) + "\n").getBytes(StandardCharsets.UTF_8));
+            if (number % 2 == 0 || second + 1 == seconds) {
+              host.close(handle);
+              handle = -1;
+            }
+          }
+        });
+  }
+
+  private static String line(int host, int second) {
+    return "host " + host + " line " + second + " " + "x".repeat(host % 100);
+  }
+
+  /** Counts the lines that are missing, repeated, torn or out of their host's order. */
+  private void checkSharedLog(int allHosts, int seconds) throws IOException {
+    FleetHost reader = new FleetHost(observer.meta(), MetaOptions.DEFAULTS, objects);
+    List<String> lines = reader.read(SHARED_LOG).lines().toList();
+    int[] next = new int[allHosts];
+    int correct = 0;
+    for (String line : lines) {
+      for (int host = 0; host < allHosts; host++) {
+        if (line.startsWith("host " + host + " ") && line.equals(line(host, next[host]))) {
+          next[host]++;
+          correct++;
+        }
+      }
+    }
+    registry.counter("wrong_lines").increment(Math.max(lines.size(), allHosts * seconds) - correct);
   }
 
   private void sampleExtents(InodeId log) throws IOException {

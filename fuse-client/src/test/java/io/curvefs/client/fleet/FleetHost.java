@@ -19,7 +19,10 @@ import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.FileLocks;
+import io.curvefs.client.vfs.FileRequests;
+import io.curvefs.client.vfs.OpenFlags;
 import io.curvefs.client.vfs.OpenMode;
+import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
 import io.curvefs.error.ErrorCode;
@@ -36,6 +39,7 @@ import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
@@ -45,6 +49,7 @@ import org.jspecify.annotations.Nullable;
 final class FleetHost {
   private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
   private static final long BUFFER_BYTES = 16 << 20;
+  private static final int APPEND_FLAGS = OpenFlags.WRITE_ONLY | OpenFlags.APPEND;
 
   /** What a READDIRPLUS reply of 32 KiB holds. */
   private static final int ENTRIES_PER_REPLY = 190;
@@ -146,6 +151,38 @@ final class FleetHost {
 
   void write(long handle, long offset, byte[] content) throws IOException {
     vfs.writes().writeFully(handle, offset, ByteBuffer.wrap(content));
+  }
+
+  /** Like the kernel, repeats the lookup once if the length that it has is stale. */
+  long openToAppend(Path path) throws IOException {
+    OpenResult opened;
+    try {
+      opened = vfs.requests().open(resolve(path), APPEND_FLAGS, 1);
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.ESTALE) {
+        throw e;
+      }
+      opened = vfs.requests().open(resolve(path), APPEND_FLAGS, 1);
+    }
+    vfs.requests().finishOpen(opened, APPEND_FLAGS);
+    return opened.handle();
+  }
+
+  void append(long handle, byte[] content) throws IOException {
+    FileRequests.Io io = new FileRequests.Io(0, inodeOf(handle), handle, 0, APPEND_FLAGS, false);
+    vfs.requests().write(io, ByteBuffer.wrap(content));
+  }
+
+  String read(Path path) throws IOException {
+    InodeId inode = resolve(path);
+    long handle = vfs.handles().open(inode, OpenMode.READ).handle();
+    try {
+      ByteBuffer content = ByteBuffer.allocate((int) vfs.attributes().get(inode).length());
+      vfs.reads().read(handle, 0, content);
+      return new String(content.array(), StandardCharsets.UTF_8);
+    } finally {
+      vfs.handles().release(handle);
+    }
   }
 
   void close(long handle) throws IOException {

@@ -4,10 +4,14 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import ch.qos.logback.classic.Logger;
+import ch.qos.logback.classic.spi.ILoggingEvent;
+import ch.qos.logback.core.read.ListAppender;
 import com.google.common.primitives.Bytes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.group.RecentAppends;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.fault.FaultyObjectStore;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
@@ -20,6 +24,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.slf4j.LoggerFactory;
 
 /** Two mounts append to one file. {@link #mount} has a journal, and {@link #other} has none. */
 class SharedLogTest extends WritebackFixture {
@@ -139,6 +144,28 @@ class SharedLogTest extends WritebackFixture {
     writer.close();
 
     assertThat(text(mount)).isEqualTo("aaaccbbbdd");
+  }
+
+  @Test
+  void the_metaserver_warns_once_if_an_older_mount_overwrites_an_append() throws Exception {
+    Logger logger = (Logger) LoggerFactory.getLogger(RecentAppends.class);
+    ListAppender<ILoggingEvent> events = new ListAppender<>();
+    events.start();
+    logger.addAppender(events);
+    try {
+      Appender current = new Appender(other);
+      current.append("overwritten\n");
+      current.commit();
+      Appender older = new Appender(mount);
+      for (int offset : List.of(12, 0, 5)) {
+        mount.vfs.writes().write(older.handle, offset, ByteBuffer.wrap(new byte[5]));
+        older.commit();
+        assertThat(events.list).hasSize(offset == 12 ? 0 : 1);
+      }
+      assertThat(events.list.get(0).getFormattedMessage()).contains("-inum " + file.value());
+    } finally {
+      logger.detachAppender(events);
+    }
   }
 
   @ParameterizedTest

@@ -1,0 +1,83 @@
+package io.curvefs.client.vfs;
+
+import com.github.benmanes.caffeine.cache.Cache;
+import com.github.benmanes.caffeine.cache.Caffeine;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.lease.EntryName;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.pagecache.CachedFile;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.Scheduler;
+import java.time.Duration;
+import java.util.concurrent.Executor;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Warns of appends that keep the offset which this mount has chosen, if another host has written to
+ * the file between that choice and the commit. It logs each file once a minute. Thread-safe.
+ */
+final class AppendConflictLog {
+  private static final Logger log = LoggerFactory.getLogger(AppendConflictLog.class);
+  private static final int FILES_MAX = 10_000;
+  private static final Duration QUIET_PERIOD = Duration.ofMinutes(1);
+
+  private final NamespaceClient namespace;
+  private final WritebackSelector names;
+  private final PendingDataLog paths;
+  private final Executor thread;
+  private final Cache<InodeId, Boolean> logged;
+
+  AppendConflictLog(NamespaceClient namespace, WritebackSelector names, PendingDataLog paths) {
+    Scheduler scheduler = namespace.meta().scheduler();
+    this.namespace = namespace;
+    this.names = names;
+    this.paths = paths;
+    this.thread = scheduler.newElasticPool("append-warnings", 1);
+    this.logged =
+        Caffeine.newBuilder()
+            .maximumSize(FILES_MAX)
+            .expireAfterWrite(QUIET_PERIOD)
+            .ticker(scheduler::nanoTime)
+            .executor(Runnable::run)
+            .build();
+  }
+
+  /** Call it before such an append is written at an offset. */
+  void beforeAppend(InodeId inode, CachedFile file, long offset) {
+    Attributes committed = namespace.lastCached(inode);
+    if (committed == null) {
+      return;
+    }
+    if (offset < committed.length()
+        && !namespace
+            .state()
+            .currentRequest()
+            .isResent()) { // with O_DIRECT, the kernel's length can be that old
+      warn(inode);
+    }
+    file.watchNextCommit(committed.dataVersion(), () -> warn(inode));
+  }
+
+  private void warn(InodeId inode) {
+    if (logged.asMap().putIfAbsent(inode, true) == null) {
+      EntryName name = names.nameOf(inode);
+      thread.execute(
+          () ->
+              log.warn(
+                  "{}: an append has probably overwritten data of another host: append under a"
+                      + " lock, or in a bucket with O_WRONLY | O_APPEND and without O_DIRECT",
+                  describe(inode, name)));
+    }
+  }
+
+  private String describe(InodeId inode, @Nullable EntryName name) {
+    String directory = name == null ? null : paths.pathOf(name.parent());
+    return name == null || directory == null
+        ? "inode " + inode
+        : TerminalEscaper.escape(directory + "/" + FileNameCodec.of(name.name()));
+  }
+}
