@@ -162,6 +162,7 @@ final class FleetHost {
       if (e.errorCode() != ErrorCode.ESTALE) {
         throw e;
       }
+      vfs.paths().expectRetry(1);
       opened = vfs.requests().open(resolve(path), APPEND_FLAGS, 1);
     }
     vfs.requests().finishOpen(opened, APPEND_FLAGS);
