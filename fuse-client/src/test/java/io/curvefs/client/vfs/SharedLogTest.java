@@ -217,6 +217,33 @@ class SharedLogTest extends WritebackFixture {
     assertEndsWith(start, random(2, 150_000), random(1, 150_000));
   }
 
+  /** The kernel's length includes those appends, so it would pad a short read with zeros. */
+  @Test
+  void a_read_of_appends_that_cannot_be_committed_fails_and_is_not_short() throws Exception {
+    FaultyObjectStore[] store = new FaultyObjectStore[1];
+    try (LocalMount third =
+        new LocalMount(
+            cluster,
+            fileSystem,
+            MetaOptions.DEFAULTS,
+            32 << 20,
+            real -> store[0] = new FaultyObjectStore(real, 1))) {
+      Appender late = new Appender(third);
+      Appender early = new Appender(other);
+      late.append(random(1, 150_000));
+      early.append("early\n");
+      early.commit();
+      long reader = third.vfs.handles().open(file, OpenMode.READ).handle();
+      store[0].failOften(Operation.PUT, 1, ObjectStoreException.Kind.FULL);
+
+      assertThat(third.vfs.reads().read(reader, 0, ByteBuffer.allocate(6))).isEqualTo(6);
+      assertThatThrownBy(() -> third.vfs.reads().read(reader, 0, ByteBuffer.allocate(4096)))
+          .hasMessageContaining("cannot be flushed yet");
+      store[0].heal();
+      assertThat(third.vfs.reads().read(reader, 0, ByteBuffer.allocate(4096))).isEqualTo(4096);
+    }
+  }
+
   @Test
   void a_line_in_two_blocks_is_not_split_between_commits() throws Exception {
     byte[] filler = random(1, ChunkLayout.BLOCK_BYTES - 10);

@@ -135,7 +135,10 @@ public final class ObjectBackedFileIo implements FileIo {
       throws IOException {
     try {
       writer.drain();
-    } catch (IOException e) { // only the writers get this error
+    } catch (IOException e) {
+      if (offset + dst.remaining() > store.namespace().lastKnown(inode).length()) {
+        throw e; // the kernel's length includes the appends, so it would pad a short read
+      }
       log.debug("inode {} is read without its uncommitted appends: {}", inode, e.getMessage());
     }
     long uncommittedEnd = written.endWithoutAppends();
