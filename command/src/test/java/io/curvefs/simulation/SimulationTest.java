@@ -30,6 +30,7 @@ class SimulationTest {
           "pagecache.sendfile",
           "pagecache.follower",
           "pagecache.unmapped",
+          "appends.read",
           "rewrites.checked",
           "checkpoints.overwritten",
           "checkpoints.held",

@@ -9,6 +9,7 @@ import io.curvefs.simulation.namespace.LifecycleWorkload;
 import io.curvefs.simulation.namespace.LockWorkload;
 import io.curvefs.simulation.namespace.MoveWorkload;
 import io.curvefs.simulation.namespace.NameWorkload;
+import io.curvefs.simulation.pagecache.AppendWorkload;
 import io.curvefs.simulation.pagecache.PageCacheWorkload;
 import io.curvefs.simulation.views.ViewWorkload;
 import java.util.ArrayList;
@@ -30,6 +31,7 @@ final class Workloads {
   private static final SortedMap<String, Function<Scenario, Workload>> ALL = new TreeMap<>();
 
   static {
+    ALL.put("appends", AppendWorkload::new);
     ALL.put("attributes", AttributeWorkload::new);
     ALL.put(CHECKPOINTS, CheckpointWorkload::new);
     ALL.put("churn", ChurnWorkload::new);

@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Set;
 import java.util.TreeMap;
@@ -104,8 +105,9 @@ final class KernelInode {
     isLengthValid = true;
     if (length != newLength) {
       length = newLength;
+      Map<Long, Page> beyond = new TreeMap<>(pages.tailMap(newLength / PAGE));
       kernel.preempt(0.7); // other threads see the new length with the old pages
-      truncatePages(newLength);
+      beyond.forEach((index, page) -> truncatePage(index, page, newLength));
       dropPages(0, Long.MAX_VALUE);
     }
   }
@@ -168,17 +170,18 @@ final class KernelInode {
     wakeWaiters();
   }
 
-  /** truncate_pagecache. */
-  private void truncatePages(long newLength) {
-    for (long index : List.copyOf(pages.tailMap(newLength / PAGE).keySet())) {
-      Page page = lockForRemoval(index);
-      if (index * PAGE >= newLength) {
-        pages.remove(index);
-      } else {
-        Arrays.fill(page.bytes, (int) (newLength % PAGE), PAGE, (byte) 0);
-      }
-      unlock(page);
+  /**
+   * truncate_pagecache. It spares a page that was read after the length was set. Linux would zero
+   * later appends in it, if it suspended the caller for that long, and no mount can prevent that.
+   */
+  private void truncatePage(long index, Page found, long newLength) {
+    Page page = lockForRemoval(index);
+    if (page.equals(found) && index * PAGE >= newLength) {
+      pages.remove(index);
+    } else if (page.equals(found)) {
+      Arrays.fill(page.bytes, (int) (newLength % PAGE), PAGE, (byte) 0);
     }
+    unlock(page);
   }
 
   /** invalidate_inode_pages2_range, which writes back one dirty page at a time. */

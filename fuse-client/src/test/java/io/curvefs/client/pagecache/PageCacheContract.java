@@ -280,6 +280,19 @@ public abstract class PageCacheContract {
   }
 
   @Test
+  void an_append_is_one_request_and_leaves_no_page() throws IOException {
+    run(
+        () -> {
+          writeThere(0, 'a', 100);
+          here().pwrite(here().open(Flags.O_WRONLY_APPEND), 0, 'b', 3 * PAGE);
+          assertThat(here().requests("WRITE")).isOne();
+
+          assertThat(here().pread(here().open(Flags.O_RDONLY), PAGE, PAGE)).isEqualTo("b*4096");
+          assertThat(here().requests("READ")).isOne();
+        });
+  }
+
+  @Test
   void a_reader_sees_an_append_of_its_own_host_in_place_of_the_padding() throws IOException {
     run(
         () -> {
