@@ -26,9 +26,11 @@ record IdleRequests(
     } else {
       gate.addDependents(1);
     }
+    request.setMayBeOvertaken(true);
     try {
       wait.run(() -> requireCaller(request));
     } finally {
+      request.setMayBeOvertaken(false);
       threads.endIdle();
       if (request.isRepeatable()) {
         resume(request);

@@ -100,6 +100,9 @@ final class InFlightFuseRequests {
     @GuardedBy("this")
     private boolean hasEnded;
 
+    @GuardedBy("this")
+    private boolean mayBeOvertaken;
+
     private InFlightRequest(long header, boolean isReplayed) {
       opcode = NativeMemory.getInt(header + OPCODE);
       unique = NativeMemory.getLong(header + UNIQUE);
@@ -141,6 +144,15 @@ final class InFlightFuseRequests {
       isIdle = idle;
     }
 
+    /**
+     * Marks a wait after which an abandoned request changes nothing. It may be for the lock of a
+     * page that a later write holds, so only a release still follows the request.
+     */
+    synchronized void setMayBeOvertaken(boolean isWaiting) {
+      mayBeOvertaken = isWaiting;
+      notifyAll();
+    }
+
     boolean isAbandoned() {
       return abandoned.contains(this);
     }
@@ -162,10 +174,11 @@ final class InFlightFuseRequests {
               || otherNode == earlier.node
               || otherNode == earlier.otherNode;
       boolean isOrdered = MUTATIONS.contains(opcode) || FLUSHES.contains(opcode);
-      return sameInode
-          && (opcode == RELEASE
-              || opcode == RELEASEDIR
-              || (isOrdered && MUTATIONS.contains(earlier.opcode)));
+      return sameInode && (isRelease() || (isOrdered && MUTATIONS.contains(earlier.opcode)));
+    }
+
+    private boolean isRelease() {
+      return opcode == RELEASE || opcode == RELEASEDIR;
     }
 
     /** Marks the request as finished after its reply has been sent. */
@@ -183,8 +196,8 @@ final class InFlightFuseRequests {
       return !hasEnded && abandoned.add(this);
     }
 
-    private synchronized void awaitEnd() throws InterruptedException {
-      while (!hasEnded) {
+    private synchronized void awaitTurnOf(InFlightRequest later) throws InterruptedException {
+      while (!hasEnded && (!mayBeOvertaken || later.isRelease())) {
         wait();
       }
     }
@@ -221,7 +234,7 @@ final class InFlightFuseRequests {
     }
     try {
       for (InFlightRequest each : earlier) {
-        each.awaitEnd();
+        each.awaitTurnOf(request);
       }
       handler.run();
     } finally {

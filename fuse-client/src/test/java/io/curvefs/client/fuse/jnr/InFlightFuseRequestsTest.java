@@ -1,9 +1,12 @@
 package io.curvefs.client.fuse.jnr;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.state.MountState;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.runtime.libc.NativeMemory;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -89,5 +92,34 @@ class InFlightFuseRequestsTest {
     write.join();
     release.join();
     assertThat(served).containsExactlyInAnyOrder(2L, 3L, 4L, 5L);
+  }
+
+  @Test
+  void a_write_that_holds_a_page_overtakes_an_abandoned_append_that_waits_for_the_page()
+      throws InterruptedException {
+    FuseRequestThreadPool threads =
+        new FuseRequestThreadPool(
+            0, () -> FuseRequestThreadPool.ExitReason.FAILED, () -> {}, Duration.ZERO);
+    IdleRequests idle = new IdleRequests(requests, new FuseRequestGate(), threads);
+    InFlightFuseRequests.InFlightRequest append = waiting(1, 5, KILLED);
+    requests.check();
+    requests.check();
+    Thread write = serve(WRITE, 2, 5);
+    Thread release = serve(RELEASE, 3, 5);
+
+    assertThatThrownBy(() -> idle.runIdle(cancellation -> awaitEnd(write)))
+        .isInstanceOf(ErrorCodeException.class);
+    assertThat(served).containsExactly(2L);
+
+    append.end();
+    release.join();
+  }
+
+  private static void awaitEnd(Thread thread) {
+    try {
+      thread.join(10_000);
+    } catch (InterruptedException e) {
+      throw new AssertionError(e);
+    }
   }
 }
