@@ -188,15 +188,19 @@ public final class CachedFile {
     handle.saved = null;
   }
 
-  /** Returns whether that was the last handle. */
+  /** Returns whether that was the last mappable handle. */
   synchronized boolean onReleased(Handle handle) {
     handles.remove(handle);
     unverified.remove(handle);
-    ServedPages.ServedFile pages = served;
-    if (mappable.remove(handle) && mappable.isEmpty() && pages != null) {
-      served = null;
-      pages.forget(0, Long.MAX_VALUE);
+    if (!mappable.remove(handle) || !mappable.isEmpty()) {
+      return false;
     }
+    Objects.requireNonNull(served).forget(0, Long.MAX_VALUE);
+    served = null;
+    return true;
+  }
+
+  synchronized boolean isClosed() {
     return handles.isEmpty();
   }
 
@@ -252,9 +256,7 @@ public final class CachedFile {
         || (now.dataVersion() == version && now.length() != length);
   }
 
-  /**
-   * @param orUnknown whether an unknown length counts as exceeded
-   */
+  /** Handles a length for the kernel. Optionally an unknown length counts as exceeded. */
   synchronized Action beforeLength(Attributes now, boolean orUnknown) {
     if (!isExtended(now) && !(orUnknown && length == UNKNOWN)) {
       return Action.NONE;
@@ -264,9 +266,7 @@ public final class CachedFile {
     return isFirst ? Action.DROP_PAGES : Action.AWAIT_DROP;
   }
 
-  /**
-   * @param evenIfKnown whether the kernel may have discarded the reply with this length
-   */
+  /** Even a known length is raised if the kernel may have discarded its reply. */
   synchronized boolean mustRaise(Attributes now, boolean evenIfKnown) {
     if (length == UNKNOWN) {
       version = Math.max(version, now.dataVersion()); // ignore older replies
@@ -290,7 +290,7 @@ public final class CachedFile {
     onLength(now);
   }
 
-  /** Records an open that raises no length. */
+  /** Records the version of an open, and its length if the kernel has that. */
   synchronized void onOpenedAt(Attributes now, boolean kernelHasLength) {
     if (length == UNKNOWN) {
       version = Math.max(version, now.dataVersion());

@@ -37,17 +37,9 @@ final class InvalidationQueue {
     this.ownThreads = scheduler.newCachedPool("fuse-invalidate-file");
   }
 
-  /** Queues a drop for the shared threads. */
-  void add(InodeId inode) {
-    add(inode, sharedThreads);
-  }
-
-  /** Starts a drop regardless of other files. */
-  void start(InodeId inode) {
-    add(inode, ownThreads);
-  }
-
-  private synchronized void add(InodeId inode, ExecutorService threads) {
+  /** Queues a drop. An urgent one starts regardless of other files. */
+  synchronized void add(InodeId inode, boolean isUrgent) {
+    ExecutorService threads = isUrgent ? ownThreads : sharedThreads;
     Drops drops = files.get(inode);
     if (drops == null && !threads.isShutdown()) {
       files.put(inode, new Drops(false, true, new CompletableFuture<>()));

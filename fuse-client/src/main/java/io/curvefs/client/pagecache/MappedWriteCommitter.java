@@ -99,9 +99,6 @@ public final class MappedWriteCommitter {
 
   private synchronized void countInvalidations(int more) {
     invalidations += more;
-    if (invalidations == 0) {
-      serialPages = 0;
-    }
   }
 
   /** Runs the write of one request, and returns when the kernel may get the reply. */

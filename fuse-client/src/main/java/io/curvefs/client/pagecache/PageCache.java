@@ -15,6 +15,7 @@ import java.io.InterruptedIOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
@@ -76,9 +77,7 @@ public final class PageCache implements FileDataListener {
   /** The validity of the kernel's cached length and pages at an open. */
   public record CacheValidity(boolean lengthIsCurrent, boolean pagesAreCurrent) {}
 
-  /**
-   * @param filesMax the maximum number of files tracked; the kernel keeps no pages of others
-   */
+  /** Tracks a maximum number of files. The kernel keeps no pages of others. */
   public PageCache(Kernel kernel, Scheduler scheduler, int filesMax) {
     this.kernel = kernel;
     this.scheduler = scheduler;
@@ -135,7 +134,7 @@ public final class PageCache implements FileDataListener {
 
   private void onRemoval(InodeId inode, CachedVersions last) {
     if (kernel.skipsOpens() && last.pages() != NONE) {
-      drops.add(inode);
+      drops.add(inode, false);
     } else if (kernel.skipsOpens()) {
       invalidateAttributes(inode); // a read could no longer tell whether the length is stale
     }
@@ -168,7 +167,7 @@ public final class PageCache implements FileDataListener {
           CachedVersions after = orNothing(known).afterReply(version);
           boolean isOutdated = kernel.skipsOpens() && after.hasPagesOtherThan(version);
           if (isOutdated || isUntracked(known)) {
-            drops.add(now.id());
+            drops.add(now.id(), false);
           }
           return isOutdated ? after.withPages(version) : after;
         });
@@ -181,7 +180,7 @@ public final class PageCache implements FileDataListener {
         now.id(),
         known -> {
           if (isUntracked(known)) {
-            drops.add(now.id());
+            drops.add(now.id(), false);
           }
           return known == null ? new CachedVersions(version, version) : withPages(known, version);
         });
@@ -244,10 +243,14 @@ public final class PageCache implements FileDataListener {
     return handle;
   }
 
-  public void release(CachedFile.Handle handle) {
-    if (handle.file().onReleased(handle)) {
+  /** Returns whether that was the file's last mappable handle. */
+  @CanIgnoreReturnValue
+  public boolean release(CachedFile.Handle handle) {
+    boolean isUnmapped = handle.file().onReleased(handle);
+    if (handle.file().isClosed()) {
       files.remove(handle.file().inode);
     }
+    return isUnmapped;
   }
 
   /**
@@ -276,18 +279,14 @@ public final class PageCache implements FileDataListener {
     if (dropsPages) {
       kernel.runIdle(() -> dropPages(now.id()));
     }
-    // A later version may be a truncate, which the length of this open must not undo.
-    if (!hasLength && found[0].lastLength() <= version) {
-      // Invalidating the length is not enough: sendfile, splice, copy_file_range and page faults
-      // use it without requesting the attributes. The reply to the open drops the pages in time
-      // for the opener, but not for other readers.
-      kernel.runIdle(() -> extend(file, now, file.isShared && !hasPages, true));
-    } else {
-      if (file.isExtended(now)) {
-        kernel.runIdle(() -> extend(file, now, false, false));
-      }
-      file.onOpenedAt(now, hasLength);
+    // Invalidating an older length is not enough: sendfile, splice, copy_file_range and page faults
+    // use it without requesting the attributes. But a later one may come from a truncate.
+    boolean isOlder = !hasLength && found[0].lastLength() <= version;
+    if (isOlder || file.isExtended(now)) {
+      // The reply to the open drops the pages in time for the opener, but not for other readers.
+      kernel.runIdle(() -> extend(file, now, isOlder && file.isShared && !hasPages, isOlder));
     }
+    file.onOpenedAt(now, hasLength);
     return new CacheValidity(hasLength, hasPages || dropsPages);
   }
 
@@ -343,9 +342,7 @@ public final class PageCache implements FileDataListener {
             || file.exposedPage(now, kernel.pageBytes()) != CachedFile.UNKNOWN);
   }
 
-  /**
-   * Call it before a reply with recorded attributes. May block if another host has changed them.
-   */
+  /** Call it before a reply with recorded attributes. Blocks if pages must be dropped first. */
   public void beforeReply(Attributes now) {
     if (kernel.skipsOpens()) {
       CompletableFuture<Boolean> dropped = drops.expedite(now.id());
@@ -416,7 +413,7 @@ public final class PageCache implements FileDataListener {
       action = file.beforeLength(now, orUnknown);
       if (action == CachedFile.Action.DROP_PAGES) {
         raiseLength(file, padded); // the drop may discard a reply that brings it to an opener
-        drops.start(file.inode);
+        drops.add(file.inode, true);
       }
     } finally {
       file.notifying.release();
@@ -428,9 +425,7 @@ public final class PageCache implements FileDataListener {
     raise(file, now, evenIfKnown, false);
   }
 
-  /**
-   * @param isCertain false if the kernel may keep a greater length
-   */
+  /** Unless the length is certain, the kernel may keep a greater one. */
   private void raise(CachedFile file, Attributes now, boolean evenIfKnown, boolean isCertain) {
     file.notifying.acquireUninterruptibly();
     try {
@@ -537,13 +532,13 @@ public final class PageCache implements FileDataListener {
 
   /** Starts to drop the pages of an open file. Does not block. */
   public void startDrop(InodeId inode) {
-    drops.start(inode);
+    drops.add(inode, true);
   }
 
   /** The previous worker may have lost data of the file, or left an invalidation pending. */
   public void onWrittenBeforeRestart(InodeId inode) {
     localWritesLost(inode);
-    drops.add(inode);
+    drops.add(inode, false);
   }
 
   /** Waits briefly for a file's queued drops, and returns whether they have ended. */
@@ -575,20 +570,15 @@ public final class PageCache implements FileDataListener {
 
   /** Call it when a range changes other than through a mapping. */
   public void onOverwritten(InodeId inode, long begin, long end) {
-    ServedPages.ServedFile pages = servedOf(inode);
-    if (pages != null) {
-      pages.forget(begin, end);
-    }
-  }
-
-  private ServedPages.@Nullable ServedFile servedOf(InodeId inode) {
-    CachedFile file = files.get(inode);
-    return file == null ? null : file.served();
+    Optional.ofNullable(find(inode))
+        .map(CachedFile::served)
+        .ifPresent(pages -> pages.forget(begin, end));
   }
 
   /** Whether the kernel may have dirty pages of a file, which only a mapping causes. */
   public boolean mayBeMapped(InodeId inode) {
-    return servedOf(inode) != null;
+    CachedFile file = files.get(inode);
+    return file != null && file.served() != null;
   }
 
   public List<InodeId> mappableFiles() {

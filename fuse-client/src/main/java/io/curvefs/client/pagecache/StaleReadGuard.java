@@ -112,10 +112,6 @@ public final class StaleReadGuard {
     }
   }
 
-  public void checkUnopened(InodeId inode) throws ErrorCodeException {
-    checkUnopened(namespace.attributes(inode));
-  }
-
   /**
    * Like {@link NamespaceClient#attributes}. If that takes a request, the response verifies the
    * earlier opens of the same version, so that their readers can follow a file that grows later.

@@ -4,7 +4,6 @@ import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
-import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.error.ErrorCodeException;
@@ -12,6 +11,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.function.UnaryOperator;
 
 /** Implements getattr and setattr, in order with this mount's uncommitted writes. Thread-safe. */
@@ -22,7 +22,6 @@ public final class AttributeOperations {
   private final OpenFiles files;
   private final PendingDataGate pending;
   private final QuotaEnforcer quotas;
-  private final PageCache pageCache;
   private final StaleReadGuard staleReads;
   private final FileRewrites rewrites;
   private final VfsOptions options;
@@ -31,7 +30,6 @@ public final class AttributeOperations {
       NamespaceClient namespace,
       OpenFiles files,
       QuotaEnforcer quotas,
-      PageCache pageCache,
       StaleReadGuard staleReads,
       WritebackSelector writeback,
       VfsOptions options) {
@@ -39,7 +37,6 @@ public final class AttributeOperations {
     this.files = files;
     this.pending = files.pending();
     this.quotas = quotas;
-    this.pageCache = pageCache;
     this.staleReads = staleReads;
     this.rewrites = new FileRewrites(namespace, files, writeback);
     this.options = options;
@@ -50,12 +47,7 @@ public final class AttributeOperations {
     return get(inode, pending::show);
   }
 
-  /** Like {@link #get}, for a read that has reached the kernel's length of the file. */
-  public Attributes getForRead(InodeId inode) throws ErrorCodeException {
-    return get(inode, pending::showToReader);
-  }
-
-  private Attributes get(InodeId inode, UnaryOperator<Attributes> show) throws ErrorCodeException {
+  Attributes get(InodeId inode, UnaryOperator<Attributes> show) throws ErrorCodeException {
     FileIo open = files.find(inode);
     return open == null
         ? record(show.apply(fetch(inode)))
@@ -73,7 +65,7 @@ public final class AttributeOperations {
   }
 
   private Attributes record(Attributes current) {
-    Attributes attributes = pageCache.reported(current);
+    Attributes attributes = files.pageCache.reported(current);
     staleReads.recordAttributes(attributes);
     return attributes;
   }
@@ -107,9 +99,10 @@ public final class AttributeOperations {
         file -> {
           quotas.chargeGrowth(file, set.getLength());
           Attributes after = file.setAttributes(set, () -> namespace.setAttributesOnce(set));
-          pageCache.changedLocally(inode, after.dataVersion());
+          files.pageCache.changedLocally(inode, after.dataVersion());
           file.changed();
-          files.onTruncated(inode, set.getLength());
+          Optional.ofNullable(files.dirtyRecordOf(inode)).ifPresent(DirtyFileRecord::onTruncated);
+          files.pageCache.onTruncated(inode, set.getLength());
           return after;
         });
   }

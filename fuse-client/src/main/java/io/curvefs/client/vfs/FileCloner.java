@@ -4,7 +4,6 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.RangeCloner;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
-import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -26,14 +25,11 @@ public final class FileCloner {
   private final NamespaceClient namespace;
   private final OpenFiles files;
   private final QuotaEnforcer quotas;
-  private final PageCache pageCache;
 
-  FileCloner(
-      NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas, PageCache pageCache) {
+  FileCloner(NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas) {
     this.namespace = namespace;
     this.files = files;
     this.quotas = quotas;
-    this.pageCache = pageCache;
   }
 
   /**
@@ -93,7 +89,7 @@ public final class FileCloner {
 
           @Override
           public void changed(Attributes after) {
-            pageCache.changedLocally(copy.inode(), after.dataVersion());
+            files.pageCache.changedLocally(copy.inode(), after.dataVersion());
             copy.changed();
           }
         };

@@ -9,7 +9,6 @@ import io.curvefs.client.meta.locks.LockContention;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.LockedFile;
 import io.curvefs.client.pagecache.CachedFile;
-import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -22,6 +21,7 @@ import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Semaphore;
@@ -56,7 +56,6 @@ public final class FileLocks implements AutoCloseable {
   private final NamespaceClient namespace;
   private final DelegatingLockClient client;
   private final OpenFiles files;
-  private final PageCache pageCache;
   private final boolean isStrict;
   private final SqliteWalGuard walGuard;
   private final SqliteWalIndex walIndex;
@@ -72,7 +71,7 @@ public final class FileLocks implements AutoCloseable {
    */
   private final ExecutorService invalidationThreads;
 
-  FileLocks(NamespaceClient namespace, OpenFiles files, PageCache pageCache, boolean isStrict) {
+  FileLocks(NamespaceClient namespace, OpenFiles files, boolean isStrict) {
     this.isStrict = isStrict;
     this.scheduler = namespace.meta().scheduler();
     this.invalidatingWalIndex = scheduler.newSemaphore(1, true);
@@ -81,8 +80,7 @@ public final class FileLocks implements AutoCloseable {
     this.namespace = namespace;
     this.client = new DelegatingLockClient(namespace.locks());
     this.files = files;
-    this.pageCache = pageCache;
-    this.walGuard = new SqliteWalGuard(files, pageCache);
+    this.walGuard = new SqliteWalGuard(files);
     this.walIndex = new SqliteWalIndex(namespace, files);
     for (LockedFile inherited : client.takeInherited()) {
       locked.put(
@@ -117,9 +115,9 @@ public final class FileLocks implements AutoCloseable {
   void grant(LockWaiter waiter, @Nullable Attributes committed) {
     Attributes now = committed == null ? null : files.pending().show(committed);
     if (now != null) {
-      pageCache.ifOpen(now.id(), CachedFile::allowLaterVersions);
+      files.pageCache.ifOpen(now.id(), CachedFile::allowLaterVersions);
     }
-    if (now == null || (pageCache.isCurrent(now) && outdatedWalIndex(now.id()) == null)) {
+    if (now == null || (files.pageCache.isCurrent(now) && outdatedWalIndex(now.id()) == null)) {
       waiter.granted();
       return;
     }
@@ -137,12 +135,9 @@ public final class FileLocks implements AutoCloseable {
   }
 
   private void refresh(Attributes now) {
-    if (!pageCache.isCurrent(now)) {
-      FileIo open = files.find(now.id());
-      if (open != null) {
-        open.changed();
-      }
-      pageCache.invalidate(now);
+    if (!files.pageCache.isCurrent(now)) {
+      Optional.ofNullable(files.find(now.id())).ifPresent(FileIo::changed);
+      files.pageCache.invalidate(now);
     }
   }
 
@@ -378,9 +373,11 @@ public final class FileLocks implements AutoCloseable {
               return used;
             });
     List<FileLock> before = file.held();
+    file.turn.acquireUninterruptibly();
     try {
       return work.on(file);
     } finally {
+      file.turn.release();
       locked.compute(inode, (id, same) -> --file.users == 0 && file.held().isEmpty() ? null : file);
       if (!file.held().containsAll(before)) {
         waits.wake(inode);

@@ -10,6 +10,7 @@ import static io.curvefs.client.vfs.OpenFlags.WRITE_ONLY;
 
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.pagecache.CachedFile;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.pagecache.StaleReadGuard;
@@ -31,7 +32,7 @@ public final class FileRequests {
   private final PageCache cache;
   private final StaleReadGuard staleReads;
   private final AppendConflictLog conflicts;
-  private final boolean isInBucket;
+  private final NamespaceClient namespace;
 
   /**
    * A read or write.
@@ -54,23 +55,20 @@ public final class FileRequests {
 
   private record Written(long at, int bytes) {}
 
-  /**
-   * @param isDirect whether the handle's reads and writes bypass the page cache
-   */
+  /** The reads and writes of a direct handle bypass the page cache. */
   public record OpenReply(boolean keepPages, boolean isDirect) {}
 
   FileRequests(
       Vfs vfs,
       OpenFiles files,
-      PageCache cache,
       StaleReadGuard staleReads,
       AppendConflictLog conflicts,
-      boolean isInBucket) {
+      NamespaceClient namespace) {
     this.conflicts = conflicts;
-    this.isInBucket = isInBucket;
+    this.namespace = namespace;
     this.vfs = vfs;
     this.files = files;
-    this.cache = cache;
+    this.cache = files.pageCache;
     this.staleReads = staleReads;
   }
 
@@ -94,7 +92,7 @@ public final class FileRequests {
   /** Serves a read that has reached the cached length, and would end at the one in the reply. */
   public Attributes getattrForRead(InodeId inode, long handle) throws ErrorCodeException {
     if (skipsOpens()) {
-      staleReads.checkUnopened(inode);
+      staleReads.checkUnopened(namespace.attributes(inode));
     } else {
       staleReads.checkLength(files.get(handle).cached);
     }
@@ -110,7 +108,9 @@ public final class FileRequests {
   private Attributes attributesEvenIfRemoved(InodeId inode, boolean isForRead)
       throws ErrorCodeException {
     try {
-      return isForRead ? vfs.attributes().getForRead(inode) : vfs.attributes().get(inode);
+      return isForRead
+          ? vfs.attributes().get(inode, files.pending()::showToReader)
+          : vfs.attributes().get(inode);
     } catch (ErrorCodeException e) {
       // Only ESTALE makes the kernel look up a name again that it has cached without a lease.
       boolean isFinal =
@@ -161,7 +161,8 @@ public final class FileRequests {
   }
 
   private boolean appendsAtCommit(int flags) {
-    return (flags & (ACCESS_MODE | APPEND)) == (WRITE_ONLY | APPEND) && isInBucket;
+    return (flags & (ACCESS_MODE | APPEND)) == (WRITE_ONLY | APPEND)
+        && !namespace.meta().fileSystem().hasVolumeStorage();
   }
 
   /** See {@link ReadOperations#borrow}. */
@@ -250,7 +251,7 @@ public final class FileRequests {
     }
     file.onWritten(write.offset + bytes);
     if (write.appends()) {
-      vfs.writes().onAppended(write.handle, write.offset + bytes, at + bytes);
+      file.onAppended(files.get(write.handle).cached, write.offset + bytes, at + bytes);
     }
     return new Written(at, bytes);
   }

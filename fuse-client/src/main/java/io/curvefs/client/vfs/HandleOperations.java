@@ -5,7 +5,6 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MappedFileClient;
-import io.curvefs.client.pagecache.CachedFile;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.client.vfs.OpenFiles.HandleOwner;
@@ -43,7 +42,6 @@ public final class HandleOperations {
       OpenFiles files,
       EntryOperations entries,
       FileLocks locks,
-      PageCache pageCache,
       StaleReadGuard staleReads,
       WritebackSelector writeback,
       VfsOptions options) {
@@ -52,7 +50,7 @@ public final class HandleOperations {
     this.pending = files.pending();
     this.entries = entries;
     this.locks = locks;
-    this.pageCache = pageCache;
+    this.pageCache = files.pageCache;
     this.staleReads = staleReads;
     this.writeback = writeback;
     this.rewrites = new FileRewrites(namespace, files, writeback);
@@ -191,10 +189,6 @@ public final class HandleOperations {
     OpenFiles.FileHandle open = files.get(handle);
     open.cached.file().beginPassthrough(open.cached);
     open.progress().markRead(); // the mount sees none of its reads
-  }
-
-  public void endPassthrough(InodeId inode) {
-    pageCache.ifOpen(inode, CachedFile::endPassthrough);
   }
 
   /** Opens a file that a job in this process reads: no successor inherits the handle. */

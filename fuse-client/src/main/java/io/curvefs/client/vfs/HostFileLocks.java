@@ -23,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
 import java.util.function.LongPredicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -71,6 +72,9 @@ final class HostFileLocks {
   /** The value of {@link OpenFiles#losses} that this file, if it is a WAL index, accounts for. */
   volatile long lossesHandled;
 
+  /** Precedes the monitor, so that threads wait where the scheduler sees them. */
+  final Semaphore turn;
+
   /** Number of threads using this object; guarded by the map that contains it. */
   int users;
 
@@ -92,6 +96,7 @@ final class HostFileLocks {
       SqliteWalGuard walGuard) {
     this.inode = saved.inode();
     this.saved = saved;
+    this.turn = namespace.meta().scheduler().newSemaphore(1, false);
     this.namespace = namespace;
     this.client = client;
     this.files = files;

@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.file.IoAction;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.state.MountState;
@@ -128,12 +129,6 @@ public final class KernelNodes {
     }
   }
 
-  /** A change to names at the metaservers. */
-  @FunctionalInterface
-  public interface NameChange {
-    void run() throws IOException;
-  }
-
   KernelNodes(MountState state, InodeId root, int nodesMax, LongSupplier nanoTime) {
     this.nanoTime = nanoTime;
     this.state = state;
@@ -234,7 +229,7 @@ public final class KernelNodes {
       long newParent,
       ByteString newName,
       boolean isExchange,
-      NameChange change)
+      IoAction change)
       throws IOException {
     Location from = Location.of(parent, name);
     Location to = Location.of(newParent, newName);

@@ -161,8 +161,8 @@ public final class OpenDirectories {
           }
           return taken;
         });
-    if (files.pageCache().kernel().skipsOpens()) {
-      recorded.forEach(files.pageCache()::beforeReply);
+    if (files.pageCache.kernel().skipsOpens()) {
+      recorded.forEach(files.pageCache::beforeReply);
     }
   }
 
@@ -180,10 +180,9 @@ public final class OpenDirectories {
     }
     try {
       Attributes current =
-          files
-              .pageCache()
-              .reported(open.withUncommitted(() -> pending.show(namespace.attributes(inode))));
-      return files.pageCache().exposesPadding(current) ? null : current; // left to a lookup
+          files.pageCache.reported(
+              open.withUncommitted(() -> pending.show(namespace.attributes(inode))));
+      return files.pageCache.exposesPadding(current) ? null : current; // left to a lookup
     } catch (ErrorCodeException e) {
       return null; // a later lookup reports the error
     }

@@ -21,9 +21,7 @@ import io.curvefs.runtime.metrics.ServiceTier;
 import io.curvefs.runtime.metrics.TierTrace;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.util.ArrayList;
-import java.util.HashMap;
-import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -32,6 +30,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -40,16 +39,13 @@ import org.jspecify.annotations.Nullable;
  * {@link FileIo}. Thread-safe.
  */
 final class OpenFiles {
+  final PageCache pageCache;
   private final NamespaceClient namespace;
   private final FileIoProvider data;
-  private final PageCache pageCache;
   private final long readAheadBytesMax;
   private final HandleTable<FileHandle> handles;
   private final MountState state;
   private final PendingDataGate pending;
-
-  /** Files whose pages in the kernel may differ from their data because of a restart. */
-  private final Set<InodeId> writtenBeforeRestart = new HashSet<>();
 
   private final AtomicLong losses = new AtomicLong();
 
@@ -59,7 +55,9 @@ final class OpenFiles {
   private volatile boolean refusesWrites;
 
   /** A file is present exactly while it has handles. Both change under the lock of its stripe. */
-  private final Stripes<Map<InodeId, SharedFileState>> stripes = new Stripes<>(HashMap::new);
+  private final Map<InodeId, SharedFileState> files = new ConcurrentHashMap<>();
+
+  private final Stripes<Object> stripes = new Stripes<>(Object::new);
 
   private static final class SharedFileState {
     final FileIo data;
@@ -117,17 +115,13 @@ final class OpenFiles {
 
     private final AtomicBoolean read = new AtomicBoolean();
 
-    private volatile boolean hasWritten;
-
     /** The file's {@link FileIo#failures} at the open. */
     final long failuresAtOpen;
 
     /** The last close(2) has failed, so its caller knows that the data is not durable. */
     private volatile boolean closeFailed;
 
-    /**
-     * @param opened null if an earlier worker has opened the handle
-     */
+    /** Without attributes, the handle is that of an earlier worker. */
     private FileHandle(
         SharedFileState file,
         @Nullable Attributes opened,
@@ -143,7 +137,9 @@ final class OpenFiles {
       }
       this.failuresAtOpen = opened == null ? 0 : data.failures();
       this.inheritsLoss = opened == null && saved != null && saved.hasLostData();
-      this.hasWritten = saved != null && saved.hasWritten();
+      if (saved != null && saved.hasWritten()) {
+        file.writers.add(this);
+      }
     }
 
     /** Whether a program has opened the handle for writing. */
@@ -205,22 +201,19 @@ final class OpenFiles {
 
     /** Blocks until all written data is durable. */
     void flush() throws IOException {
-      flush(data::flush);
+      throwIfDataDropped();
+      data.flush();
+      throwIfDataDropped();
     }
 
     void write(long offset, ByteBuffer src) throws IOException {
-      long end = offset + src.remaining();
-      try {
-        write(end, () -> data.write(offset, src, failuresAtOpen));
-      } finally {
-        pageCache.onOverwritten(data.inode(), offset, end);
-      }
+      overwrite(offset, offset + src.remaining(), () -> data.write(offset, src, failuresAtOpen));
     }
 
-    void append(long offset, ByteBuffer src) throws IOException {
-      long end = offset + src.remaining();
+    /** Runs a write that does not come from a mapping. */
+    void overwrite(long offset, long end, IoAction write) throws IOException {
       try {
-        write(end, () -> data.append(offset, src, failuresAtOpen));
+        write(end, write);
       } finally {
         pageCache.onOverwritten(data.inode(), offset, end);
       }
@@ -230,11 +223,10 @@ final class OpenFiles {
       if (refusesWrites) {
         throw new ErrorCodeException(ErrorCode.EROFS, "the mount is shutting down");
       }
-      if (!hasWritten) {
+      if (!file.writers.contains(this)) {
         if (saved != null) {
           saved.markWritten();
         }
-        hasWritten = true;
         file.writers.add(this);
       }
       DirtyFileRecord dirty = file.dirty;
@@ -271,18 +263,12 @@ final class OpenFiles {
       TierTrace.current().served(ServiceTier.WRITES, 0);
       cached.file().mappedWrites().onDescriptorClosed();
       try {
-        flush(data::flush);
+        flush();
         closeFailed = false;
       } catch (IOException e) {
         closeFailed = true;
         throw e;
       }
-    }
-
-    private void flush(IoAction flush) throws IOException {
-      throwIfDataDropped();
-      flush.run();
-      throwIfDataDropped();
     }
   }
 
@@ -303,10 +289,6 @@ final class OpenFiles {
     FileHandleRecord.inherit(state).forEach(this::inherit);
   }
 
-  PageCache pageCache() {
-    return pageCache;
-  }
-
   PendingDataGate pending() {
     return pending;
   }
@@ -321,24 +303,19 @@ final class OpenFiles {
     if (saved.bypassesJournal()) {
       shared.data.setBypassesJournal(true);
     }
-    FileHandle handle = new FileHandle(shared, null, saved.generation(), saved);
-    if (saved.hasWritten()) {
-      shared.writers.add(handle);
-    }
-    if (saved.hasWritten() || saved.hasLostData()) {
-      writtenBeforeRestart.add(saved.inode());
-    }
     if (saved.hasLostData()) {
       losses.incrementAndGet();
     }
-    handles.inherit(saved.handle(), handle);
+    handles.inherit(saved.handle(), new FileHandle(shared, null, saved.generation(), saved));
   }
 
   private SharedFileState acquire(InodeId inode, int generation, boolean writable) {
-    Map<InodeId, SharedFileState> files = stripes.of(inode);
-    synchronized (files) {
-      SharedFileState shared =
-          files.computeIfAbsent(inode, id -> new SharedFileState(data.open(id), reads.track(id)));
+    synchronized (stripes.of(inode)) {
+      SharedFileState shared = files.get(inode);
+      if (shared == null) {
+        shared = new SharedFileState(data.open(inode), reads.track(inode));
+        files.put(inode, shared);
+      }
       shared.handles++;
       shared.generation = Math.max(shared.generation, generation);
       if (writable && shared.dirty == null) {
@@ -357,21 +334,10 @@ final class OpenFiles {
     }
   }
 
-  void onTruncated(InodeId inode, long length) {
-    Map<InodeId, SharedFileState> files = stripes.of(inode);
-    synchronized (files) {
-      SharedFileState file = files.get(inode);
-      DirtyFileRecord dirty = file == null ? null : file.dirty;
-      if (dirty != null) {
-        dirty.onTruncated();
-      }
-      pageCache.onTruncated(inode, length);
-    }
-  }
-
-  /** See {@link Vfs#resume}. */
-  void resume() {
-    writtenBeforeRestart.forEach(pageCache::onWrittenBeforeRestart);
+  /** Returns null unless the file is open, and has been opened for writing. */
+  @Nullable DirtyFileRecord dirtyRecordOf(InodeId inode) {
+    SharedFileState file = files.get(inode);
+    return file == null ? null : file.dirty;
   }
 
   /** See {@link Vfs#refuseWrites}. */
@@ -385,25 +351,12 @@ final class OpenFiles {
 
   /** Whether a crash would now lose data of a file that a program has open. */
   boolean hasUndurable() {
-    return allFiles().stream().anyMatch(file -> file.dirty != null && file.dirty.isDirty());
-  }
-
-  private List<SharedFileState> allFiles() {
-    List<SharedFileState> all = new ArrayList<>();
-    for (Map<InodeId, SharedFileState> files : stripes) {
-      synchronized (files) {
-        all.addAll(files.values());
-      }
-    }
-    return all;
+    return files.values().stream().anyMatch(file -> file.dirty != null && file.dirty.isDirty());
   }
 
   /** Returns the files that programs have open and that have not been opened for writing. */
   Set<InodeId> openForReadingOnly() {
-    return handles.values().stream()
-        .filter(handle -> handle.saved != null && handle.file.dirty == null)
-        .map(handle -> handle.data.inode())
-        .collect(Collectors.toSet());
+    return withHandle(saved -> dirtyRecordOf(saved.inode()) == null);
   }
 
   boolean isOpenForWriting(InodeId inode) {
@@ -416,12 +369,12 @@ final class OpenFiles {
     return losses.get();
   }
 
-  /** Returns the files with a handle that was open when dirty data was lost. */
-  Set<InodeId> withLostData() {
+  /** Returns the files with a handle whose record matches. */
+  Set<InodeId> withHandle(Predicate<FileHandleRecord> matches) {
     return handles.values().stream()
-        .filter(handle -> handle.saved != null && handle.saved.hasLostData())
+        .filter(handle -> handle.saved != null && matches.test(handle.saved))
         .map(handle -> handle.data.inode())
-        .collect(Collectors.toSet());
+        .collect(Collectors.toCollection(LinkedHashSet::new));
   }
 
   List<FileHandle> writable() {
@@ -507,12 +460,9 @@ final class OpenFiles {
 
   /** See {@link ControlXattrs#SHARE_IMPORTED}. Has no effect unless the file is open. */
   void shareImportedData(InodeId inode) {
-    Map<InodeId, SharedFileState> files = stripes.of(inode);
-    synchronized (files) {
-      SharedFileState shared = files.get(inode);
-      if (shared != null) {
-        shared.sharesImportedData = true;
-      }
+    SharedFileState shared = files.get(inode);
+    if (shared != null) {
+      shared.sharesImportedData = true;
     }
   }
 
@@ -537,11 +487,7 @@ final class OpenFiles {
    * dropped has the file open.
    */
   void publish(InodeId inode) throws IOException {
-    SharedFileState shared;
-    Map<InodeId, SharedFileState> files = stripes.of(inode);
-    synchronized (files) {
-      shared = files.get(inode);
-    }
+    SharedFileState shared = files.get(inode);
     List<FileHandle> writers = shared == null ? List.of() : List.copyOf(shared.writers);
     pageCache.writeBackPages(inode);
     flush(inode);
@@ -579,18 +525,12 @@ final class OpenFiles {
 
   /** Whether any file, open or closed, may have uncommitted data. */
   boolean mayHaveUncommitted() {
-    for (Map<InodeId, SharedFileState> files : stripes) {
-      synchronized (files) {
-        if (!files.isEmpty()) {
-          return true;
-        }
-      }
-    }
-    return data.backlog().staged().map(usage -> usage.blocks() > 0).orElse(false);
+    return !files.isEmpty()
+        || data.backlog().staged().map(usage -> usage.blocks() > 0).orElse(false);
   }
 
   int dirtyCount() {
-    return (int) allFiles().stream().filter(shared -> shared.data.isDirty()).count();
+    return (int) files.values().stream().filter(shared -> shared.data.isDirty()).count();
   }
 
   /**
@@ -614,24 +554,24 @@ final class OpenFiles {
       }
     } finally {
       released.file.writers.remove(released);
-      boolean last = false;
-      boolean isUnmapped = false;
-      Map<InodeId, SharedFileState> files = stripes.of(inode);
-      synchronized (files) {
-        SharedFileState shared = files.get(inode);
-        boolean wasMappable = pageCache.mayBeMapped(inode);
-        pageCache.release(released.cached);
-        if (wasMappable && !pageCache.mayBeMapped(inode)) {
+      SharedFileState shared = released.file;
+      boolean last;
+      boolean isUnmapped;
+      synchronized (stripes.of(inode)) {
+        isUnmapped = pageCache.release(released.cached);
+        if (isUnmapped) {
           namespace.meta().mappedFiles().remove(inode);
-          isUnmapped = true;
         }
-        if (shared != null && --shared.handles == 0) {
-          files.remove(inode);
-          if (shared.dirty != null) {
-            shared.dirty.close();
+        last = --shared.handles == 0;
+        if (last) {
+          try {
+            if (shared.dirty != null) {
+              shared.dirty.close();
+            }
+            data.close(shared.data);
+          } finally {
+            files.remove(inode); // last, for mayHaveUncommitted
           }
-          data.close(shared.data);
-          last = true;
         }
       }
       namespace.close(inode);

@@ -6,7 +6,6 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
-import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.pagecache.ServedPages;
 import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.error.ErrorCodeException;
@@ -27,7 +26,6 @@ public final class ReadOperations {
   private final PendingDataGate pending;
   private final ImplicitlyOpenedFiles unopened;
   private final SiblingReadAhead siblings;
-  private final PageCache pageCache;
   private final StaleReadGuard staleReads;
   private final VfsOptions options;
 
@@ -36,7 +34,6 @@ public final class ReadOperations {
       OpenFiles files,
       ImplicitlyOpenedFiles unopened,
       SiblingReadAhead siblings,
-      PageCache pageCache,
       StaleReadGuard staleReads,
       VfsOptions options) {
     this.namespace = namespace;
@@ -44,7 +41,6 @@ public final class ReadOperations {
     this.pending = files.pending();
     this.unopened = unopened;
     this.siblings = siblings;
-    this.pageCache = pageCache;
     this.staleReads = staleReads;
     this.options = options;
   }
@@ -194,7 +190,7 @@ public final class ReadOperations {
         before = lastCommitted(inode);
       }
       staleReads.checkUnopened(before);
-      pageCache.recordUnopenedRead(before);
+      files.pageCache.recordUnopenedRead(before);
       int count = read(use.handle(), offset, dst);
       Attributes after = lastCommitted(inode);
       staleReads.checkUnopened(after);

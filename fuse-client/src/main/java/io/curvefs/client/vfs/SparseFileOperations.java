@@ -4,7 +4,6 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.usage.FileSystemUsage;
-import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.client.vfs.OpenFiles.FileHandle;
 import io.curvefs.error.ErrorCode;
@@ -31,20 +30,14 @@ public final class SparseFileOperations {
   private final OpenFiles files;
   private final PendingDataGate pending;
   private final QuotaEnforcer quotas;
-  private final PageCache pageCache;
   private final VfsOptions options;
 
   SparseFileOperations(
-      NamespaceClient namespace,
-      OpenFiles files,
-      QuotaEnforcer quotas,
-      PageCache pageCache,
-      VfsOptions options) {
+      NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas, VfsOptions options) {
     this.namespace = namespace;
     this.files = files;
     this.pending = files.pending();
     this.quotas = quotas;
-    this.pageCache = pageCache;
     this.options = options;
   }
 
@@ -78,8 +71,8 @@ public final class SparseFileOperations {
 
   private void punchHole(FileIo file, long offset, long length) throws IOException {
     file.punchHole(offset, length)
-        .ifPresent(after -> pageCache.changedLocally(after.id(), after.dataVersion()));
-    pageCache.onOverwritten(file.inode(), offset, offset + length);
+        .ifPresent(after -> files.pageCache.changedLocally(after.id(), after.dataVersion()));
+    files.pageCache.onOverwritten(file.inode(), offset, offset + length);
   }
 
   private FileHandle toChange(long handle, long offset, long length) throws ErrorCodeException {
@@ -142,7 +135,7 @@ public final class SparseFileOperations {
                 .setSpan(FileSpan.newBuilder().setBegin(begin).setEnd(end))
                 .setKind(kind));
     if (lengthens && after.length() == end) {
-      pageCache.changedLocally(file.inode(), after.dataVersion());
+      files.pageCache.changedLocally(file.inode(), after.dataVersion());
       file.changed();
     }
   }
@@ -189,7 +182,7 @@ public final class SparseFileOperations {
       try {
         Attributes after = file.setAttributes(set, () -> extendIfUnchanged(set));
         if (set.hasBasedOn()) {
-          pageCache.changedLocally(file.inode(), after.dataVersion());
+          files.pageCache.changedLocally(file.inode(), after.dataVersion());
           file.changed();
         }
         return;
@@ -226,7 +219,7 @@ public final class SparseFileOperations {
       throw new ErrorCodeException(ErrorCode.ENXIO);
     }
     pending.awaitRequired(inode);
-    return seek(inode, offset, toHole, pageCache.mayBeMapped(inode));
+    return seek(inode, offset, toHole, files.pageCache.mayBeMapped(inode));
   }
 
   private long seek(InodeId inode, long offset, boolean toHole, boolean mayHaveDirtyPages)
@@ -236,7 +229,7 @@ public final class SparseFileOperations {
     long length = holes.length();
     long found = toHole ? holes.nextHole(offset, length) : holes.nextData(offset, length);
     if (mayHaveDirtyPages && (toHole ? found < length : found > offset)) {
-      pageCache.writeBackPages(inode);
+      files.pageCache.writeBackPages(inode);
       return seek(inode, offset, toHole, false);
     }
     if (offset >= length || (!toHole && found == length)) {

@@ -5,7 +5,6 @@ import static java.nio.charset.StandardCharsets.US_ASCII;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
@@ -48,7 +47,6 @@ final class SqliteWalGuard {
   private static final int WAL_VERSION = 2;
 
   private final OpenFiles files;
-  private final PageCache pageCache;
 
   /** SQLite retries a denied lock many times a second. */
   private final Set<InodeId> recentlyLogged =
@@ -59,9 +57,8 @@ final class SqliteWalGuard {
               .<InodeId, Boolean>build()
               .asMap());
 
-  SqliteWalGuard(OpenFiles files, PageCache pageCache) {
+  SqliteWalGuard(OpenFiles files) {
     this.files = files;
-    this.pageCache = pageCache;
   }
 
   /**
@@ -78,7 +75,7 @@ final class SqliteWalGuard {
     }
     OpenFiles.FileHandle open = files.get(handle);
     FileIo file = open.data;
-    if (!pageCache.isCurrent(now)) {
+    if (!files.pageCache.isCurrent(now)) {
       file.changed();
     }
     ByteBuffer header = ByteBuffer.allocate(READ_VERSION_OFFSET + 1);

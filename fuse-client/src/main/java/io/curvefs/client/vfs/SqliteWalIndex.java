@@ -3,7 +3,7 @@ package io.curvefs.client.vfs;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
-import io.curvefs.client.pagecache.PageCache;
+import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -77,10 +77,10 @@ final class SqliteWalIndex {
 
   /** Invalidates the header of an index. Leaves a file with any other content unchanged. */
   void invalidate(InodeId index) throws IOException {
-    PageCache pages = files.pageCache();
-    files.withLostData().forEach(pages::dropPages); // the recovery must not find lost frames there
+    // The recovery must not find lost frames there.
+    files.withHandle(FileHandleRecord::hasLostData).forEach(files.pageCache::dropPages);
     for (int attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      pages.dropPages(index);
+      files.pageCache.dropPages(index);
       if (!files.withContent(index, this::invalidateIfValid)) {
         return;
       }

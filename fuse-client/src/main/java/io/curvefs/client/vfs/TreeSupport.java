@@ -10,7 +10,6 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
-import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.quota.BatchQuotaEnforcer;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.error.ErrorCodeException;
@@ -37,7 +36,6 @@ public final class TreeSupport implements TreeServices {
   private final ListingFilter listingFilter;
   private final EntryOperations entries;
   private final FileCloner clones;
-  private final PageCache pageCache;
   private final KernelNodes nodes;
 
   TreeSupport(
@@ -54,7 +52,6 @@ public final class TreeSupport implements TreeServices {
     this.listingFilter = listingFilter;
     this.entries = entries;
     this.clones = clones;
-    this.pageCache = files.pageCache();
     this.nodes = nodes;
   }
 
@@ -88,7 +85,7 @@ public final class TreeSupport implements TreeServices {
   @Override
   public void invalidateKernelEntry(InodeId parent, ByteString name) {
     for (long node : nodes.nodesOf(parent)) {
-      pageCache.kernel().invalidateEntry(node, name);
+      files.pageCache.kernel().invalidateEntry(node, name);
     }
   }
 
@@ -107,13 +104,13 @@ public final class TreeSupport implements TreeServices {
   @Override
   public void invalidateKernelAttributes(InodeId inode) {
     for (long node : nodes.nodesOf(inode)) {
-      pageCache.kernel().invalidateAttributes(node);
+      files.pageCache.kernel().invalidateAttributes(node);
     }
   }
 
   @Override
   public Map<InodeId, String> drainAll() throws IOException {
-    pageCache.mappableFiles().forEach(pageCache::syncPages);
+    files.pageCache.mappableFiles().forEach(files.pageCache::syncPages);
     return files.drainAll();
   }
 
@@ -124,7 +121,7 @@ public final class TreeSupport implements TreeServices {
 
   @Override
   public void drain(InodeId file) throws IOException {
-    pageCache.syncPages(file);
+    files.pageCache.syncPages(file);
     files.drain(file);
   }
 

@@ -45,11 +45,7 @@ public final class Vfs {
   private final ListingFilter listingFilter;
   private final VfsOptions options;
 
-  /**
-   * Creates the file system layer.
-   *
-   * @param pageCache the listener that {@code data} reports to
-   */
+  /** Creates the file system layer. {@code data} must report to {@code pageCache}. */
   public Vfs(
       NamespaceClient namespace,
       FileIoProvider data,
@@ -66,8 +62,7 @@ public final class Vfs {
     this.staleReads = new StaleReadGuard(namespace, pageCache, pending);
     WritebackSelector writeback = new WritebackSelector(namespace, options.writeback());
     this.attributes =
-        new AttributeOperations(
-            namespace, files, quotas, pageCache, staleReads, writeback, options);
+        new AttributeOperations(namespace, files, quotas, staleReads, writeback, options);
     this.nodes =
         new KernelNodes(state(), options.root(), KernelNodes.NODES_MAX, scheduler::nanoTime);
     this.snapshots = new SnapshotCachePolicy(namespace, options.root());
@@ -88,16 +83,14 @@ public final class Vfs {
     this.entries =
         new EntryOperations(
             namespace, privateDirectories, files, quotas, listingFilter, writeback, options);
-    this.locks = new FileLocks(namespace, files, pageCache, options.strictLocks());
+    this.locks = new FileLocks(namespace, files, options.strictLocks());
     this.handles =
-        new HandleOperations(
-            namespace, files, entries, locks, pageCache, staleReads, writeback, options);
+        new HandleOperations(namespace, files, entries, locks, staleReads, writeback, options);
     ImplicitlyOpenedFiles unopened =
         new ImplicitlyOpenedFiles(files, handles::openImplicitly, scheduler);
-    this.reads =
-        new ReadOperations(namespace, files, unopened, siblings, pageCache, staleReads, options);
+    this.reads = new ReadOperations(namespace, files, unopened, siblings, staleReads, options);
     this.writes = new WriteOperations(namespace, files, quotas, locks);
-    this.clones = new FileCloner(namespace, files, quotas, pageCache);
+    this.clones = new FileCloner(namespace, files, quotas);
     this.trees = new TreeSupport(namespace, files, quotas, listingFilter, entries, clones, nodes);
     this.xattrs =
         new XattrHandler(
@@ -105,16 +98,10 @@ public final class Vfs {
     this.options = options;
     this.directories =
         new OpenDirectories(namespace, siblings, files, staleReads, listingFilter, options.root());
-    this.space = new SparseFileOperations(namespace, files, quotas, pageCache, options);
-    this.requests =
-        new FileRequests(
-            this,
-            files,
-            pageCache,
-            staleReads,
-            new AppendConflictLog(namespace, writeback, pending.log()),
-            !namespace.meta().fileSystem().hasVolumeStorage());
-    VfsHandover handover = new VfsHandover(state(), data, files, directories, pageCache);
+    this.space = new SparseFileOperations(namespace, files, quotas, options);
+    AppendConflictLog conflicts = new AppendConflictLog(namespace, writeback, pending.log());
+    this.requests = new FileRequests(this, files, staleReads, conflicts, namespace);
+    VfsHandover handover = new VfsHandover(state(), data, files, directories);
     handover.inheritKernelCache();
     state().register(handover);
   }
@@ -132,7 +119,9 @@ public final class Vfs {
     if (pageCache.kernel().queuesMappedPages()) {
       namespace.meta().mappedFiles().start(handles::flushRecalled, pageCache.mappableFiles());
     }
-    files.resume();
+    files
+        .withHandle(saved -> saved.hasWritten() || saved.hasLostData())
+        .forEach(pageCache::onWrittenBeforeRestart);
   }
 
   /**

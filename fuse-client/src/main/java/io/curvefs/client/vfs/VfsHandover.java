@@ -3,7 +3,6 @@ package io.curvefs.client.vfs;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.pagecache.CachedVersions;
-import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.state.HandoverParticipant;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
@@ -22,33 +21,27 @@ final class VfsHandover implements HandoverParticipant {
   private final FileIoProvider data;
   private final OpenFiles files;
   private final OpenDirectories directories;
-  private final PageCache pageCache;
   private final List<StateRecord> cachedVersions = new ArrayList<>();
 
   /** The errors of the last flush. */
   private List<String> failures = List.of();
 
-  VfsHandover(
-      MountState state,
-      FileIoProvider data,
-      OpenFiles files,
-      OpenDirectories directories,
-      PageCache pageCache) {
+  VfsHandover(MountState state, FileIoProvider data, OpenFiles files, OpenDirectories directories) {
     this.state = state;
     this.data = data;
     this.files = files;
     this.directories = directories;
-    this.pageCache = pageCache;
   }
 
   /** Records what is known of the kernel's caches when this worker starts. */
   void inheritKernelCache() {
     if (state.origin() != MountState.Origin.MOUNT) {
-      pageCache.assumeUntrackedPages();
+      files.pageCache.assumeUntrackedPages();
     }
     for (StateRecord file : state.inherited(RecordKind.CACHED_VERSIONS)) {
       if (state.origin() == MountState.Origin.UPGRADE) { // otherwise requests were served since
-        pageCache.restore(new InodeId(file.get(0)), new CachedVersions(file.get(1), file.get(2)));
+        files.pageCache.restore(
+            new InodeId(file.get(0)), new CachedVersions(file.get(1), file.get(2)));
       }
       file.remove();
     }
@@ -79,7 +72,7 @@ final class VfsHandover implements HandoverParticipant {
     }
     directories.saveAllOffsets();
     for (InodeId inode : files.openForReadingOnly()) {
-      CachedVersions cached = pageCache.versionsOf(inode);
+      CachedVersions cached = files.pageCache.versionsOf(inode);
       cachedVersions.add(
           state.add(RecordKind.CACHED_VERSIONS, inode.value(), cached.length(), cached.pages()));
     }

@@ -6,7 +6,6 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
-import io.curvefs.client.pagecache.CachedFile;
 import io.curvefs.client.pagecache.ServedPages;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.client.state.RecordKind;
@@ -137,7 +136,8 @@ public final class WriteOperations {
       return note.get(0);
     }
     long at = endOf(open.data, 0);
-    toWrite(handle, at + src.remaining()).append(at, src);
+    long end = at + src.remaining();
+    toWrite(handle, end).overwrite(at, end, () -> open.data.append(at, src, open.failuresAtOpen));
     request.note(RecordKind.APPEND_OFFSET, at, 1);
     return at;
   }
@@ -180,12 +180,6 @@ public final class WriteOperations {
     return pending.awaitAll(known)
         ? pending.show(file.withUncommitted(() -> namespace.lastKnown(file.inode()))).length()
         : known.length();
-  }
-
-  /** Reports the file's length after an append, according to the kernel and in fact. */
-  public void onAppended(long handle, long kernelLength, long length) throws ErrorCodeException {
-    CachedFile.Handle cached = files.get(handle).cached;
-    cached.file().onAppended(cached, kernelLength, length);
   }
 
   /**

@@ -220,7 +220,9 @@ class PendingDataTest extends OnLocalMount {
     journal.uploadNext();
 
     assertThat(reader.get()).isEqualTo(DATA);
-    assertThat(vfs.attributes().getForRead(file).length()).as("at its end").isEqualTo(LENGTH);
+    assertThat(vfs.attributes().get(file, vfs.pending()::showToReader).length())
+        .as("at its end")
+        .isEqualTo(LENGTH);
     assertThat(readThrough(handle)).isEqualTo(DATA);
     assertThat(stat().length()).isEqualTo(LOG.length);
     vfs.handles().release(handle);

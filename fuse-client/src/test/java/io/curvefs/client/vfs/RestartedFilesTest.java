@@ -122,6 +122,12 @@ class RestartedFilesTest {
     }
   }
 
+  private void appendAt(long appender, long kernelLength) throws IOException {
+    int flags = OpenFlags.READ_WRITE | OpenFlags.APPEND;
+    FileRequests.Io write = new FileRequests.Io(1, file, appender, kernelLength, flags, true);
+    vfs.requests().write(write, ByteBuffer.allocate(1));
+  }
+
   private ObjectStore faulty(ObjectStore store) {
     objects = new FaultyObjectStore(store, 1);
     setStoreDown(isStoreDown);
@@ -310,10 +316,10 @@ class RestartedFilesTest {
     long reader = loseAppend(Storage.BUCKET);
     long appender = vfs.handles().open(file, OpenMode.WRITE).handle();
     writePart(appender, 1);
-    vfs.writes().onAppended(appender, 3L * PART, 2L * PART);
+    appendAt(appender, 3L * PART - 1);
     assertThat(vfs.reads().hasStaleLength(reader)).isTrue();
     vfs.writes().write(appender, 2L * PART, ByteBuffer.allocate(1));
-    vfs.writes().onAppended(appender, 2L * PART + 1, 2L * PART + 1);
+    appendAt(appender, vfs.attributes().get(file).length());
     assertThat(vfs.reads().hasStaleLength(reader)).isFalse();
   }
 

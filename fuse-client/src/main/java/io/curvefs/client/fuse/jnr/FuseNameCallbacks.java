@@ -1,6 +1,7 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.file.IoAction;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
@@ -43,18 +44,17 @@ final class FuseNameCallbacks {
       Vfs vfs,
       FuseReplies replies,
       WallClock clock,
-      boolean noOpen,
       boolean acls,
       FuseOpcodeTranslator opcodeShim,
-      MappedPageSync pageSync) {
+      KernelNotifier kernel) {
     this.vfs = vfs;
     this.nodes = vfs.nodes();
     this.replies = replies;
     this.clock = clock;
-    this.noOpen = noOpen;
+    this.noOpen = kernel.skipsOpens();
     this.acls = acls;
     this.opcodeShim = opcodeShim;
-    this.pageSync = pageSync;
+    this.pageSync = kernel.pageSync;
   }
 
   void install(FuseCallbackTable callbacks) {
@@ -207,7 +207,7 @@ final class FuseNameCallbacks {
     ByteString source = FuseRequestRunner.name(nameAddress);
     ByteString target = FuseRequestRunner.name(newName);
     int flags = opcodeShim.renameFlags();
-    KernelNodes.NameChange change =
+    IoAction change =
         switch (flags) {
           case 0 ->
               () ->

@@ -1,16 +1,23 @@
 package io.curvefs.client.fuse.jnr;
 
+import static io.curvefs.client.fuse.jnr.FuseReplies.FOPEN_CACHE_DIR;
+import static io.curvefs.client.fuse.jnr.FuseReplies.FOPEN_DIRECT_IO;
+import static io.curvefs.client.fuse.jnr.FuseReplies.FOPEN_KEEP_CACHE;
+import static io.curvefs.client.fuse.jnr.FuseReplies.FOPEN_NO_FLUSH;
+import static io.curvefs.client.fuse.jnr.FuseReplies.FOPEN_PASSTHROUGH;
+
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.page.PagedBytesRange;
+import io.curvefs.client.file.IoAction;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.client.meta.usage.FileSystemUsage;
+import io.curvefs.client.pagecache.CachedFile;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.client.vfs.FileRequests;
-import io.curvefs.client.vfs.FileRequests.OpenReply;
 import io.curvefs.client.vfs.OpenFlags;
 import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.client.vfs.Vfs;
@@ -50,7 +57,6 @@ final class FuseOperations {
   /**
    * Creates the request handlers.
    *
-   * @param noOpen whether the kernel skips open requests
    * @param acls whether the kernel enforces ACLs
    * @param passthroughFiles the passthrough files, or null if passthrough is disabled
    * @param opcodeShim supplies the request fields that libfuse does not know
@@ -62,22 +68,21 @@ final class FuseOperations {
       FuseMetrics metrics,
       FuseRequestRunner requests,
       WallClock clock,
-      boolean noOpen,
       boolean acls,
       @Nullable PassthroughFiles passthroughFiles,
       FuseOpcodeTranslator opcodeShim,
-      MappedPageSync pageSync) {
+      KernelNotifier kernel) {
     this.vfs = vfs;
     this.replies = replies;
     this.readBuffers = readBuffers;
     this.metrics = metrics;
     this.requests = requests;
     this.clock = clock;
-    this.noOpen = noOpen;
+    this.noOpen = kernel.skipsOpens();
     this.passthroughFiles = passthroughFiles;
     this.opcodeShim = opcodeShim;
-    this.pageSync = pageSync;
-    this.names = new FuseNameCallbacks(vfs, replies, clock, noOpen, acls, opcodeShim, pageSync);
+    this.pageSync = kernel.pageSync;
+    this.names = new FuseNameCallbacks(vfs, replies, clock, acls, opcodeShim, kernel);
     this.creates = new CreateRaceResolver(vfs, replies, clock, acls);
   }
 
@@ -85,7 +90,7 @@ final class FuseOperations {
    * Releases a handle that was never delivered to the caller. The request may already have been
    * replied to and freed, so a failure is only logged and never causes a second reply.
    */
-  private static void abortOpen(FuseOperation operation, FuseRequestRunner.RequestAction release) {
+  private static void abortOpen(FuseOperation operation, IoAction release) {
     try {
       release.run();
     } catch (IOException | RuntimeException e) {
@@ -191,7 +196,7 @@ final class FuseOperations {
     long handle = opened.handle();
     boolean delivered = false;
     try {
-      OpenReply caching = vfs.requests().finishOpen(opened, flags(fileInfo));
+      int caching = finishOpen(opened, flags(fileInfo));
       Attributes attributes = vfs.attributes().get(vfs.handles().inodeOf(handle));
       vfs.pageCache().beforeReply(attributes);
       long node = vfs.nodes().assign(parent, name, attributes);
@@ -202,6 +207,12 @@ final class FuseOperations {
         abortOpen(FuseOperation.CREATE, () -> vfs.handles().release(handle));
       }
     }
+  }
+
+  /** Returns the flags for the reply. */
+  private int finishOpen(OpenResult opened, int flags) throws IOException {
+    FileRequests.OpenReply reply = vfs.requests().finishOpen(opened, flags);
+    return (reply.keepPages() ? FOPEN_KEEP_CACHE : 0) | (reply.isDirect() ? FOPEN_DIRECT_IO : 0);
   }
 
   /** Returns the {@link OpenFlags}. The value of O_DIRECT depends on the architecture. */
@@ -216,7 +227,7 @@ final class FuseOperations {
       return;
     }
     if (pageSync.openedBy(replies, request) != null) {
-      replies.openedReadOnly(request, fileInfo, MappedPageSync.HANDLE, true, 0, false);
+      replies.opened(request, MappedPageSync.HANDLE, FOPEN_KEEP_CACHE | FOPEN_NO_FLUSH, 0);
       return;
     }
     releaseUndelivered(FuseOperation.OPEN, handle -> closeIfOpen(inode, handle));
@@ -233,18 +244,14 @@ final class FuseOperations {
       if (local > 0) {
         vfs.handles().beginPassthrough(handle);
       }
-      OpenReply caching = vfs.requests().finishOpen(opened, flags);
-      boolean isReadOnly = (flags & OpenFlags.ACCESS_MODE) == OpenFlags.READ_ONLY;
-      delivered =
-          (isReadOnly && !caching.isDirect())
-              ? replies.openedReadOnly(
-                  request,
-                  fileInfo,
-                  handle,
-                  caching.keepPages(),
-                  local,
-                  vfs.locks().needsClose(requests.inode(inode)))
-              : replies.opened(request, fileInfo, handle, caching);
+      int caching = finishOpen(opened, flags);
+      int reply = local > 0 ? FOPEN_PASSTHROUGH : caching;
+      if ((flags & OpenFlags.ACCESS_MODE) == OpenFlags.READ_ONLY
+          && (caching & FOPEN_DIRECT_IO) == 0
+          && !vfs.locks().needsClose(requests.inode(inode))) {
+        reply |= FOPEN_NO_FLUSH;
+      }
+      delivered = replies.opened(request, handle, reply, local);
     } finally {
       if (!delivered) {
         abortOpen(FuseOperation.OPEN, () -> close(inode, handle));
@@ -335,7 +342,7 @@ final class FuseOperations {
 
   private void close(long inode, long handle) throws IOException {
     if (passthroughFiles != null && passthroughFiles.close(inode)) {
-      vfs.handles().endPassthrough(requests.inode(inode));
+      vfs.pageCache().ifOpen(requests.inode(inode), CachedFile::endPassthrough);
     }
     vfs.handles().release(handle);
   }
@@ -347,11 +354,7 @@ final class FuseOperations {
     // First, because the open reads the first page.
     boolean isImmutable = vfs.snapshots().isComplete(requests.inode(inode));
     long handle = vfs.directories().open(requests.inode(inode));
-    boolean delivered =
-        isImmutable
-            ? replies.openedImmutableDirectory(request, handle)
-            : replies.opened(request, fileInfo, handle, new OpenReply(false, false));
-    if (!delivered) {
+    if (!replies.opened(request, handle, isImmutable ? FOPEN_CACHE_DIR | FOPEN_KEEP_CACHE : 0, 0)) {
       abortOpen(FuseOperation.OPENDIR, () -> vfs.directories().release(handle));
     }
   }

@@ -4,7 +4,6 @@ import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
-import io.curvefs.client.vfs.FileRequests.OpenReply;
 import io.curvefs.client.vfs.KernelNodes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.runtime.libc.NativeMemory;
@@ -42,7 +41,7 @@ final class FuseReplies {
       FuseFileInfo.of(Pointer.wrap(Runtime.getSystemRuntime(), 0L));
 
   private static final long FLAGS = FILE_INFO.flags.offset();
-  private static final long HANDLE = FILE_INFO.fh.offset();
+  static final long HANDLE = FILE_INFO.fh.offset();
 
   /** Offset of the bit field just before the handle, which jnr-fuse models as padding. */
   private static final long BITS = HANDLE - 4;
@@ -50,22 +49,22 @@ final class FuseReplies {
   /** Offset of the writepage field, which jnr-fuse does not expose. */
   private static final long WRITE_PAGE = HANDLE - 8;
 
-  private static final int DIRECT_IO = 1;
-  private static final int KEEP_CACHE = 1 << 1;
-
   /** The kernel's struct fuse_open_out: handle, flags, backing file id. */
   private static final int OPEN_OUT_BYTES = 16;
 
-  private static final int FOPEN_KEEP_CACHE = 1 << 1;
+  /** This flag and the next have the same bits in struct fuse_file_info. */
+  static final int FOPEN_DIRECT_IO = 1;
+
+  static final int FOPEN_KEEP_CACHE = 1 << 1;
 
   /** Added in Linux 4.20 and unknown to libfuse 2. */
-  private static final int FOPEN_CACHE_DIR = 1 << 3;
+  static final int FOPEN_CACHE_DIR = 1 << 3;
 
   /** Added in Linux 5.16 and unknown to libfuse 2. Older kernels ignore it. */
-  private static final int FOPEN_NO_FLUSH = 1 << 5;
+  static final int FOPEN_NO_FLUSH = 1 << 5;
 
   /** Makes the kernel read from a local backing file; see {@link PassthroughFiles}. */
-  private static final int FOPEN_PASSTHROUGH = 1 << 7;
+  static final int FOPEN_PASSTHROUGH = 1 << 7;
 
   private static final int USAGE_BLOCK_BYTES = 4096;
 
@@ -199,38 +198,11 @@ final class FuseReplies {
   /**
    * Replies to an open request.
    *
+   * @param localFile the id of the passthrough backing file, or 0 for none
    * @return whether the reply was delivered; false if the calling process was interrupted or has
    *     exited
    */
-  boolean opened(long request, long fileInfo, long handle, OpenReply caching) {
-    setHandle(fileInfo, handle, caching);
-    return completeRequest().fuse_reply_open(request, fileInfo) == 0;
-  }
-
-  /**
-   * Like {@link #opened}, for a read-only open: the kernel need not send a flush on each close.
-   *
-   * @param localFile the id of the passthrough backing file, or 0 for none
-   * @param needsFlush whether the flush is still required, because a close may release locks
-   */
-  boolean openedReadOnly(
-      long request,
-      long fileInfo,
-      long handle,
-      boolean keepPages,
-      int localFile,
-      boolean needsFlush) {
-    NativeMemory.putLong(fileInfo + HANDLE, handle);
-    int kind = localFile > 0 ? FOPEN_PASSTHROUGH : keepPages ? FOPEN_KEEP_CACHE : 0;
-    return openedWithFlags(request, handle, needsFlush ? kind : kind | FOPEN_NO_FLUSH, localFile);
-  }
-
-  /** Like {@link #opened}, for a directory whose listing the kernel may cache and keep. */
-  boolean openedImmutableDirectory(long request, long handle) {
-    return openedWithFlags(request, handle, FOPEN_CACHE_DIR | FOPEN_KEEP_CACHE, 0);
-  }
-
-  private boolean openedWithFlags(long request, long handle, int flags, int localFile) {
+  boolean opened(long request, long handle, int flags, int localFile) {
     long out = scratch.get().entry;
     NativeMemory.putLong(out, handle);
     NativeMemory.putInt(out + 8, flags);
@@ -243,21 +215,14 @@ final class FuseReplies {
       long request,
       long fileInfo,
       long handle,
-      OpenReply caching,
+      int flags,
       long node,
       Attributes attributes,
       Duration timeout) {
-    setHandle(fileInfo, handle, caching);
+    NativeMemory.putLong(fileInfo + HANDLE, handle);
+    NativeMemory.putInt(fileInfo + BITS, flags);
     return completeRequest().fuse_reply_create(request, entry(node, attributes, timeout), fileInfo)
         == 0;
-  }
-
-  private static void setHandle(long fileInfo, long handle, OpenReply caching) {
-    NativeMemory.putLong(fileInfo + HANDLE, handle);
-    int others = NativeMemory.getInt(fileInfo + BITS) & ~(KEEP_CACHE | DIRECT_IO);
-    NativeMemory.putInt(
-        fileInfo + BITS,
-        others | (caching.keepPages() ? KEEP_CACHE : 0) | (caching.isDirect() ? DIRECT_IO : 0));
   }
 
   static long handle(long fileInfo) {

@@ -2,6 +2,7 @@ package io.curvefs.client.fuse.jnr;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
+import io.curvefs.client.file.IoAction;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.vfs.KernelNodes;
 import io.curvefs.client.vfs.NameResolver;
@@ -9,7 +10,6 @@ import io.curvefs.client.vfs.Vfs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.libc.NativeMemory;
-import java.io.IOException;
 import java.util.EnumSet;
 import java.util.Set;
 
@@ -62,17 +62,12 @@ final class FuseRequestRunner {
     this.metrics = metrics;
   }
 
-  @FunctionalInterface
-  interface RequestAction {
-    void run() throws IOException;
-  }
-
   /**
    * Runs a request handler, and replies with an errno if it fails.
    *
    * @param node the handler's first argument, which is a node id for all operations on an inode
    */
-  void run(FuseOperation operation, long request, long node, RequestAction work) {
+  void run(FuseOperation operation, long request, long node, IoAction work) {
     try {
       replies.startRequest(operation, request);
       work.run();

@@ -152,11 +152,10 @@ public final class JnrFuseMount {
             metrics,
             requests,
             clock,
-            options.noOpen(),
             options.acls(),
             localFiles,
             newer,
-            kernel.pageSync)
+            kernel)
         .install(callbacks);
     this.session = newSession();
     if (session == 0) {

@@ -171,13 +171,9 @@ public final class KernelNotifier implements Kernel {
         .putLong(1)
         .put(store);
     int descriptor = connection.notificationDescriptor();
-    CompletableFuture.runAsync(
-            () -> {
-              LibC.INSTANCE.writev(descriptor, vector, 2);
-              NativeMemory.free(vector);
-            },
-            isolatedThreads)
+    CompletableFuture.runAsync(() -> LibC.INSTANCE.writev(descriptor, vector, 2), isolatedThreads)
         .join();
+    NativeMemory.free(vector);
   }
 
   @Override

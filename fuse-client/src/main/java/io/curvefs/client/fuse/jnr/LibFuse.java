@@ -47,8 +47,6 @@ public interface LibFuse {
 
   int fuse_reply_readlink(long request, long target);
 
-  int fuse_reply_open(long request, long fileInfo);
-
   int fuse_reply_write(long request, long count);
 
   int fuse_reply_buf(long request, long buffer, long size);

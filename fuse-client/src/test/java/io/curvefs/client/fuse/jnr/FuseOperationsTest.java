@@ -25,6 +25,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.OptionalInt;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
@@ -97,11 +98,11 @@ class FuseOperationsTest {
             metrics,
             requests,
             WallClock.SYSTEM,
-            false,
             true,
             null,
             new FuseOpcodeTranslator(),
-            new MappedPageSync(Path.of("/mnt")))
+            new KernelNotifier(
+                FuseConnection.unmounted(OptionalInt.empty()), Path.of("/mnt"), false))
         .install(callbacks);
   }
 
@@ -118,8 +119,12 @@ class FuseOperationsTest {
               assertThat(arguments[0]).isEqualTo(REQUEST);
               answers.add(method.getName());
               return switch (method.getName()) {
-                case "fuse_reply_open", "fuse_reply_buf", "fuse_reply_create" ->
-                    answerToOpen.give();
+                case "fuse_reply_buf" -> {
+                  NativeMemory.putLong(
+                      fileInfo + FuseReplies.HANDLE, NativeMemory.getLong((long) arguments[1]));
+                  yield answerToOpen.give();
+                }
+                case "fuse_reply_create" -> answerToOpen.give();
                 case "fuse_reply_err" -> 0;
                 default -> throw new AssertionError(method);
               };
@@ -156,7 +161,7 @@ class FuseOperationsTest {
     open(FuseOperation.OPEN, file("b"));
     open(FuseOperation.OPENDIR, root);
 
-    assertThat(answers).containsExactly("fuse_reply_create", "fuse_reply_buf", "fuse_reply_open");
+    assertThat(answers).containsExactly("fuse_reply_create", "fuse_reply_buf", "fuse_reply_buf");
     assertThat(mount.vfs.openHandles()).isZero();
   }
 
@@ -173,7 +178,7 @@ class FuseOperationsTest {
         };
     open(FuseOperation.OPENDIR, root);
 
-    assertThat(answers).containsExactly("fuse_reply_create", "fuse_reply_buf", "fuse_reply_open");
+    assertThat(answers).containsExactly("fuse_reply_create", "fuse_reply_buf", "fuse_reply_buf");
     assertThat(mount.vfs.openHandles()).isZero();
   }
 
