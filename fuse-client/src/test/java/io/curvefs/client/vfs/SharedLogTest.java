@@ -281,6 +281,25 @@ class SharedLogTest extends WritebackFixture {
     assertEndsWith(0, "theirs\n".getBytes(UTF_8), journaled);
   }
 
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void a_crash_leaves_no_part_of_a_line_in_two_blocks(boolean isRestJournaled) throws Exception {
+    objects.hold(Operation.PUT);
+    byte[] filler = random(1, 2 * ChunkLayout.BLOCK_BYTES - 10);
+    byte[] line = random(2, 20);
+    Appender crashed = new Appender(mount);
+    crashed.append(filler);
+    crashed.append(line);
+    if (isRestJournaled) {
+      assertThat(mount.data.flushAll()).isEmpty();
+    }
+    awaitThat("the full blocks are journaled", () -> staged().blocks() >= 2);
+    crash(false);
+    awaitUploaded();
+
+    assertEndsWith(0, filler, isRestJournaled ? line : new byte[0]);
+  }
+
   @Test
   void the_unsynced_appends_of_a_crashed_save_do_not_extend_a_newer_one() throws Exception {
     awaitThat(

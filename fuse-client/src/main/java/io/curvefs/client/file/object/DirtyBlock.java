@@ -29,6 +29,7 @@ public final class DirtyBlock {
   private @Nullable PageChanges changes;
 
   private BlockPlacement placement;
+  private int continuedBytes;
 
   DirtyBlock(BlockPlacement placement) {
     this.placement = placement;
@@ -38,8 +39,13 @@ public final class DirtyBlock {
     return placement;
   }
 
-  /** Records that the next block has the rest of an append that must not be split. */
-  void continuesInNext() {
+  int continuedBytes() {
+    return continuedBytes;
+  }
+
+  /** Records that its last bytes begin an append that must not be split. */
+  void continuesInNext(int bytes) {
+    continuedBytes = bytes;
     placement = BlockPlacement.AT_END_WITH_NEXT;
   }
 

@@ -103,7 +103,7 @@ final class JournaledBlockUploader
                 inode,
                 block.id(),
                 block.chunk(),
-                block.extents(),
+                block.journalExtents(),
                 block.fileEnd(),
                 block.mtime(),
                 chunks.generation(),
