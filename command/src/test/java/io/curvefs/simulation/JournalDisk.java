@@ -91,7 +91,7 @@ public final class JournalDisk {
   }
 
   /** Whether a mount has opened the journal, and has nothing left to commit. */
-  boolean isDrained() {
+  public boolean isDrained() {
     return journal != null && journal.usage().blocks() == 0;
   }
 

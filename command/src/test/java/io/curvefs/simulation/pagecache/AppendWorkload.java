@@ -3,6 +3,7 @@ package io.curvefs.simulation.pagecache;
 import io.curvefs.client.pagecache.PageCacheContract.Flags;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.simulation.Simulation;
+import io.curvefs.simulation.JournalDisk;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedMount;
 import io.curvefs.simulation.Workload;
@@ -105,29 +106,25 @@ public final class AppendWorkload implements Workload {
 
   /** Reads a log to its end, and then polls for more. */
   private void follow(SimulatedMount host, LogModel log, int polls) throws IOException {
-    List<Integer> required = log.acknowledged();
+    JournalDisk disk = scenario.dataMount(host).disk();
+    boolean hasJournaled = disk != null && !disk.isDrained(); // closed, but not yet placed
+    List<Integer> required =
+        hasJournaled ? log.acknowledgedExcept(host.process().name()) : log.acknowledged();
     ByteArrayOutputStream content = new ByteArrayOutputStream();
     try (Descriptor file = programs.open(host, log.inode, Flags.O_RDONLY)) {
       readToEnd(file, log, content);
-      checkRead(host, log, content.toByteArray(), required);
+      log.checkVisible(content.toByteArray(), required);
       for (int left = polls; left > 0; left--) {
         programs.think(host, Duration.ofSeconds(1));
         readToEnd(file, log, content);
       }
-      if (polls > 0) {
-        checkRead(host, log, content.toByteArray(), required);
+      if (hasJournaled || log.hasAppendedMore(host.process(), required)) {
+        log.checkVisible(content.toByteArray(), required);
+      } else {
+        log.check(content.toByteArray(), required, true);
       }
     }
     simulation.count("appends.read");
-  }
-
-  private static void checkRead(
-      SimulatedMount host, LogModel log, byte[] content, List<Integer> required) {
-    if (log.hasAppendedMore(host.process(), required)) {
-      log.checkProvisional(content, required);
-    } else {
-      log.check(content, required, true);
-    }
   }
 
   private static void readToEnd(Descriptor file, LogModel log, ByteArrayOutputStream content)

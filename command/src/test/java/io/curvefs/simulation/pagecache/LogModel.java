@@ -54,14 +54,21 @@ final class LogModel {
     return List.copyOf(acknowledged);
   }
 
+  /** Returns the acknowledged records, without those that a machine has written. */
+  List<Integer> acknowledgedExcept(String machine) {
+    return acknowledged.stream()
+        .filter(number -> !lines.get(number).host.name().equals(machine))
+        .toList();
+  }
+
   /** Whether a host has appended any other record than these. */
   boolean hasAppendedMore(SimulatedProcess host, List<Integer> numbers) {
     return lines.stream().filter(line -> line.host.equals(host)).count()
         > numbers.stream().filter(number -> lines.get(number).host.equals(host)).count();
   }
 
-  /** The check for a reader that may have seen its host's appends at provisional offsets. */
-  void checkProvisional(byte[] content, List<Integer> required) {
+  /** Holds even for a reader that has seen its host's appends at provisional offsets. */
+  void checkVisible(byte[] content, List<Integer> required) {
     String text = new String(content, ISO_8859_1);
     if (text.indexOf(0) >= 0) {
       throw violation("has zeros at " + (start + text.indexOf(0)));

@@ -7,6 +7,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.DataMount;
+import io.curvefs.simulation.Journals;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedHost;
 import io.curvefs.simulation.SimulatedMount;
@@ -42,6 +43,9 @@ final class Programs {
 
   void setUp() throws IOException {
     directory = scenario.createDirectory(home);
+    if (Journals.areUsedBy(simulation)) {
+      scenario.journals().enable();
+    }
   }
 
   InodeId createFile(SimulatedMount host) throws IOException {
