@@ -263,6 +263,26 @@ class OldKernelTest {
   }
 
   @Test
+  void both_hosts_append_to_one_log_and_lose_no_line() {
+    String append = "_ = os.write(log, b'%s %%d\\n' %% i + b'x' * 3000 + b'\\n')";
+    String open = "log = os.open('%s', os.O_WRONLY | os.O_APPEND | os.O_CREAT)";
+    try (Python other = new Python("import os\n")) {
+      guest.run(open.formatted("shared.log"));
+      other.run(open.formatted(outside.resolve("shared.log")));
+      String loop = "for i in range(20): %s; i %% 3 or os.fsync(log)";
+      other.begin(loop.formatted(append.formatted("new")));
+      guest.run(loop.formatted(append.formatted("old")));
+      assertThat(other.answer()).isEqualTo("ok");
+      guest.run("os.close(log)");
+      other.run("os.close(log)");
+    }
+
+    String count = "grep -cxE '(old|new) [0-9]+' shared.log; grep -cx 'x\\{3000\\}' shared.log";
+    assertThat(inGuest(USER, count)).isEqualTo("40 40");
+    assertThat(outside("sort -u shared.log | wc -l")).isEqualTo("41");
+  }
+
+  @Test
   void locks_exclude_the_other_host_until_the_file_is_closed() {
     try (Python other = new Python("import fcntl\n")) {
       for (String call : List.of("flock", "lockf")) {
