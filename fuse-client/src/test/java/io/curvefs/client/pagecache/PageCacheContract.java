@@ -246,8 +246,8 @@ public abstract class PageCacheContract {
     run(
         () -> {
           int descriptor = cached(Flags.O_RDWR, 4 * PAGE);
-          here().store(here().mmap(descriptor), 0, 'm', 3 * PAGE);
           writeThere(3 * PAGE, 'b', PAGE);
+          here().store(here().mmap(descriptor), 0, 'm', 3 * PAGE); // last, or a flusher may come
 
           int reopened = here().reopen(descriptor);
           assertThat(here().requests("WRITE")).isEqualTo(3);
