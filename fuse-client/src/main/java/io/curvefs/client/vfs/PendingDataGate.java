@@ -116,17 +116,19 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
   }
 
   /**
-   * Like {@link #show}, for a read that has reached the kernel's length. It requires no further
-   * marks, or the reader of a log would never reach the end.
+   * Like {@link #show}, for a read that has reached the kernel's length. If the file has the length
+   * that was required earlier, it requires no further marks, or the reader of a log would never
+   * reach the end.
    */
   Attributes showToReader(Attributes file) {
     Required earlier = isPending(file) ? required.getIfPresent(file.id()) : null;
-    if (earlier == null || earlier.dataVersion >= file.dataVersion()) {
+    if (earlier == null
+        || earlier.dataVersion >= file.dataVersion()
+        || earlier.length > file.length()) {
       return show(file);
     }
-    long length = Math.min(requirementOf(file).length, Math.max(file.length(), earlier.length));
     // The earlier version makes the next open refresh the kernel's length.
-    return file.withPendingLength(length).withContent(length, file.dataVersion() - 1);
+    return file.withPendingLength(file.length()).withContent(file.length(), file.dataVersion() - 1);
   }
 
   @Override

@@ -229,6 +229,23 @@ class PendingDataTest extends OnLocalMount {
   }
 
   @Test
+  void a_reader_waits_for_the_length_that_it_is_shown_after_a_truncation() throws Exception {
+    long handle = vfs.handles().open(file, OpenMode.READ).handle();
+    journal.mark(file, DATA);
+    stat();
+    journal.uploadNext();
+    writer.vfs.attributes().set(SetAttributes.newBuilder().setInode(file.value()).setLength(0));
+    journal.mark(file, Arrays.copyOf(DATA, 1000));
+    mount.namespace.expire(file);
+
+    assertThat(vfs.attributes().get(file, vfs.pending()::showToReader).length()).isEqualTo(1000);
+    FutureTask<byte[]> reader = waiting(() -> readThrough(handle));
+    journal.uploadNext();
+    assertThat(reader.get()).hasSize(1000);
+    vfs.handles().release(handle);
+  }
+
+  @Test
   void a_kernel_without_opens_reads_a_file_that_was_uploaded_after_its_stat() throws IOException {
     mount.kernel.skipsOpens = true;
     vfs.resume();
