@@ -62,11 +62,23 @@ public final class WriteOperations {
    */
   public void writePages(long handle, long offset, ByteBuffer src, boolean isOnePage)
       throws IOException {
+    omitPadding(handle, offset, src);
+    if (!src.hasRemaining()) {
+      return;
+    }
     OpenFiles.FileHandle open = toWrite(handle, offset + src.remaining());
     open.cached
         .file()
         .mappedWrites()
         .serve(offset, isOnePage, () -> writeChanges(open, offset, src), () -> flushPages(open));
+  }
+
+  /** After another host's truncation the kernel's length can be stale, but zeros extend no file. */
+  private void omitPadding(long handle, long offset, ByteBuffer pages) throws ErrorCodeException {
+    long inFile = lastLength(handle) - offset;
+    while (pages.remaining() > Math.max(0, inFile) && pages.get(pages.limit() - 1) == 0) {
+      pages.limit(pages.limit() - 1);
+    }
   }
 
   /** Writes whole pages, or only their changes if another mount writes to the file too. */

@@ -66,6 +66,19 @@ class MappedFilesTest extends OnLocalMount {
     assertThat(secondPageElsewhere()).isEqualTo(random(1, PAGE));
   }
 
+  @Test
+  void the_padding_of_a_page_does_not_undo_another_hosts_truncation() throws IOException {
+    other.vfs.attributes().set(SetAttributes.newBuilder().setInode(file.value()).setLength(4));
+    mount.namespace.freshAttributes(file);
+
+    vfs.writes().writePages(handle, 0, ByteBuffer.allocate(PAGE).put(0, (byte) 1), true);
+    vfs.writes().writePages(handle, PAGE, ByteBuffer.allocate(PAGE), true);
+    vfs.writes().flush(handle);
+
+    assertThat(other.namespace.freshAttributes(file).length()).isEqualTo(4);
+    assertThat(contentElsewhere(4)).containsExactly(1, 0, 0, 0);
+  }
+
   /** One host's cached pages of the file. */
   private static final class Mapping {
     final Vfs vfs;
