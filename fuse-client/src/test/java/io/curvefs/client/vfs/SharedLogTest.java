@@ -281,23 +281,20 @@ class SharedLogTest extends WritebackFixture {
     assertEndsWith(0, "theirs\n".getBytes(UTF_8), journaled);
   }
 
-  @ParameterizedTest
-  @ValueSource(booleans = {false, true})
-  void a_crash_leaves_no_part_of_a_line_in_two_blocks(boolean isRestJournaled) throws Exception {
+  /** If the journal took one of the two blocks, a crash or a full journal would split the line. */
+  @Test
+  void a_line_in_two_blocks_bypasses_the_journal() throws Exception {
     objects.hold(Operation.PUT);
     byte[] filler = random(1, 2 * ChunkLayout.BLOCK_BYTES - 10);
-    byte[] line = random(2, 20);
     Appender crashed = new Appender(mount);
     crashed.append(filler);
-    crashed.append(line);
-    if (isRestJournaled) {
-      assertThat(mount.data.flushAll()).isEmpty();
-    }
-    awaitThat("the full blocks are journaled", () -> staged().blocks() >= 2);
+    crashed.append(random(2, 20));
+    awaitThat("both full blocks are being uploaded", () -> objects.held(Operation.PUT) == 2);
+    assertThat(staged().blocks()).isOne();
     crash(false);
     awaitUploaded();
 
-    assertEndsWith(0, filler, isRestJournaled ? line : new byte[0]);
+    assertEndsWith(0, Arrays.copyOf(filler, ChunkLayout.BLOCK_BYTES));
   }
 
   @Test

@@ -28,8 +28,8 @@ public final class DirtyBlock {
   /** The changed part of the written ranges; null until pages of a mapping are written. */
   private @Nullable PageChanges changes;
 
-  private BlockPlacement placement;
-  private int continuedBytes;
+  private final BlockPlacement placement;
+  private boolean continuesInNext;
 
   DirtyBlock(BlockPlacement placement) {
     this.placement = placement;
@@ -39,14 +39,13 @@ public final class DirtyBlock {
     return placement;
   }
 
-  int continuedBytes() {
-    return continuedBytes;
+  /** Records that the next block has the rest of an append that must not be split. */
+  void continueInNext() {
+    continuesInNext = true;
   }
 
-  /** Records that its last bytes begin an append that must not be split. */
-  void continuesInNext(int bytes) {
-    continuedBytes = bytes;
-    placement = BlockPlacement.AT_END_WITH_NEXT;
+  boolean continuesInNext() {
+    return continuesInNext;
   }
 
   /**

@@ -84,7 +84,7 @@ final class DirtyBlocks {
       }
       at += count;
       if (isAppend && at < end && length <= AppendPlacement.ATOMIC_BYTES_MAX) {
-        window.continuesInNext(count);
+        window.continueInNext();
       }
     }
     return due;

@@ -15,7 +15,6 @@ import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.InlineBlocks;
 import io.curvefs.slice.ObjectDeletionPolicy;
 import io.curvefs.slice.ObjectFacts;
-import io.curvefs.slice.VisibleExtents;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
@@ -38,10 +37,8 @@ public final class PendingBlock {
   private BlockState state = BlockState.SEALED;
   private JournalPosition position = JournalPosition.NONE;
   private Timestamp mtime;
-  private volatile BlockPlacement placement = BlockPlacement.AT_OFFSET;
-
-  /** If it {@link #continuesInNext}, how many of its last bytes belong to that append. */
-  private int continuedBytes;
+  private BlockPlacement placement = BlockPlacement.AT_OFFSET;
+  private boolean continuesInNext;
 
   /** In file order. Only {@link #omitUnchanged} changes them, and may leave none. */
   private List<Extent> extents;
@@ -98,7 +95,7 @@ public final class PendingBlock {
     PendingBlock block = new PendingBlock(id, chunk, extents, fileEnd, changed);
     block.window = window;
     block.placement = window.placement();
-    block.continuedBytes = window.continuedBytes();
+    block.continuesInNext = window.continuesInNext();
     block.pageChanges = window.pageChanges();
     if (isInline) {
       block.inline =
@@ -133,7 +130,6 @@ public final class PendingBlock {
         recovered(newId, chunk, movedTo(slice, extents), fileEnd, changed, mtime, position);
     block.commitsSent = 0;
     block.placement = placement;
-    block.continuedBytes = continuedBytes;
     return block;
   }
 
@@ -206,22 +202,6 @@ public final class PendingBlock {
   /** Must precede the block's addition to its queue. */
   public void setPlacement(BlockPlacement recorded) {
     placement = recorded;
-    continuedBytes = continuesInNext() ? extents.get(extents.size() - 1).getLength() : 0;
-  }
-
-  /** Like {@link #extents}, but an append that continues in the next block has its own extent. */
-  public List<Extent> journalExtents() {
-    if (!continuesInNext()) {
-      return extents;
-    }
-    int from = continuedFrom();
-    List<Extent> split = new ArrayList<>(VisibleExtents.inRange(extents, 0, from));
-    split.addAll(VisibleExtents.inRange(extents, from, from + continuedBytes));
-    return split;
-  }
-
-  private int continuedFrom() {
-    return ChunkLayout.chunkOffset(fileEnd - continuedBytes);
   }
 
   /** Whether its offset is provisional, because its commit puts it at the end of the file. */
@@ -236,7 +216,7 @@ public final class PendingBlock {
 
   /** Whether the next block has the rest of an append that must not be split. */
   boolean continuesInNext() {
-    return placement == BlockPlacement.AT_END_WITH_NEXT;
+    return continuesInNext;
   }
 
   long fileStart() {
@@ -330,14 +310,6 @@ public final class PendingBlock {
 
   void queued(long number) {
     sequence = number;
-  }
-
-  /** The rest of its last write is lost, so the first part is given up too. */
-  void continuationLost() {
-    if (continuesInNext()) {
-      placement = BlockPlacement.AT_END;
-      cutTo(VisibleExtents.inRange(survivingExtents(), 0, continuedFrom()));
-    }
   }
 
   void setMtime(Timestamp time) {

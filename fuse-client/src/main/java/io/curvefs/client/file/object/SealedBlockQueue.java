@@ -18,8 +18,8 @@ import org.jspecify.annotations.Nullable;
  * after a write-through block, so a failure loses only a suffix of the queue. Guarded by the file's
  * lock.
  *
- * <p>Invariant: a commit does not end between two blocks of one small append, unless only the first
- * is in the journal.
+ * <p>Invariant: a commit does not end between two blocks of one small append. Both bypass the
+ * journal, which could take only the first.
  */
 final class SealedBlockQueue {
   /**
@@ -47,13 +47,6 @@ final class SealedBlockQueue {
   /** Whether the last block cannot be committed before more dirty data is sealed. */
   boolean awaitsContinuation() {
     return !queue.isEmpty() && queue.getLast().continuesInNext();
-  }
-
-  /** Call it when there is no dirty data left that could continue the last block. */
-  void continuationLost() {
-    if (!queue.isEmpty()) {
-      queue.getLast().continuationLost();
-    }
   }
 
   /** Like {@link #lastSequence}, without the blocks that wait for dirty data. */
@@ -146,17 +139,12 @@ final class SealedBlockQueue {
   int readyPrefix() {
     int ready = 0;
     int complete = 0;
-    PendingBlock previous = null;
     for (PendingBlock block : queue) {
-      if (previous != null && !previous.isLike(block)) {
-        complete = ready;
-      }
       if (!block.is(BlockState.READY)) {
         break;
       }
       ready++;
       complete = block.continuesInNext() ? complete : ready;
-      previous = block;
     }
     return complete;
   }

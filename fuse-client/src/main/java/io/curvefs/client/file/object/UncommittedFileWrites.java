@@ -322,7 +322,7 @@ public final class UncommittedFileWrites {
     if (journal != null && !isWriteThrough()) {
       conflicts.sealed(block, pending.isEmpty(), active.count());
       block.offeredToJournal(
-          bypassesJournal || pending.hasWriteThrough()
+          bypassesJournal || block.continuesInNext() || pending.hasWriteThrough()
               ? journal.bypass()
               : journal.append(block, block.content()),
           store.buffer());
@@ -1003,7 +1003,6 @@ public final class UncommittedFileWrites {
         hasAppended = true;
       }
     }
-    pending.continuationLost();
     writtenEnd = pending.end();
     firstWriteNanos = store.scheduler().nanoTime();
     journalInDoubt = true;
@@ -1117,7 +1116,6 @@ public final class UncommittedFileWrites {
     failures++;
     durability.onDropped();
     pending.remove(pending.writeThroughSuffix(), BlockState.DROPPED, store.buffer());
-    pending.continuationLost();
     retry.reset();
     writtenEnd = pending.end();
     active.release(store.buffer());

@@ -103,7 +103,7 @@ final class JournaledBlockUploader
                 inode,
                 block.id(),
                 block.chunk(),
-                block.journalExtents(),
+                block.extents(),
                 block.fileEnd(),
                 block.mtime(),
                 chunks.generation(),
