@@ -75,8 +75,11 @@ final class ClientHost implements Node {
       mounted = false;
       long killedAt = System.nanoTime();
       mount.kill();
-      workers.crash(name, killedAt);
-      Shell.run("umount", "--lazy", "--no-canonicalize", mountPoint).ok();
+      // A dead host has no kernel. Here, a thread that waits for a page keeps the connection open.
+      workers.crash(
+          name,
+          killedAt,
+          () -> Shell.run("umount", "--force", "--lazy", "--no-canonicalize", mountPoint).ok());
     }
   }
 

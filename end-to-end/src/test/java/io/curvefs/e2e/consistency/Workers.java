@@ -96,9 +96,10 @@ final class Workers {
   }
 
   /** Kills the workers of a host whose mount was killed, and records the crash. */
-  void crash(String host, long killedAt) {
+  void crash(String host, long killedAt, Runnable abortIo) {
     List<Worker> victims = running.stream().filter(one -> one.host.equals(host)).toList();
     victims.forEach(worker -> worker.process.destroyForcibly());
+    abortIo.run();
     Await.until(
         "the exit of the workers on " + host,
         EXIT_TIMEOUT,
