@@ -87,7 +87,7 @@ public enum ErrorCode {
   INLINE_DECLINED(1021, "small writes are not accepted now"),
   /** The file has a pending mark: wait for its upload, and try again. */
   UPLOAD_PENDING(1022, "the file is still being uploaded from a write-back journal"),
-  /** A slice of an append would lie in two chunks: upload a copy of it, and try again. */
+  /** A slice of an append would span two chunks: upload a copy of it, and try again. */
   SPANS_CHUNKS(1023, "the appended data spans two chunks"),
   /** The rows or the hold of a view are gone: start again with a new view. */
   VIEW_LOST(1030, "the consistent view was lost"),

@@ -17,7 +17,7 @@ import java.util.concurrent.CompletableFuture;
  * Thread-safe.
  */
 final class MutationQueue {
-  /** A file that is appended to stands in place of the parent, with an empty name. */
+  /** For an append, the parent is the file and the name is empty. */
   private record Name(int fileSystem, long parent, ByteString name) {}
 
   /** The end of the last mutation that is queued for each name. */

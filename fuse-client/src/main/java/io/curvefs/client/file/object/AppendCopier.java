@@ -15,9 +15,9 @@ import java.util.Set;
 import java.util.concurrent.CompletionException;
 
 /**
- * Uploads copies of the appended blocks that would lie in two chunks; see {@link AppendPlacement}.
- * A copy serves wherever the boundary falls in its block, so other appenders cannot starve this
- * one. If they pass the boundary first, the copy stays unreferenced until {@code curvefs gc}.
+ * Uploads copies of the appended blocks that would span two chunks; see {@link AppendPlacement}. A
+ * copy serves wherever the boundary falls in its block, so other appenders cannot starve this one.
+ * If they pass the boundary first, the copy stays unreferenced until {@code curvefs gc}.
  */
 record AppendCopier(ObjectIoContext store, InodeId inode) {
   /** The most rejections of one commit beyond one for each of its blocks. */
