@@ -75,7 +75,16 @@ public final class WriteOperations {
 
   /** After another host's truncation the kernel's length can be stale, but zeros extend no file. */
   private void omitPadding(long handle, long offset, ByteBuffer pages) throws ErrorCodeException {
-    long inFile = lastLength(handle) - offset;
+    Attributes cached = namespace.lastCached(files.get(handle).data.inode());
+    if (cached == null || offset + pages.remaining() <= cached.length()) {
+      return; // without a request, because the kernel would not send these pages again
+    }
+    long inFile;
+    try {
+      inFile = lastLength(handle) - offset;
+    } catch (ErrorCodeException e) {
+      return; // the pages are written whole
+    }
     while (pages.remaining() > Math.max(0, inFile) && pages.get(pages.limit() - 1) == 0) {
       pages.limit(pages.limit() - 1);
     }

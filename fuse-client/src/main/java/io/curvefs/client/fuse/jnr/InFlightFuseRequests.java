@@ -219,7 +219,8 @@ final class InFlightFuseRequests {
   }
 
   /**
-   * Runs the handler of the request at an address, after abandoned ones that it must follow.
+   * Runs the handler of the request at an address, after abandoned ones that it must follow and may
+   * not overtake.
    *
    * @param isReplayed whether the request comes from the state instead of the kernel
    */
