@@ -330,6 +330,10 @@ final class DiskCacheDirectory implements AutoCloseable {
     }
   }
 
+  long queuedBytes() {
+    return queue.queuedBytes();
+  }
+
   private void writeAndScan(SliceBlockId id, PagedBytes content, long generation) {
     writeOffered(id, content, generation);
     scanIfDue();

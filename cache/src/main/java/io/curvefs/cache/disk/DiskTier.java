@@ -25,6 +25,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.atomic.LongAdder;
+import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
 import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
@@ -348,11 +349,20 @@ public final class DiskTier implements AutoCloseable {
    * policy rejects it. Never blocks.
    */
   public void offer(SliceBlockId id, PagedBytes content) {
+    offer(id, content, queuedBytes -> true);
+  }
+
+  /**
+   * Offers the block only if {@code admits} accepts the bytes that its disk has queued. A skipped
+   * block does not count as a drop, which would suggest that the cache is too small.
+   */
+  public void offer(SliceBlockId id, PagedBytes content, LongPredicate admits) {
     List<DiskCacheDirectory> ranked = ranked(id);
     ranked.stream()
         .filter(DiskCacheDirectory::isWritable)
         .findFirst()
         .or(() -> ranked.stream().findFirst()) // so that the drop is counted
+        .filter(store -> admits.test(store.queuedBytes()))
         .ifPresent(store -> store.offer(id, content));
   }
 

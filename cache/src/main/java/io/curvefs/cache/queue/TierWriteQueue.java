@@ -265,6 +265,11 @@ public final class TierWriteQueue implements AutoCloseable {
     notifyAll();
   }
 
+  /** Returns the bytes of the offers that are queued or running. */
+  public long queuedBytes() {
+    return queuedBytes.get();
+  }
+
   /** Returns whether a task is waiting for a thread. */
   public synchronized boolean hasBacklog() {
     return pending > threads.getMaximumPoolSize();

@@ -38,6 +38,7 @@ public final class TieredBlockCache implements BlockCache {
   private final @Nullable DiskTier disk;
   private final @Nullable MemcachedTier memcached;
   private final TieredCacheOptions options;
+  private final @Nullable SaveAdmission saves;
   private final SingleFlight flights;
   private final BackgroundFetchScheduler scheduler;
   private final Prefetcher prefetcher;
@@ -48,14 +49,7 @@ public final class TieredBlockCache implements BlockCache {
 
   private final LongAdder prefetchesIssued = new LongAdder();
 
-  /**
-   * Creates the cache.
-   *
-   * @param pool supplies the pages for loaded blocks
-   * @param memory closed with this cache
-   * @param disk closed with this cache; null for none
-   * @param memcached closed with this cache; null for none
-   */
+  /** Creates a cache that does not yield to large saves. */
   public TieredBlockCache(
       PagePool pool,
       MemoryTier memory,
@@ -63,7 +57,27 @@ public final class TieredBlockCache implements BlockCache {
       @Nullable MemcachedTier memcached,
       CacheMissBlockLoader source,
       TieredCacheOptions options) {
+    this(pool, memory, disk, memcached, source, options, null);
+  }
 
+  /**
+   * Creates the cache.
+   *
+   * @param pool supplies the pages for loaded blocks
+   * @param memory closed with this cache
+   * @param disk closed with this cache; null for none
+   * @param memcached closed with this cache; null for none
+   * @param saves selects the written blocks for the disk; null for all
+   */
+  public TieredBlockCache(
+      PagePool pool,
+      MemoryTier memory,
+      @Nullable DiskTier disk,
+      @Nullable MemcachedTier memcached,
+      CacheMissBlockLoader source,
+      TieredCacheOptions options,
+      @Nullable SaveAdmission saves) {
+    this.saves = saves;
     this.memory = memory;
     this.disk = disk;
     this.memcached = memcached;
@@ -322,7 +336,7 @@ public final class TieredBlockCache implements BlockCache {
       memory.put(id, content);
     }
     if (options.writtenToDisk() && disk != null && !isDuplicate(id, options.writtenToMemcached())) {
-      disk.offer(id, content);
+      disk.offer(id, content, queuedBytes -> saves == null || saves.admits(id, queuedBytes));
     }
   }
 

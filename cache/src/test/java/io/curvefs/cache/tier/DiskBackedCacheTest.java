@@ -19,6 +19,7 @@ import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.disk.DiskTierOptions;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
+import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.readahead.ReadPattern;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -37,6 +38,7 @@ class DiskBackedCacheTest extends BlockCacheContract {
   @TempDir Path directory;
   private DiskTier disk;
   private MemoryTier memory;
+  private boolean cpuIsShort;
 
   @Override
   BlockCache open(PagePool pool, CacheMissBlockLoader source) throws IOException {
@@ -65,7 +67,8 @@ class DiskBackedCacheTest extends BlockCacheContract {
         disk,
         null,
         source,
-        new TieredCacheOptions(LONG, 2, 4, true, true, false, false, wholeFiles, true, false));
+        new TieredCacheOptions(LONG, 2, 4, true, true, false, false, wholeFiles, true, false),
+        new SaveAdmission(() -> cpuIsShort, () -> 0));
   }
 
   /** Reads the block and waits until it is on disk, and only there. */
@@ -74,6 +77,22 @@ class DiskBackedCacheTest extends BlockCacheContract {
     assertThat(disk.awaitWrites(LONG)).isTrue();
     cache.dropMemory();
     assertThat(memory.contains(id)).isFalse();
+  }
+
+  @Test
+  void a_large_save_on_a_busy_host_bypasses_the_disk_and_counts_no_drops() throws Exception {
+    cpuIsShort = true;
+    for (int slice = 0; slice < 2 * SaveAdmission.SAVE_BLOCKS_MIN; slice++) {
+      SliceBlockId id = new SliceBlockId(slice, 0, SliceBlockId.BYTES_MAX).writtenTo(7);
+      PagedBytes content =
+          PagedBytes.fill(
+              pool, id.length(), LONG, pages -> pages.forEach(page -> page.position(page.limit())));
+      cache.offer(id, content);
+      content.release();
+      assertThat(disk.awaitWrites(LONG)).isTrue();
+    }
+    assertThat(disk.statistics().entries()).isEqualTo(SaveAdmission.SAVE_BLOCKS_MIN);
+    assertThat(disk.statistics().drops()).isZero();
   }
 
   @Test

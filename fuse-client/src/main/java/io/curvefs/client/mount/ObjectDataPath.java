@@ -11,6 +11,7 @@ import io.curvefs.cache.memcached.MemcachedTier;
 import io.curvefs.cache.memcached.WeightedMemcachedAddress;
 import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
+import io.curvefs.cache.tier.SaveAdmission;
 import io.curvefs.cache.tier.TieredBlockCache;
 import io.curvefs.cache.tier.TieredCacheOptions;
 import io.curvefs.client.file.DirtyMemoryLimiter;
@@ -23,6 +24,7 @@ import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.file.writeback.Writeback;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.mount.options.DiskCacheOptions.CachePopulation;
 import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.state.MountState;
@@ -38,6 +40,7 @@ import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.objectstore.s3.SourceBuckets;
 import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.runtime.metrics.CpuPressure;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.Sites;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -167,15 +170,21 @@ final class ObjectDataPath implements DataPath {
       this.trimsMemory = !options.hasMemoryCacheSize();
       this.memory =
           new MemoryTier(pool, budget.cacheBytes(), budget.readAheadBytes(), System::nanoTime);
+      CachePopulation populate = options.diskCache().populate();
       TieredCacheOptions tiers =
           TieredCacheOptions.DEFAULTS.with(
               pageWaitMax,
-              options.diskCache().writtenThrough(),
+              populate != CachePopulation.READ,
               options.writtenToMemcached(),
               options.passthrough(),
               options.diskCache().duplicates() || options.passthrough(),
               atSite);
-      this.cache = opened(new TieredBlockCache(pool, memory, disk, memcached, source, tiers));
+      SaveAdmission saves =
+          populate == CachePopulation.AUTO
+              ? new SaveAdmission(CpuPressure.ofThisProcess()::isHigh, System::nanoTime)
+              : null;
+      this.cache =
+          opened(new TieredBlockCache(pool, memory, disk, memcached, source, tiers, saves));
       if (journal != null) {
         opened(journal); // closed after its writers, and before the cache, whose threads read it
       }

@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * @param filesMax most blocks in it, 1 or more
  * @param freeRatioMin share of each disk that stays free, at least 0 and below 1
  * @param freeBytesMin bytes of each disk that stay free, 0 or more; the larger floor holds
- * @param writtenThrough whether blocks that are written here go into it, not only what is read
+ * @param populate which blocks go into it
  * @param duplicates whether it also keeps blocks that a memcached server on this host holds
  */
 public record DiskCacheOptions(
@@ -27,8 +27,18 @@ public record DiskCacheOptions(
     int filesMax,
     double freeRatioMin,
     long freeBytesMin,
-    boolean writtenThrough,
+    CachePopulation populate,
     boolean duplicates) {
+
+  /** The values of {@code cache_populate}. */
+  public enum CachePopulation {
+    /** Only blocks that are read. */
+    READ,
+    /** Also written blocks, unless that would slow a large save. */
+    AUTO,
+    /** Also all written blocks. */
+    ALL
+  }
 
   private static final Duration RETRY_AFTER = Duration.ofSeconds(30);
 

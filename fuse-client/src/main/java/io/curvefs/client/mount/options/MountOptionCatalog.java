@@ -1,6 +1,7 @@
 package io.curvefs.client.mount.options;
 
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.mount.options.DiskCacheOptions.CachePopulation;
 import io.curvefs.runtime.rpc.HostPort;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -121,13 +122,13 @@ final class MountOptionCatalog {
           OptionSyntax.FREE_SPACE,
           "10%",
           "free space to keep on each cache disk; the same share of its inodes stays free");
-  static final MountOptionDefinition<Boolean> CACHE_POPULATE =
+  static final MountOptionDefinition<CachePopulation> CACHE_POPULATE =
       CACHES.add(
           "cache_populate",
-          OptionSyntax.POPULATE,
-          "all",
-          "data to store in the disk cache: only data that is read (read), or also written"
-              + " data (all)");
+          OptionSyntax.DISK_POPULATE,
+          "auto",
+          "data to store in the disk cache: only data that is read (read), also written data"
+              + " unless that would slow a large save (auto), or also all written data (all)");
   static final MountOptionDefinition<Boolean> CACHE_DUPLICATES =
       CACHES.toggle(
           "cache_duplicates",

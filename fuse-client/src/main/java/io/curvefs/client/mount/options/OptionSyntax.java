@@ -1,5 +1,6 @@
 package io.curvefs.client.mount.options;
 
+import io.curvefs.client.mount.options.DiskCacheOptions.CachePopulation;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.rpc.HostPort;
@@ -37,6 +38,9 @@ record OptionSyntax<T>(
   /** Whether a cache also stores written blocks. */
   static final OptionSyntax<Boolean> POPULATE =
       new OptionSyntax<>("read|all", "", OptionSyntax::all);
+
+  static final OptionSyntax<CachePopulation> DISK_POPULATE =
+      new OptionSyntax<>("MODE", "", OptionSyntax::population);
 
   static final OptionSyntax<String> TREE = new OptionSyntax<>("/PATH", "", OptionSyntax::present);
 
@@ -110,6 +114,17 @@ record OptionSyntax<T>(
       default ->
           throw new IllegalArgumentException(
               "option " + name + "=" + text + " is neither 'read' nor 'all'");
+    };
+  }
+
+  private static CachePopulation population(String name, String text) {
+    return switch (present(name, text)) {
+      case "read" -> CachePopulation.READ;
+      case "auto" -> CachePopulation.AUTO;
+      case "all" -> CachePopulation.ALL;
+      default ->
+          throw new IllegalArgumentException(
+              "option " + name + "=" + text + " is not 'read', 'auto' or 'all'");
     };
   }
 

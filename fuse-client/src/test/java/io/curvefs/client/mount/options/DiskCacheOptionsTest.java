@@ -22,7 +22,13 @@ class DiskCacheOptionsTest {
     assertThat(parse(""))
         .isEqualTo(
             new DiskCacheOptions(
-                List.of(Path.of("/var/cache/curvefs")), 10L << 30, 1_000_000, 0.1, 0, true, false));
+                List.of(Path.of("/var/cache/curvefs")),
+                10L << 30,
+                1_000_000,
+                0.1,
+                0,
+                DiskCacheOptions.CachePopulation.AUTO,
+                false));
   }
 
   @Test
@@ -45,7 +51,7 @@ class DiskCacheOptionsTest {
                 5_000_000,
                 0,
                 50L << 30,
-                false,
+                DiskCacheOptions.CachePopulation.READ,
                 false));
     assertThat(parse("cache_free=2.5%").freeRatioMin()).isEqualTo(0.025);
   }

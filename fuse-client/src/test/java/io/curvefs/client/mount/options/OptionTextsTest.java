@@ -56,7 +56,7 @@ class OptionTextsTest {
   @MethodSource("options")
   void the_default_is_what_a_mount_has_that_gives_no_options(MountOptionDefinition<?> option) {
     MountOptions without = parse("");
-    if (option.defaultText().matches("[0-9]+[GM%]?|read|all|any|/")) {
+    if (option.defaultText().matches("[0-9]+[GM%]?|read|auto|all|any|/")) {
       MountOptions with = parse(option.name() + "=" + option.defaultText());
       assertThat(with).usingRecursiveComparison().ignoringFields("given").isEqualTo(without);
     } else {
