@@ -8,9 +8,13 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Deque;
+import java.util.HashMap;
+import java.util.Iterator;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -20,6 +24,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Invariant: a commit does not end between two blocks of one small append. Both bypass the
  * journal, which could take only the first.
+ *
+ * <p>A journal can hold terabytes of one file, so writes, reads and commits use indexes.
  */
 final class SealedBlockQueue {
   /**
@@ -28,6 +34,18 @@ final class SealedBlockQueue {
   private static final long COMMIT_BYTES_MAX = 8 << 20;
 
   private final Deque<PendingBlock> queue = new ArrayDeque<>();
+  private final Map<SliceBlockId, PendingBlock> byId = new HashMap<>();
+
+  /** The blocks of each chunk by their sequence numbers, in order. */
+  private final Map<Integer, Map<Long, PendingBlock>> byChunk = new HashMap<>();
+
+  /**
+   * Includes all blocks that are {@linkplain #isUndurable undurable}, in order. The write buffer
+   * bounds their number, and a block that is durable stays so.
+   */
+  private final Deque<PendingBlock> undurable = new ArrayDeque<>(1);
+
+  private int appends;
   private long lastSequence;
 
   boolean isEmpty() {
@@ -37,6 +55,28 @@ final class SealedBlockQueue {
   void add(PendingBlock block) {
     block.queued(++lastSequence);
     queue.add(block);
+    byId.put(block.id(), block);
+    byChunk.computeIfAbsent(block.chunk(), chunk -> new LinkedHashMap<>()).put(lastSequence, block);
+    appends += block.isAppend() ? 1 : 0;
+    if (isUndurable(block)) {
+      undurable.add(block);
+    }
+  }
+
+  private static boolean isUndurable(PendingBlock block) {
+    return block.isPending() && (block.isWriteThrough() || block.is(BlockState.APPENDING));
+  }
+
+  private void trimUndurable() {
+    while (!undurable.isEmpty() && !isUndurable(undurable.getFirst())) {
+      undurable.remove();
+    }
+  }
+
+  /** Returns the blocks that are write-through or still being appended to the journal. */
+  Stream<PendingBlock> undurable() {
+    trimUndurable();
+    return undurable.stream().filter(SealedBlockQueue::isUndurable);
   }
 
   /** Returns the sequence number of the most recently added block. */
@@ -54,11 +94,13 @@ final class SealedBlockQueue {
     if (!awaitsContinuation()) {
       return lastSequence;
     }
-    return queue.stream()
-        .filter(block -> !block.continuesInNext())
-        .mapToLong(PendingBlock::sequence)
-        .max()
-        .orElse(0);
+    for (Iterator<PendingBlock> blocks = queue.descendingIterator(); blocks.hasNext(); ) {
+      PendingBlock block = blocks.next();
+      if (!block.continuesInNext()) {
+        return block.sequence();
+      }
+    }
+    return 0;
   }
 
   @Nullable PendingBlock first() {
@@ -76,7 +118,12 @@ final class SealedBlockQueue {
   }
 
   List<PendingBlock> inState(BlockState state) {
-    return queue.stream().filter(block -> block.is(state)).toList();
+    return candidates(state).filter(block -> block.is(state)).toList();
+  }
+
+  private Stream<PendingBlock> candidates(BlockState state) {
+    boolean isInMemory = state == BlockState.APPENDING || state == BlockState.AWAITING_RETRY;
+    return isInMemory ? undurable() : queue.stream();
   }
 
   /** Returns whether any block up to a sequence number is still pending. */
@@ -85,11 +132,24 @@ final class SealedBlockQueue {
   }
 
   boolean hasUpTo(long sequence, Predicate<PendingBlock> condition) {
-    return queue.stream().anyMatch(block -> block.sequence() <= sequence && condition.test(block));
+    return hasUpTo(queue.stream(), sequence, condition);
+  }
+
+  boolean hasUpTo(long sequence, BlockState state) {
+    return hasUpTo(candidates(state), sequence, block -> block.is(state));
+  }
+
+  private static boolean hasUpTo(
+      Stream<PendingBlock> blocks, long sequence, Predicate<PendingBlock> condition) {
+    return blocks.takeWhile(block -> block.sequence() <= sequence).anyMatch(condition);
+  }
+
+  boolean hasWriteThroughUpTo(long sequence) {
+    return hasUpTo(undurable(), sequence, PendingBlock::isWriteThrough);
   }
 
   boolean hasWriteThrough() {
-    return hasUpTo(lastSequence, PendingBlock::isWriteThrough);
+    return hasWriteThroughUpTo(lastSequence);
   }
 
   /** Returns the first write-through block and all after it. */
@@ -110,15 +170,38 @@ final class SealedBlockQueue {
 
   /** Removes those of the blocks that are still pending, and gives them their final state. */
   void remove(Collection<PendingBlock> blocks, BlockState last, DirtyMemoryLimiter buffer) {
+    int ended = 0;
     for (PendingBlock block : blocks) {
       if (block.isPending()) {
         block.end(last, buffer);
+        unindex(block);
+        ended++;
       }
     }
-    queue.removeIf(block -> !block.isPending());
+    for (; !queue.isEmpty() && !queue.getFirst().isPending(); ended--) {
+      queue.remove();
+    }
+    if (ended > 0) {
+      queue.removeIf(block -> !block.isPending());
+    }
+    trimUndurable();
   }
 
-  /** Replaces pending blocks in place, and returns the replacements that were used. */
+  private void unindex(PendingBlock block) {
+    byId.remove(block.id(), block);
+    Map<Long, PendingBlock> ofChunk = blocksOf(block.chunk());
+    ofChunk.remove(block.sequence());
+    if (ofChunk.isEmpty()) {
+      byChunk.remove(block.chunk());
+    }
+    appends -= block.isAppend() ? 1 : 0;
+  }
+
+  private Map<Long, PendingBlock> blocksOf(int chunk) {
+    return byChunk.getOrDefault(chunk, Map.of());
+  }
+
+  /** Replaces journaled blocks in place, and returns the replacements that were used. */
   List<PendingBlock> replace(
       Map<PendingBlock, PendingBlock> replacements, DirtyMemoryLimiter buffer) {
     List<PendingBlock> used = new ArrayList<>();
@@ -128,6 +211,9 @@ final class SealedBlockQueue {
       if (other != null) {
         block.end(BlockState.DROPPED, buffer);
         other.replace(block);
+        byId.remove(block.id(), block);
+        byId.put(other.id(), other);
+        blocksOf(block.chunk()).put(block.sequence(), other);
         used.add(other);
       }
       queue.add(other != null ? other : block);
@@ -180,8 +266,8 @@ final class SealedBlockQueue {
 
   /** Returns whether one commit can carry the data of all blocks, and of these dirty ones. */
   boolean fitsInCommit(DirtyBlocks dirty) {
-    return isAllInline()
-        && queue.size() + dirty.count() <= InlineBlocks.COMMIT_BLOCKS_MAX
+    return queue.size() + dirty.count() <= InlineBlocks.COMMIT_BLOCKS_MAX
+        && isAllInline()
         && queue.stream().mapToLong(block -> block.id().length()).sum() + dirty.bytes()
             <= InlineBlocks.COMMIT_BYTES_MAX;
   }
@@ -201,8 +287,8 @@ final class SealedBlockQueue {
 
   List<Extent> extents(int chunk, boolean withAppends) {
     List<Extent> extents = new ArrayList<>();
-    for (PendingBlock block : queue) {
-      if (block.chunk() == chunk && (withAppends || !block.isAppend())) {
+    for (PendingBlock block : blocksOf(chunk).values()) {
+      if (withAppends || !block.isAppend()) {
         extents.addAll(block.survivingExtents());
       }
     }
@@ -210,12 +296,7 @@ final class SealedBlockQueue {
   }
 
   @Nullable PendingBlock find(SliceBlockId id) {
-    for (PendingBlock block : queue) {
-      if (block.id().equals(id)) {
-        return block;
-      }
-    }
-    return null;
+    return byId.get(id);
   }
 
   /** Returns the highest file offset at which a block ends; 0 if there are none. */
@@ -225,6 +306,9 @@ final class SealedBlockQueue {
 
   /** Like {@link #end}, for the blocks that are not appends. */
   long endWithoutAppends() {
+    if (appends == queue.size()) {
+      return 0;
+    }
     return queue.stream()
         .filter(block -> !block.isAppend())
         .mapToLong(PendingBlock::fileEnd)

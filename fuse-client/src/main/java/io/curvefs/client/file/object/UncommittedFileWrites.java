@@ -545,7 +545,7 @@ public final class UncommittedFileWrites {
 
   @GuardedBy("this")
   private @Nullable PendingCommit newCommit() {
-    for (PendingBlock block : pending.inState(BlockState.READY)) {
+    for (PendingBlock block : pending.undurable().toList()) {
       PageChanges.Origin origin = block.origin();
       if (origin != null && origin.isShared()) {
         block.omitUnchanged();
@@ -718,7 +718,7 @@ public final class UncommittedFileWrites {
 
   /** Starts to wait for the commit of all blocks that are sealed now. */
   synchronized Flush beginFlush() {
-    pending.all().forEach(PendingBlock::flushStarted);
+    pending.undurable().forEach(PendingBlock::flushStarted);
     Flush flush = new Flush();
     flush.last = pending.lastCommittableSequence();
     flush.failuresBefore = failures;
@@ -743,7 +743,7 @@ public final class UncommittedFileWrites {
         return FlushStep.DONE;
       }
       requireNoFailedAttemptSince(flush.attemptsBefore, flush.last);
-      if (pending.hasUpTo(flush.last, block -> block.is(BlockState.AWAITING_RETRY))) {
+      if (pending.hasUpTo(flush.last, BlockState.AWAITING_RETRY)) {
         return FlushStep.RETRY_UPLOADS;
       }
       if (!mayCommit() || pending.readyPrefix() == 0) {
@@ -798,11 +798,11 @@ public final class UncommittedFileWrites {
     long failuresBefore = failures;
     long deadline = stallDeadline();
     long last = pending.lastSequence();
-    while (pending.hasUpTo(last, block -> block.is(BlockState.APPENDING))) {
+    while (pending.hasUpTo(last, BlockState.APPENDING)) {
       awaitChange(deadline);
     }
     requireNoFailureSince(failuresBefore);
-    return !pending.hasUpTo(last, PendingBlock::isWriteThrough);
+    return !pending.hasWriteThroughUpTo(last);
   }
 
   /**

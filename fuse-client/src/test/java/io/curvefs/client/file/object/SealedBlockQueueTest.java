@@ -95,6 +95,28 @@ class SealedBlockQueueTest {
   }
 
   @Test
+  void reads_find_the_blocks_that_remain_after_a_commit_a_replacement_and_a_drop() {
+    List<PendingBlock> added = new ArrayList<>();
+    for (int slice = 1; slice <= 4; slice++) {
+      added.add(notUploaded(slice == 4 ? 0 : slice, 1).renamed(slice));
+    }
+    added.forEach(blocks::add);
+    PendingBlock replacement = added.get(1).renamed(20);
+
+    blocks.remove(added.subList(0, 1), BlockState.COMMITTED, buffer);
+    assertThat(blocks.replace(Map.of(added.get(1), replacement), buffer)).hasSize(1);
+    assertThat(blocks.undurable()).containsExactly(added.get(3));
+    blocks.remove(blocks.writeThroughSuffix(), BlockState.DROPPED, buffer);
+
+    assertThat(blocks.all()).containsExactly(replacement, added.get(2));
+    assertThat(blocks.extents(0, true)).extracting(Extent::getSlice).containsExactly(20L, 3L);
+    assertThat(blocks.extents(1, true)).isEmpty();
+    assertThat(blocks.find(replacement.id())).isSameAs(replacement);
+    assertThat(added).filteredOn(block -> blocks.find(block.id()) != null).hasSize(1);
+    assertThat(blocks.hasWriteThrough()).isFalse();
+  }
+
+  @Test
   void a_block_rejects_illegal_transitions() {
     PendingBlock block = block(1, 1);
     assertThatThrownBy(block::uploaded).hasMessage("a block cannot go from READY to READY");

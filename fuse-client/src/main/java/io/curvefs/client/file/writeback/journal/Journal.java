@@ -46,8 +46,6 @@ public final class Journal implements AutoCloseable {
   /** The size limit that follows the free space of the disk; see {@link JournalSizeLimit}. */
   public static final long FOLLOW_DISK = -1;
 
-  private static final long SEGMENT_BYTES_MAX = 64 << 20;
-  private static final int SEGMENTS_MIN = 8;
   private static final int COPY_BYTES = 64 << 10;
 
   private final JournalSegmentStore store;
@@ -151,11 +149,9 @@ public final class Journal implements AutoCloseable {
         LongStream.generate(random::nextLong).filter(drawn -> drawn != 0).findFirst().orElseThrow();
     this.damaged = new DamagedJournalRanges(store, nanoTime);
     this.limit = new JournalSizeLimit(store, bytesMax);
-    this.segments =
-        new JournalSegmentLog(
-            store, fileSystem, () -> Math.min(SEGMENT_BYTES_MAX, limit.bytes() / SEGMENTS_MIN));
+    this.segments = new JournalSegmentLog(store, fileSystem, limit);
     this.nextSequence =
-        new JournalRecovery(store, fileSystem, damaged, segments, state).read(progress);
+        new JournalRecovery(store, fileSystem, damaged, segments, state, progress).read();
     this.recovered = state.blocks();
     limit.update(segments.storedBytes());
     this.appender =
@@ -591,7 +587,7 @@ public final class Journal implements AutoCloseable {
 
   private boolean isNeeded(long segment) {
     synchronized (state) {
-      return state.liveIn(segment) > 0 || damaged.holds(segment);
+      return state.hasBlocksIn(segment) || damaged.holds(segment);
     }
   }
 

@@ -29,14 +29,14 @@ final class JournalAppender {
   private static final Logger log = LoggerFactory.getLogger(JournalAppender.class);
 
   /**
-   * Limits memory use to a sixteenth of the heap, or 64 MiB. Each block takes up to 2 KiB,
-   * including its file's state.
+   * Limits memory use to a twelfth of the heap, or 64 MiB. Each block takes up to 2 KiB, including
+   * its file's state.
    */
   private static final long BLOCKS_MAX =
-      Math.max(64 << 20, Runtime.getRuntime().maxMemory() / 16) / (2 << 10);
+      Math.max(64 << 20, Runtime.getRuntime().maxMemory() / 12) / (2 << 10);
 
   /** The limit across all blocks, at about 100 bytes per extent. Most blocks have one extent. */
-  private static final int EXTENTS_MAX = 262_144;
+  static final long EXTENTS_MAX = Math.max(262_144, 2 * BLOCKS_MAX);
 
   /** The maximum amount of data written per fsync. */
   private static final long BATCH_BYTES = 32 << 20;

@@ -35,16 +35,20 @@ final class JournalRecovery {
 
   private static final int RETRIES_MAX = 100;
 
+  private static final int READS_PER_PROGRESS = 1024;
+
   private final JournalSegmentStore store;
   private final UUID fileSystem;
   private final DamagedJournalRanges damaged;
   private final JournalSegmentLog segments;
   private final JournalState state;
+  private final Runnable progress;
 
   /** The gaps in the segment that is being read. */
   private final List<UnreadableRange> gaps = new ArrayList<>();
 
   private int retriesLeft = RETRIES_MAX;
+  private long goodReads;
 
   /** Whether part of the current segment could not be read. */
   private boolean hadReadError;
@@ -66,31 +70,33 @@ final class JournalRecovery {
   /**
    * @param segments receives the segments that are found
    * @param state receives their records
+   * @param progress called periodically during the replay
    */
   JournalRecovery(
       JournalSegmentStore store,
       UUID fileSystem,
       DamagedJournalRanges damaged,
       JournalSegmentLog segments,
-      JournalState state) {
+      JournalState state,
+      Runnable progress) {
     this.store = store;
     this.fileSystem = fileSystem;
     this.damaged = damaged;
     this.segments = segments;
     this.state = state;
+    this.progress = progress;
   }
 
   /**
    * Replays all segments.
    *
-   * @param progress called periodically during the replay
    * @return a sequence number greater than all existing ones
    * @throws IOException with a one-line message for the user if the journal belongs to another file
    *     system, has an unknown version, or its disk has failed completely; no segment is left open
    */
-  long read(Runnable progress) throws IOException {
+  long read() throws IOException {
     try {
-      recover(progress);
+      recover();
       return nextSequence;
     } catch (IOException | RuntimeException e) {
       segments.close();
@@ -98,7 +104,7 @@ final class JournalRecovery {
     }
   }
 
-  private void recover(Runnable progress) throws IOException {
+  private void recover() throws IOException {
     List<Long> numbers = store.list();
     for (int i = 0; i < numbers.size(); i++) {
       long number = numbers.get(i);
@@ -226,6 +232,9 @@ final class JournalRecovery {
     int begin = dst.position();
     try {
       segment.read(offset, dst);
+      if (++goodReads % READS_PER_PROGRESS == 0) {
+        progress.run();
+      }
       return;
     } catch (ClosedChannelException e) {
       throw e;

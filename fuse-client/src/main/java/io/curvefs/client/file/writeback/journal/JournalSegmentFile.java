@@ -98,6 +98,14 @@ final class JournalSegmentFile implements JournalSegmentStore.Segment {
     channel.force(false);
   }
 
+  /** The channel for reading stays open, so that a deleted segment can still be uploaded. */
+  @Override
+  public void seal() throws IOException {
+    try (direct) {
+      channel.close();
+    }
+  }
+
   @Override
   public void truncate(long size) throws IOException {
     channel.truncate(size);

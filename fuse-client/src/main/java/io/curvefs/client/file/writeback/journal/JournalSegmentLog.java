@@ -14,7 +14,6 @@ import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongPredicate;
-import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -30,9 +29,17 @@ final class JournalSegmentLog {
   /** An active segment without live blocks is kept as long as it does not exceed this size. */
   private static final long IDLE_BYTES = 1 << 20;
 
+  private static final long SEGMENT_BYTES_MIN = 64 << 20;
+
+  /** Deleting a larger file could take the journal's thread as long as a hung disk. */
+  private static final long SEGMENT_BYTES_MAX = 8L << 30;
+
+  /** Space is freed in whole segments, so one takes at most this part of a journal. */
+  private static final int SEGMENT_PART = 8;
+
   private final JournalSegmentStore store;
   private final UUID fileSystem;
-  private final LongSupplier segmentBytes;
+  private final JournalSizeLimit limit;
 
   /** Open segments by number; the last may be {@link #active}. */
   private final NavigableMap<Long, JournalSegmentStore.Segment> segments =
@@ -63,13 +70,16 @@ final class JournalSegmentLog {
   /** Whether segments were deleted externally. Open segments can still be read. */
   private final AtomicBoolean deleted = new AtomicBoolean();
 
-  /**
-   * @param segmentBytes the maximum size of one segment, which follows the journal's limit
-   */
-  JournalSegmentLog(JournalSegmentStore store, UUID fileSystem, LongSupplier segmentBytes) {
+  JournalSegmentLog(JournalSegmentStore store, UUID fileSystem, JournalSizeLimit limit) {
     this.store = store;
     this.fileSystem = fileSystem;
-    this.segmentBytes = segmentBytes;
+    this.limit = limit;
+  }
+
+  /** Returns the size limit of a segment. It grows with the backlog, because each stays open. */
+  static long segmentBytes(long storedBytes, long limitBytes) {
+    long grown = Math.min(SEGMENT_BYTES_MAX, storedBytes / SEGMENT_PART);
+    return Math.min(Math.max(SEGMENT_BYTES_MIN, grown), limitBytes / SEGMENT_PART);
   }
 
   /** Opens a segment left by an earlier mount. This log owns it and will close it. */
@@ -116,7 +126,7 @@ final class JournalSegmentLog {
 
   /** Whether this many bytes fit in the active segment. */
   boolean hasRoom(long bytes) {
-    return active != null && end + bytes <= segmentBytes.getAsLong();
+    return active != null && end + bytes <= segmentBytes(storedBytes(), limit.bytes());
   }
 
   /**
@@ -199,7 +209,11 @@ final class JournalSegmentLog {
     if (active != null && end > forcedBytes) {
       force();
     }
+    JournalSegmentStore.Segment full = active;
     active = null;
+    if (full != null) {
+      full.seal();
+    }
     long next = number + 1;
     JournalSegmentStore.Segment segment = store.create(next);
     number = next;
@@ -234,6 +248,7 @@ final class JournalSegmentLog {
           drop(number);
         } else {
           broken.truncate(forcedBytes);
+          broken.seal();
         }
       } else if (store.list().contains(number + 1)) {
         store.delete(number + 1);

@@ -74,6 +74,9 @@ public interface JournalSegmentStore extends Closeable {
     /** Returns once all appended data is durable. */
     void force() throws IOException;
 
+    /** Releases what only writing needs. Afterwards the segment can only be read and closed. */
+    default void seal() throws IOException {}
+
     /** Durably truncates the segment to the given size. */
     void truncate(long size) throws IOException;
 

@@ -4,10 +4,12 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.JournalTimes;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
@@ -24,10 +26,21 @@ final class JournalState {
     }
   }
 
+  /** The live blocks of one segment. Later segments have higher sequence numbers. */
+  private record SegmentUse(int blocks, long lastSequence) {
+    SegmentUse plus(SegmentUse other) {
+      return new SegmentUse(blocks + other.blocks, Math.max(lastSequence, other.lastSequence));
+    }
+
+    @Nullable SegmentUse minusOne() {
+      return blocks == 1 ? null : new SegmentUse(blocks - 1, lastSequence);
+    }
+  }
+
   private final NavigableMap<Long, StoredBlock> live = new TreeMap<>();
   private final Map<InodeId, NavigableMap<Long, StoredBlock>> byInode = new HashMap<>();
   private final Map<SliceBlockId, Long> byId = new HashMap<>();
-  private final Map<Long, Integer> liveBySegment = new HashMap<>();
+  private final Map<Long, SegmentUse> liveBySegment = new HashMap<>();
   private final Map<Long, Integer> liveByWriter = new HashMap<>();
   private long bytes;
   private long extents;
@@ -37,7 +50,8 @@ final class JournalState {
     extents += stored.block().extents().size();
     bytes += stored.block().id().length();
     liveByWriter.merge(stored.block().writerId(), 1, Integer::sum);
-    liveBySegment.merge(stored.segment(), 1, Integer::sum);
+    liveBySegment.merge(
+        stored.segment(), new SegmentUse(1, stored.block().sequence()), SegmentUse::plus);
   }
 
   private void put(StoredBlock stored) {
@@ -61,8 +75,7 @@ final class JournalState {
       extents -= stored.block().extents().size();
       liveByWriter.computeIfPresent(
           stored.block().writerId(), (writer, count) -> count == 1 ? null : count - 1);
-      liveBySegment.computeIfPresent(
-          stored.segment(), (segment, count) -> count == 1 ? null : count - 1);
+      liveBySegment.computeIfPresent(stored.segment(), (segment, use) -> use.minusOne());
     }
     finished.clear();
     if (blocks.isEmpty()) {
@@ -103,11 +116,17 @@ final class JournalState {
     return live.isEmpty() ? null : live.firstEntry().getValue().block();
   }
 
+  /** Returns the segments that hold the inode's blocks, in one step for each. */
   List<Long> segmentsOf(InodeId inode) {
     NavigableMap<Long, StoredBlock> blocks = byInode.get(inode);
-    return blocks == null
-        ? List.of()
-        : blocks.values().stream().map(StoredBlock::segment).distinct().toList();
+    List<Long> segments = new ArrayList<>();
+    Map.Entry<Long, StoredBlock> next = blocks == null ? null : blocks.firstEntry();
+    while (blocks != null && next != null) {
+      long segment = next.getValue().segment();
+      segments.add(segment);
+      next = blocks.higherEntry(Objects.requireNonNull(liveBySegment.get(segment)).lastSequence);
+    }
+    return segments;
   }
 
   /** Returns the writer ids of all blocks. */
@@ -115,8 +134,8 @@ final class JournalState {
     return liveByWriter.keySet();
   }
 
-  int liveIn(long segment) {
-    return liveBySegment.getOrDefault(segment, 0);
+  boolean hasBlocksIn(long segment) {
+    return liveBySegment.containsKey(segment);
   }
 
   int count() {

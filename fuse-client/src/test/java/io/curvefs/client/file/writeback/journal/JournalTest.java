@@ -27,6 +27,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.random.RandomGenerator;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -297,19 +298,58 @@ class JournalTest extends JournalFixture {
   void extents_cost_memory_too_and_are_bounded() throws Exception {
     try (Journal journal = open(new LossySegments())) {
       List<Put> puts = new ArrayList<>();
-      for (int i = 0; i < 6; i++) {
+      int fitting = (int) (JournalAppender.EXTENTS_MAX / 100_000);
+      for (int i = 0; i < fitting + 4; i++) {
         Put put = put(journal, 1 + i, new byte[10], 100_000);
         if (put != null) {
           puts.add(put);
         }
       }
-      assertThat(puts).as("blocks of 100,000 extents").hasSize(2);
+      assertThat(puts).as("blocks of 100,000 extents").hasSize(fitting);
       puts.forEach(Put::await);
       assertThat(put(journal, 9, new byte[10], 100_000)).as("stored, not queued").isNull();
       done(journal, 1, puts.get(0).sequence()).join();
       Put more = put(journal, 9, new byte[10], 100_000);
       assertThat(more).as("once one is done").isNotNull();
       more.await();
+    }
+  }
+
+  @Test
+  void two_tebibytes_on_eight_disks_take_a_few_hundred_segments() {
+    int segments = 0;
+    for (long stored = 0; stored < 256L << 30; segments++) {
+      stored += JournalSegmentLog.segmentBytes(stored, 1L << 40);
+    }
+    assertThat(8 * segments).isLessThan(600);
+  }
+
+  @Test
+  void a_full_segment_keeps_one_descriptor_and_is_readable_after_its_deletion(@TempDir Path path)
+      throws Exception {
+    try (Journal journal = open(JournalSegmentDirectory.open(path), 8 << 20)) {
+      List<Put> puts = new ArrayList<>();
+      for (int i = 0; i < 5; i++) {
+        puts.add(put(journal, 1, new byte[600_000]));
+        puts.get(i).await();
+      }
+      Path second = path.toRealPath().resolve("0000000000000002.segment");
+      try (Stream<Path> open = Files.list(Path.of("/proc/self/fd"))) {
+        assertThat(open.filter(link -> isSameFile(link, second))).hasSize(1);
+      }
+      assertThat(journal.isCrashSafe(new InodeId(1))).isTrue();
+
+      Files.delete(second);
+      assertThat(journal.isCrashSafe(new InodeId(1))).isFalse();
+      assertThat(content(journal, puts.get(1).id())).isEqualTo(puts.get(1).bytes());
+    }
+  }
+
+  private static boolean isSameFile(Path descriptor, Path file) {
+    try {
+      return Files.readSymbolicLink(descriptor).equals(file);
+    } catch (IOException e) {
+      return false; // closed meanwhile
     }
   }
 
