@@ -29,11 +29,11 @@ public final class ObjectStoreMetrics {
    * The numbers of started and finished attempts of one verb, and the total duration of the
    * finished ones.
    */
-  private record AttemptCounters(LongAdder begun, LongAdder ended, LongAdder nanos) {}
+  private record AttemptCounters(
+      LongAdder begun, LongAdder ended, LongAdder nanos, LongAdder reissued) {}
 
   private final Map<Verb, AttemptCounters> attempts = new EnumMap<>(Verb.class);
   private final LongAdder retries = new LongAdder();
-  private final LongAdder reissuedGets = new LongAdder();
   private final LongAdder throttled = new LongAdder();
   private final LongAdder errors = new LongAdder();
   private final LongAdder bytesSent = new LongAdder();
@@ -51,7 +51,9 @@ public final class ObjectStoreMetrics {
 
   public ObjectStoreMetrics() {
     for (Verb verb : Verb.values()) {
-      attempts.put(verb, new AttemptCounters(new LongAdder(), new LongAdder(), new LongAdder()));
+      attempts.put(
+          verb,
+          new AttemptCounters(new LongAdder(), new LongAdder(), new LongAdder(), new LongAdder()));
     }
   }
 
@@ -88,15 +90,19 @@ public final class ObjectStoreMetrics {
   }
 
   /**
-   * Counts a GET that is reissued because it took far longer than comparable GETs. This is not a
-   * retry.
+   * Counts a request that is reissued because it took far longer than comparable ones. This is not
+   * a retry.
    */
-  public void countReissuedGet() {
-    reissuedGets.increment();
+  public void countReissued(Verb verb) {
+    of(verb).reissued.increment();
   }
 
   public long reissuedGets() {
-    return reissuedGets.sum();
+    return of(Verb.GET).reissued.sum();
+  }
+
+  public long reissuedPuts() {
+    return of(Verb.PUT).reissued.sum();
   }
 
   /** Counts a response that asks the client to slow down. */

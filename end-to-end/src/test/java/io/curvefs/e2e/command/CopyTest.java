@@ -35,7 +35,6 @@ import tools.jackson.databind.json.JsonMapper;
 @Tag("extended")
 class CopyTest {
   private static final Duration WAIT_MAX = Duration.ofSeconds(60);
-  private static final String PUTS = "curvefs.s3.requests{verb=PUT}";
 
   /** All that is to be kept of the tree in the working directory. */
   private static final String DESCRIBE =
@@ -123,12 +122,12 @@ class CopyTest {
   void a_small_file_costs_one_put_and_a_fraction_of_a_request() {
     Shell.bash(
         local, "mkdir -p src/d; for i in {1..300}; do echo $i > src/$i; echo > src/d/$i; done");
-    double puts = mount.counted(PUTS);
+    double puts = mount.distinctPuts();
     double requests = mount.counted(Mount.METADATA);
 
     copy(local.resolve("src"), mount.path("cost")).ok();
 
-    assertThat(mount.counted(PUTS) - puts).isEqualTo(600);
+    assertThat(mount.distinctPuts() - puts).isEqualTo(600);
     assertThat(mount.counted(Mount.METADATA) - requests).isLessThan(100);
     Mount other = cluster.mount(mount.fileSystem());
     try {
@@ -347,14 +346,14 @@ class CopyTest {
     Files.createDirectory(mount.path("quota"));
     TreeCommands.quota("set", mount, "/quota", "--bytes", "1M").ok();
     mount.dropCaches();
-    double puts = mount.counted(PUTS);
+    double puts = mount.distinctPuts();
 
     Shell.Result result = copy(local.resolve("src"), mount.path("quota"));
 
     assertThat(result.exit()).isOne();
     assertThat(result.err()).containsIgnoringCase("quota exceeded").contains("incomplete");
     assertThat(mount.path("quota")).isEmptyDirectory();
-    assertThat(mount.counted(PUTS) - puts).isOne();
+    assertThat(mount.distinctPuts() - puts).isOne();
     Await.until(
         "the deletion of the upload",
         WAIT_MAX,

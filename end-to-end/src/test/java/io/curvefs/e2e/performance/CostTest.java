@@ -102,6 +102,12 @@ class CostTest {
     return counter -> counter.equals("curvefs.meta.requests{operation=" + name + "}");
   }
 
+  private static double puts(Work work) throws IOException {
+    double before = mount.distinctPuts();
+    work.run();
+    return mount.distinctPuts() - before;
+  }
+
   private static Predicate<String> s3(String verb) {
     return counter -> counter.equals("curvefs.s3.requests{verb=" + verb + "}");
   }
@@ -410,8 +416,7 @@ class CostTest {
     double[] commits = {0};
 
     assertThat(
-            cost(
-                s3("PUT"),
+            puts(
                 () ->
                     commits[0] =
                         cost(operation("COMMIT"), () -> Files.write(mount.path("small"), content))))
@@ -444,8 +449,7 @@ class CostTest {
   @Test
   void sixteen_mebibytes_written_in_order_are_four_puts() throws IOException {
     assertThat(
-            cost(
-                s3("PUT"),
+            puts(
                 () ->
                     Shell.bash(mount.root(), "dd if=/dev/zero of=big bs=1M count=16 status=none")))
         .isEqualTo(4);

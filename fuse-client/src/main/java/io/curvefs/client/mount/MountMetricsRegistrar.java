@@ -100,6 +100,7 @@ final class MountMetricsRegistrar {
     counter("curvefs.s3.retries", () -> objects.snapshot().retries());
     counter("curvefs.s3.throttled", objects::throttled);
     counter("curvefs.s3.reissued", objects::reissuedGets);
+    counter("curvefs.s3.reissued.puts", objects::reissuedPuts);
     counter("curvefs.s3.errors", () -> objects.snapshot().errors());
     counter("curvefs.s3.outages", objects::outages);
     gauge("curvefs.s3.outage.seconds", objects::outageSeconds);

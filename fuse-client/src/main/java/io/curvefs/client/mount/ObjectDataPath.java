@@ -123,7 +123,7 @@ final class ObjectDataPath implements DataPath {
                   this.fileSystem, options.site(), limits(options), InstantSource.system()));
       ObjectStore primary =
           TrackedObjectStore.following(
-              S3ObjectStore.open(location, limits(options)),
+              S3ObjectStore.open(location, limits(options)).reissuingBlockPuts(),
               location,
               namespace.meta().runningWork());
       ThrottledObjectStore store =

@@ -33,6 +33,7 @@ final class MetricHelpTexts {
       curvefs.s3.requests Requests sent to the object store, including retries.
       curvefs.s3.answers Latency of completed object store attempts, successful or not.
       curvefs.s3.reissued GETs that took far longer than their peers and were sent again.
+      curvefs.s3.reissued.puts Slow PUTs that were sent again.
       curvefs.s3.retries Object store attempts that failed and were retried.
       curvefs.s3.throttled Responses in which the object store asked the mount to slow down.
       curvefs.s3.errors Calls to the object store that failed after all retries.

@@ -67,6 +67,10 @@ final class BlockingTcpConnection {
     deadlineNanos = lastProgressNanos + timeLeft.toNanos();
   }
 
+  long lastProgressNanos() {
+    return lastProgressNanos;
+  }
+
   /**
    * Aborts the connection if it has stalled or its request has timed out. May be called at any
    * time.

@@ -85,6 +85,9 @@ final class PutQueue {
     long sentBytes;
     long chargedBytes;
 
+    /** When the latest put that turned out fast was sent; null if there is none. */
+    @Nullable Long fastSentNanos;
+
     SizeClassLane(long blocksMax) {
       blocks = new AdaptiveConcurrencyLimit((int) Math.max(1, blocksMax));
     }
@@ -177,9 +180,12 @@ final class PutQueue {
   private void adapt(SizeClassLane lane, PutTask put, long sentNanos, boolean success) {
     long now = nanoClock.getAsLong();
     long nanos = Math.max(1, now - sentNanos);
-    if (nanos > slowNanos) {
+    // If a later put was fast, this one is a straggler and says nothing about the link.
+    boolean isOvertaken = lane.fastSentNanos != null && lane.fastSentNanos - sentNanos > 0;
+    if (nanos > slowNanos && !isOvertaken) {
       ceiling = Math.max(BLOCK_BYTES, Math.min(ceiling, lane.windowBytes()) / 2);
     } else if (success && nanos < fastNanos) {
+      lane.fastSentNanos = sentNanos;
       double carried = (double) put.bytes() * (double) fastNanos / (double) nanos;
       ceiling = (long) Math.min((double) (laneCountMax * BLOCK_BYTES), (double) ceiling + carried);
     }

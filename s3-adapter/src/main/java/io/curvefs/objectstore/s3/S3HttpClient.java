@@ -45,13 +45,22 @@ final class S3HttpClient {
    */
   private static final long EXPECT_BYTES_MIN = (1 << 20) + 1;
 
+  /** Shorter delays of a GET are as likely to come from this host as from the store. */
+  private static final Duration GET_DELAY_MIN = Duration.ofMillis(500);
+
+  /** Longer, because a store's durable write varies more, and the body is sent again. */
+  private static final Duration PUT_DELAY_MIN = Duration.ofSeconds(2);
+
   private final BucketUrl bucket;
   private final HttpConnectionPool connections;
   private final Supplier<AwsCredentials> credentials;
   private final SigV4Signer signer;
   private final ObjectStoreMetrics metrics;
   private final Semaphore reads;
-  private final SlowGetAborter stragglers = new SlowGetAborter(System::nanoTime);
+  private final SlowRequestAborter slowGets =
+      new SlowRequestAborter(GET_DELAY_MIN, System::nanoTime);
+  private final SlowRequestAborter slowPuts =
+      new SlowRequestAborter(PUT_DELAY_MIN, System::nanoTime);
 
   private final Map<String, String> requestHeaders;
   private final Map<String, String> uploadHeaders;
@@ -98,11 +107,18 @@ final class S3HttpClient {
     this.reads = new Semaphore(readsMax, true);
   }
 
+  /** Whether a request is sent again if it is a straggler. */
+  private enum Reissue {
+    NEVER,
+    IF_SLOW,
+    /** It replaces a straggler, on a new connection. */
+    DONE
+  }
+
   /**
    * A request to the store, which is signed when it is sent.
    *
-   * @param readBytes the number of object bytes requested; 0 for other requests
-   * @param reissued whether it replaces a straggler
+   * @param objectBytes the number of object bytes that it transfers, if it may be reissued
    */
   private record Request(
       Verb verb,
@@ -111,13 +127,8 @@ final class S3HttpClient {
       String query,
       SortedMap<String, String> headers,
       List<ByteBuffer> body,
-      int readBytes,
-      boolean reissued) {
-
-    Request(Verb verb, String path, String query, List<ByteBuffer> body) {
-      this(verb, verb == Verb.PUT ? "PUT" : "GET", path, query, new TreeMap<>(), body, 0, false);
-    }
-  }
+      int objectBytes,
+      Reissue reissue) {}
 
   /** Consumes the body of a response. */
   interface ResponseHandler<T> {
@@ -128,21 +139,44 @@ final class S3HttpClient {
    * Writes an object.
    *
    * @param body buffers whose positions are not changed
+   * @param mayReissue whether a straggler is re-issued once, on a new connection. The aborted PUT
+   *     may still take effect, even after a later DELETE.
    */
-  void put(String key, List<ByteBuffer> body, Duration timeLeft) throws IOException {
+  void put(String key, List<ByteBuffer> body, boolean mayReissue, Duration timeLeft)
+      throws IOException {
     long length = body.stream().mapToLong(ByteBuffer::remaining).sum();
-    Request request = new Request(Verb.PUT, bucket.pathOf(key), "", body);
-    request.headers.put("content-length", Long.toString(length));
-    request.headers.put("content-type", "application/octet-stream");
+    Map<String, String> headers = new TreeMap<>();
+    headers.put("content-length", Long.toString(length));
+    headers.put("content-type", "application/octet-stream");
     String crc32c = BodyChecksum.of(body);
     UploadChecksum checksum = Objects.requireNonNull(uploadChecksum.get());
-    request.headers.put(BodyChecksum.HEADER, crc32c);
-    request.headers.putAll(checksum.headers(body, crc32c));
-    request.headers.putAll(uploadHeaders);
+    headers.put(BodyChecksum.HEADER, crc32c);
+    headers.putAll(checksum.headers(body, crc32c));
+    headers.putAll(uploadHeaders);
     boolean expect = length >= EXPECT_BYTES_MIN && !acceptsPuts && !rejectsExpect;
+    Attempt<byte[]> attempt =
+        (reissue, left) ->
+            send(
+                new Request(
+                    Verb.PUT,
+                    "PUT",
+                    bucket.pathOf(key),
+                    "",
+                    new TreeMap<>(headers),
+                    body,
+                    (int) length,
+                    reissue),
+                length,
+                expect,
+                left,
+                response -> response.readRemaining(1));
     boolean accepted = false;
     try {
-      send(request, length, expect, timeLeft, response -> response.readRemaining(1));
+      if (mayReissue) {
+        reissuingIfSlow(Verb.PUT, timeLeft, attempt);
+      } else {
+        attempt.send(Reissue.NEVER, timeLeft);
+      }
       accepted = true;
     } catch (AwsServiceException e) {
       UploadChecksum demanded = checksum.demandedBy(e);
@@ -155,7 +189,7 @@ final class S3HttpClient {
       } else {
         throw e;
       }
-      put(key, body, timeLeft);
+      put(key, body, mayReissue, timeLeft);
     } finally {
       acceptsPuts = accepted;
     }
@@ -170,7 +204,6 @@ final class S3HttpClient {
   int get(String key, String versionId, GetBodyReader reader, Duration timeLeft)
       throws IOException {
     String query = versionId.isEmpty() ? "" : "versionId=" + BucketUrl.encoded(versionId, false);
-    long deadline = System.nanoTime() + timeLeft.toNanos();
     try {
       if (!reads.tryAcquire(timeLeft.toNanos(), TimeUnit.NANOSECONDS)) {
         throw new IOException(
@@ -181,17 +214,30 @@ final class S3HttpClient {
       throw new IOException(e);
     }
     try {
-      return sendGet(key, query, reader, false, timeLeft);
-    } catch (SlowGetAborter.AbortedException e) {
-      metrics.countReissuedGet();
-      return sendGet(key, query, reader, true, Duration.ofNanos(deadline - System.nanoTime()));
+      return reissuingIfSlow(
+          Verb.GET, timeLeft, (reissue, left) -> sendGet(key, query, reader, reissue, left));
     } finally {
       reads.release();
     }
   }
 
+  private interface Attempt<T> {
+    T send(Reissue reissue, Duration timeLeft) throws IOException;
+  }
+
+  private <T> T reissuingIfSlow(Verb verb, Duration timeLeft, Attempt<T> attempt)
+      throws IOException {
+    long deadline = System.nanoTime() + timeLeft.toNanos();
+    try {
+      return attempt.send(Reissue.IF_SLOW, timeLeft);
+    } catch (SlowRequestAborter.AbortedException e) {
+      metrics.countReissued(verb);
+      return attempt.send(Reissue.DONE, Duration.ofNanos(deadline - System.nanoTime()));
+    }
+  }
+
   private int sendGet(
-      String key, String query, GetBodyReader reader, boolean reissued, Duration timeLeft)
+      String key, String query, GetBodyReader reader, Reissue reissue, Duration timeLeft)
       throws IOException {
     Request request =
         new Request(
@@ -202,7 +248,7 @@ final class S3HttpClient {
             reader.requestHeaders(),
             List.of(),
             reader.length(),
-            reissued);
+            reissue);
     try {
       return send(request, 0, false, timeLeft, reader::read);
     } catch (AwsServiceException e) {
@@ -241,7 +287,14 @@ final class S3HttpClient {
         };
     Request request =
         new Request(
-            verb, method, bucket.pathOf(key), query, new TreeMap<>(headers), body, 0, false);
+            verb,
+            method,
+            bucket.pathOf(key),
+            query,
+            new TreeMap<>(headers),
+            body,
+            0,
+            Reissue.NEVER);
     long length = body.stream().mapToLong(ByteBuffer::remaining).sum();
     if (verb == Verb.PUT) {
       request.headers.put("content-length", Long.toString(length));
@@ -249,9 +302,10 @@ final class S3HttpClient {
     return send(request, length, false, timeLeft, handler);
   }
 
-  /** Aborts overdue GETs. Must be called frequently. */
+  /** Aborts overdue requests. Must be called frequently. */
   void abortStragglers() {
-    stragglers.abortOverdue();
+    slowGets.abortOverdue();
+    slowPuts.abortOverdue();
   }
 
   /**
@@ -267,7 +321,16 @@ final class S3HttpClient {
   byte[] queryBucket(SortedMap<String, String> query, Duration timeLeft) throws IOException {
     StringJoiner text = new StringJoiner("&");
     query.forEach((name, value) -> text.add(name + "=" + BucketUrl.encoded(value, false)));
-    Request request = new Request(Verb.LIST, bucket.pathOfBucket(), text.toString(), List.of());
+    Request request =
+        new Request(
+            Verb.LIST,
+            "GET",
+            bucket.pathOfBucket(),
+            text.toString(),
+            new TreeMap<>(),
+            List.of(),
+            0,
+            Reissue.NEVER);
     return send(request, 0, false, timeLeft, response -> response.readRemaining(LISTING_BYTES_MAX));
   }
 
@@ -304,15 +367,21 @@ final class S3HttpClient {
       Request request, String target, Duration timeLeft, ResponseHandler<T> handler)
       throws IOException {
     HttpConnection connection =
-        request.reissued ? connections.acquireNew(timeLeft) : connections.acquire(timeLeft);
+        request.reissue == Reissue.DONE
+            ? connections.acquireNew(timeLeft)
+            : connections.acquire(timeLeft);
     BlockingTcpConnection wire = connection.wire();
-    SlowGetAborter.InFlightGet get =
-        request.verb != Verb.GET
+    SlowRequestAborter stragglers = request.verb == Verb.PUT ? slowPuts : slowGets;
+    long began = System.nanoTime();
+    SlowRequestAborter.InFlightRequest watched =
+        request.reissue == Reissue.NEVER
             ? null
             : stragglers.began(
-                request.readBytes,
-                !request.reissued,
-                () -> wire.abort(new SlowGetAborter.AbortedException()));
+                request.objectBytes,
+                request.reissue == Reissue.IF_SLOW,
+                // Repeating a PUT that is still sending would only add load to a saturated uplink.
+                request.verb == Verb.PUT ? wire::lastProgressNanos : () -> began,
+                () -> wire.abort(new SlowRequestAborter.AbortedException()));
     boolean success = false;
     boolean reusable = false;
     try {
@@ -335,14 +404,14 @@ final class S3HttpClient {
       throw error;
     } catch (IOException e) {
       IOException cause = wire.cause(e);
-      if (!(cause instanceof SlowGetAborter.AbortedException
+      if (!(cause instanceof SlowRequestAborter.AbortedException
           || cause instanceof ObjectStoreException)) {
         connections.failed(wire);
       }
       throw cause;
     } finally {
-      if (get != null) {
-        stragglers.ended(get, success);
+      if (watched != null) {
+        stragglers.ended(watched, success);
       }
       connections.release(connection, reusable);
     }

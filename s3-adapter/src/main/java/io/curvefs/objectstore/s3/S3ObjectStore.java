@@ -1,6 +1,7 @@
 package io.curvefs.objectstore.s3;
 
 import io.curvefs.objectstore.ListResponse;
+import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
@@ -52,6 +53,7 @@ public final class S3ObjectStore implements ObjectStore {
   private final S3ClientProvider clients;
   private final S3CallExecutor calls;
   private final BatchDeleter batchDelete;
+  private volatile boolean reissuesBlockPuts;
 
   S3ObjectStore(
       Supplier<S3Location> locationSupplier,
@@ -116,6 +118,15 @@ public final class S3ObjectStore implements ObjectStore {
   }
 
   /**
+   * Makes this store send the PUT of a block again if it is a straggler. The aborted PUT may take
+   * effect after the block has been deleted, so the caller must tolerate a leaked object.
+   */
+  public S3ObjectStore reissuingBlockPuts() {
+    reissuesBlockPuts = true;
+    return this;
+  }
+
+  /**
    * Probes the store with a small request. The result is the failure, or null if the store
    * responds.
    */
@@ -148,7 +159,8 @@ public final class S3ObjectStore implements ObjectStore {
         "writing '" + key + "'",
         content.stream().mapToLong(ByteBuffer::remaining).sum(),
         timeLeft -> {
-          clients.current().objects().put(key, content, timeLeft);
+          boolean mayReissue = reissuesBlockPuts && ObjectKeys.parseBlock(key).isPresent();
+          clients.current().objects().put(key, content, mayReissue, timeLeft);
           return key;
         });
   }

@@ -110,6 +110,17 @@ class PutQueueTest {
   }
 
   @Test
+  void a_straggler_that_later_puts_have_overtaken_keeps_the_window() {
+    add(5000, BLOCK);
+    roundTrips(3, Duration.ofMillis(100), Long.MAX_VALUE);
+    TestPut straggler = sent.remove(0);
+    roundTrips(2, Duration.ofMillis(100), Long.MAX_VALUE);
+    long window = queue.windowBytes();
+    done(straggler, Duration.ofSeconds(21), null);
+    assertThat(queue.windowBytes()).isGreaterThanOrEqualTo(window);
+  }
+
+  @Test
   void a_link_that_is_slow_from_the_start_never_has_more_than_two_blocks_in_flight() {
     add(100, BLOCK);
     assertThat(roundTrips(30, Duration.ofMillis(100), 1_000_000)).isSubsetOf(1, 2);

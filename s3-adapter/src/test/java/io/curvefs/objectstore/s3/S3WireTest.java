@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
+import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.S3Credentials;
@@ -239,7 +240,7 @@ class S3WireTest {
             head.contains("/hangs") && connections.get() == 1
                 ? in.read() >= 0
                 : say(client, "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nx");
-    for (int i = 0; i < SlowGetAborter.GETS_PER_ABORT; i++) {
+    for (int i = 0; i < SlowRequestAborter.REQUESTS_PER_ABORT; i++) {
       store.get("k", 1, 0, 1, body(1));
     }
     ByteBuffer into = ByteBuffer.allocate(1);
@@ -250,6 +251,42 @@ class S3WireTest {
     assertThat(store.metrics().reissuedGets()).isEqualTo(1);
     assertThat(store.metrics().snapshot().retries()).isZero();
     assertThat(store.metrics().outages()).isZero();
+  }
+
+  @Test
+  @Tag("extended")
+  void a_put_that_hangs_is_reissued_only_if_it_is_a_block_and_the_store_allows_it()
+      throws Exception {
+    String uuid = "00000000-0000-0000-0000-000000000001";
+    String block = ObjectKeys.block(uuid, 7, 0, 1);
+    CompletableFuture<Void> answersAll = new CompletableFuture<>();
+    try (S3ObjectStore mount =
+        open(new S3Location("bucket", endpoint(), "us-east-1", S3Credentials.of("a", "b")))
+            .reissuingBlockPuts()) {
+      for (int i = 0; i < SlowRequestAborter.REQUESTS_PER_ABORT; i++) {
+        store.putAndWait(block, body(1));
+        mount.putAndWait(block, body(1));
+      }
+      AtomicInteger held = new AtomicInteger();
+      handler =
+          (head, in, client) -> {
+            if (held.incrementAndGet() <= 3) {
+              answersAll.join();
+            }
+            return take(head, in) && say(client, OK);
+          };
+      CompletableFuture<Void> others =
+          CompletableFuture.allOf(store.put(block, body(1)), mount.put("claim", body(1)));
+      mount.putAndWait(block, body(1));
+      answersAll.complete(null);
+      others.join();
+
+      assertThat(held).hasValue(4);
+      assertThat(connections).hasValue(4);
+      assertThat(mount.metrics().reissuedPuts()).isOne();
+      assertThat(mount.metrics().snapshot().retries()).isZero();
+      assertThat(store.metrics().reissuedPuts()).isZero();
+    }
   }
 
   @Test

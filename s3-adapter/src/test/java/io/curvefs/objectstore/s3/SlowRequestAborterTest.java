@@ -7,15 +7,17 @@ import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
-class SlowGetAborterTest {
+class SlowRequestAborterTest {
   private static final int BLOCK = 4 << 20;
 
   private long now;
   private int aborted;
-  private final SlowGetAborter stragglers = new SlowGetAborter(() -> now);
+  private final SlowRequestAborter stragglers =
+      new SlowRequestAborter(Duration.ofMillis(500), () -> now);
 
-  private SlowGetAborter.InFlightGet begin(int bytes) {
-    return stragglers.began(bytes, true, () -> aborted++);
+  private SlowRequestAborter.InFlightRequest begin(int bytes) {
+    long began = now;
+    return stragglers.began(bytes, true, () -> began, () -> aborted++);
   }
 
   private void pass(long millis) {
@@ -25,7 +27,7 @@ class SlowGetAborterTest {
 
   private void complete(int count, int bytes, long millis) {
     for (int i = 0; i < count; i++) {
-      SlowGetAborter.InFlightGet get = begin(bytes);
+      SlowRequestAborter.InFlightRequest get = begin(bytes);
       pass(millis);
       stragglers.ended(get, true);
     }
@@ -52,7 +54,7 @@ class SlowGetAborterTest {
   @Test
   void nothing_is_aborted_when_all_gets_become_slow_together() {
     complete(100, BLOCK, 70);
-    List<SlowGetAborter.InFlightGet> gets = new ArrayList<>();
+    List<SlowRequestAborter.InFlightRequest> gets = new ArrayList<>();
     for (int i = 0; i < 8; i++) {
       gets.add(begin(BLOCK));
     }
@@ -65,6 +67,32 @@ class SlowGetAborterTest {
   }
 
   @Test
+  void an_upload_that_is_still_sending_is_not_aborted() {
+    complete(100, BLOCK, 70);
+    long stallsAt = now + Duration.ofSeconds(7).toNanos();
+    stragglers.began(BLOCK, true, () -> Math.min(now, stallsAt), () -> aborted++);
+    complete(100, BLOCK, 70);
+    assertThat(aborted).isZero();
+    pass(1000);
+    assertThat(aborted).isOne();
+  }
+
+  @Test
+  void an_outage_costs_one_abort_until_a_request_succeeds() {
+    complete(100, BLOCK, 70);
+    for (int i = 0; i < 3; i++) {
+      SlowRequestAborter.InFlightRequest alone = begin(BLOCK);
+      pass(20_000);
+      stragglers.ended(alone, false);
+    }
+    assertThat(aborted).isOne();
+    complete(1, BLOCK, 70);
+    begin(BLOCK);
+    pass(1000);
+    assertThat(aborted).isEqualTo(2);
+  }
+
+  @Test
   void a_block_is_not_compared_with_small_ranges() {
     complete(100, 4096, 30);
     complete(1, BLOCK, 5000);
@@ -74,7 +102,7 @@ class SlowGetAborterTest {
   @Test
   void a_reissued_get_is_not_aborted() {
     complete(100, BLOCK, 70);
-    stragglers.began(BLOCK, false, () -> aborted++);
+    stragglers.began(BLOCK, false, () -> 0, () -> aborted++);
     complete(100, BLOCK, 70);
     assertThat(aborted).isZero();
   }
