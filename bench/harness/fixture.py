@@ -116,12 +116,16 @@ class Fixture:
         time.sleep(0 if self.options.smoke else 1.1)
 
     @contextlib.contextmanager
-    def measure(self, system: System, row: str, unit: str, **fields: Any) -> Iterator[Json]:
-        """Measures the block, which adds 'bytes' or 'operations' to the run, and 'seconds' if it times itself."""
+    def measure(self, system: System, row: str, unit: str, settle: bool = True, /, **fields: Any) -> Iterator[Json]:
+        """Measures the block, which adds 'bytes' or 'operations' to the run, and 'seconds' if it times itself.
+
+        The block may also set the 'value'. Unless 'settle' is false, the store's transfers end before and after it.
+        """
         run: Json = {"cpu_seconds": {}, "peak_mib": {}, **fields}
         store = self.store if self.options.s3 or "store" in self.results else None
-        if store:
-            store.settle()
+        store_counters = store and (store.settle if settle else store.control)
+        if store_counters:
+            store_counters()
         before = {pid: usage.cpu_seconds(pid) for pids in system.processes().values() for pid in pids}
         for pid in before:
             usage.reset_peak(pid)
@@ -133,14 +137,15 @@ class Fixture:
             if pids:
                 run["cpu_seconds"][role] = sum(usage.cpu_seconds(pid) - before.get(pid, 0) for pid in pids)
                 run["peak_mib"][role] = sum(map(usage.peak_mib, pids))
-        if store:
-            seen = store.settle()
+        if store_counters:
+            seen = store_counters()
             run |= {f"s3_{verb}": seen[verb] for verb in ("gets", "puts", "lists")}
             run |= {"store_bytes": seen["sent"] + seen["taken"], "peak_requests": seen["peak"]}
             run["latency_seconds"] = seen["latency_seconds"]
             if run.get("cold") and seen["sent"] < 0.95 * run["bytes"]:
                 progress(f"warning: {system.name} did not read all of '{row}' from the store; check its evict command")
-        self.record(system, row, unit, UNITS[unit](run), **run)
+        value = run.pop("value") if "value" in run else UNITS[unit](run)
+        self.record(system, row, unit, value, **run)
 
     def record(self, system: System, row: str, unit: str, value: float, **fields: Any) -> None:
         """Adds a figure. The field 'reference' names another row that it is compared with."""

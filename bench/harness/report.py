@@ -103,6 +103,19 @@ class Report:
             lines[-1] += [number(sample[key]) if key in sample else "" for key in ("best_value", "target_value")]
         return table(lines)
 
+    def bounds(self) -> str:
+        """Shows the lowest bound of each kind, from the median round."""
+        lines = [["Bound", "Thread", "Lock", "Window", "Lowest"]]
+        for row in self.rows:
+            for runs in filter(None, self.columns(row)):
+                run = sorted(runs, key=lambda run: run["value"])[(len(runs) - 1) // 2]
+                if kinds := run.get("bounds"):
+                    lowest = {kind: min((b, name) for name, b in bounds.items()) for kind, bounds in kinds.items() if bounds}
+                    cells = [f"{lowest[kind][1]}: {number(lowest[kind][0])}" if kind in lowest else "" for kind in kinds]
+                    title = f"{row}, {run['unit']}" + (f": {run['system']}" if self.systems[1:] else "")
+                    lines.append([title, *cells, min(lowest, key=lowest.__getitem__)])
+        return f"{table(lines)}\n" if lines[1:] else ""
+
     def costs(self) -> str:
         lines = [["Cost", *COSTS]]
         for row in self.rows:
@@ -148,7 +161,7 @@ class Report:
     def write(self, prefix: Path) -> str:
         """Writes PREFIX.md and PREFIX.svg, and returns the tables."""
         command, setup = self.caption()
-        markdown = f"    {command}\n\n{setup}\n\n{self.figures()}\n{self.costs()}"
+        markdown = f"    {command}\n\n{setup}\n\n{self.figures()}\n{self.bounds()}{self.costs()}"
         Path(f"{prefix}.md").write_text(markdown)
         Path(f"{prefix}.svg").write_text(self.chart())
         return markdown
