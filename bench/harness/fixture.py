@@ -116,14 +116,14 @@ class Fixture:
         time.sleep(0 if self.options.smoke else 1.1)
 
     @contextlib.contextmanager
-    def measure(self, system: System, row: str, unit: str, settle: bool = True, /, **fields: Any) -> Iterator[Json]:
+    def measure(self, system: System, row: str, unit: str, **fields: Any) -> Iterator[Json]:
         """Measures the block, which adds 'bytes' or 'operations' to the run, and 'seconds' if it times itself.
 
-        The block may also set the 'value'. Unless 'settle' is false, the store's transfers end before and after it.
+        The block may also set the 'value'. Unless the field 'settle' is false, the store's transfers end before and after it.
         """
         run: Json = {"cpu_seconds": {}, "peak_mib": {}, **fields}
         store = self.store if self.options.s3 or "store" in self.results else None
-        store_counters = store and (store.settle if settle else store.control)
+        store_counters = store and (store.settle if run.pop("settle", True) else store.control)
         if store_counters:
             store_counters()
         before = {pid: usage.cpu_seconds(pid) for pids in system.processes().values() for pid in pids}

@@ -119,7 +119,7 @@ class Workloads:
     @contextlib.contextmanager
     def row(self, mount: LargeMount, name: str, unit: str, threads: str = "", settle: bool = True) -> Iterator[Json]:
         """The block sets 'bytes' or 'operations', and may set 'window' to a dictionary of one description and its bound."""
-        with self.bench.measure(mount, name, unit, settle, target_value=TARGETS[unit]) as run:
+        with self.bench.measure(mount, name, unit, settle=settle, target_value=TARGETS[unit]) as run:
             yield run
             work = run["bytes"] / GIB if unit == "GiB/s" else run["operations"]
             run["bounds"] = {
