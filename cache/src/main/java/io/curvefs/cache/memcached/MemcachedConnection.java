@@ -15,7 +15,6 @@ import java.util.OptionalLong;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
@@ -34,18 +33,26 @@ import org.jspecify.annotations.Nullable;
  * <p>All methods time out according to {@link MemcachedResponseTimeouts} and then throw {@link
  * MemcachedUnavailableException}.
  *
- * <p>More connections gain nothing, and neither does verifying on the reactor thread ({@code
- * bench/run micro cache MemcachedTier}). A server with extstore gets longer timeouts, because it
- * sends nothing until it has read all parts of a request.
+ * <p>It starts with one TCP session, and opens more while all are busy. The requests of one call
+ * share a session, and so stay in order. Calls are ordered only by waiting for their responses.
+ *
+ * <p>Verifying on the reactor thread gains nothing ({@code bench/run micro cache MemcachedTier}). A
+ * server with extstore gets longer timeouts, because it sends nothing until it has read all parts
+ * of a request.
  */
 final class MemcachedConnection implements AutoCloseable {
   /** Maximum number of requests sent before waiting for their responses. */
   private static final int BATCH_MAX = 512;
 
+  /** Further sessions take only this part of a server's limit, so that more hosts can connect. */
+  private static final int CONNECTION_LIMIT_PART = 4;
+
   private final WeightedMemcachedAddress server;
   private final MemcachedOptions options;
   private final @Nullable BusyServerCheck busyCheck;
-  private final List<SharedReactorSession> sessions = new CopyOnWriteArrayList<>();
+  private final MemcachedReactors reactors;
+  private final Consumer<MemcachedConnection> onLost;
+  private final MemcachedSessions sessions;
   private volatile MemcachedResponseTimeouts timeouts;
 
   /** Null unless the server uses extstore. */
@@ -65,9 +72,14 @@ final class MemcachedConnection implements AutoCloseable {
 
   private MemcachedConnection(
       WeightedMemcachedAddress server,
+      MemcachedReactors reactors,
       MemcachedOptions options,
       MemcachedServerCapacity capacity,
-      @Nullable BusyServerCheck busyCheck) {
+      @Nullable BusyServerCheck busyCheck,
+      Consumer<MemcachedConnection> onLost) {
+    this.reactors = reactors;
+    this.onLost = onLost;
+    this.sessions = new MemcachedSessions(options.connections());
     this.server = server;
     this.options = options;
     this.busyCheck = busyCheck;
@@ -90,14 +102,10 @@ final class MemcachedConnection implements AutoCloseable {
       @Nullable BusyServerCheck busyCheck,
       Consumer<MemcachedConnection> onLost)
       throws IOException {
-    MemcachedConnection connection = new MemcachedConnection(server, options, capacity, busyCheck);
+    MemcachedConnection connection =
+        new MemcachedConnection(server, reactors, options, capacity, busyCheck, onLost);
     try {
-      InetSocketAddress address = new InetSocketAddress(server.host(), server.port());
-      while (connection.sessions.size() < options.connections()) {
-        connection.sessions.add(
-            reactors.connect(
-                address, options.connectTimeout(), () -> connection.onSessionClosed(onLost)));
-      }
+      connection.sessions.add(connection.connect());
       return connection;
     } catch (IOException | RuntimeException e) {
       connection.close();
@@ -109,8 +117,39 @@ final class MemcachedConnection implements AutoCloseable {
     }
   }
 
-  private void onSessionClosed(Consumer<MemcachedConnection> onLost) {
-    if (!lost) {
+  private SharedReactorSession connect() throws IOException {
+    InetSocketAddress address = new InetSocketAddress(server.host(), server.port());
+    return reactors.connect(address, options.connectTimeout(), this::onSessionClosed);
+  }
+
+  /** Opens another session if all are busy, unless the server is short of connections. */
+  private void growIfBusy() throws IOException {
+    if (!sessions.beginGrowth()) {
+      return;
+    }
+    SharedReactorSession opened = null;
+    try {
+      Map<String, String> stats = stats("stats");
+      try {
+        if (MemcachedServerCapacity.number(stats, "curr_connections")
+            < MemcachedServerCapacity.number(stats, "max_connections") / CONNECTION_LIMIT_PART) {
+          opened = connect();
+        }
+      } catch (IOException | NumberFormatException e) {
+        // The existing sessions still serve all requests.
+      }
+    } finally {
+      sessions.endGrowth(opened);
+    }
+    if (lost) { // close() may have missed the new session
+      close();
+    } else if (opened != null && opened.isClosed()) {
+      onSessionClosed();
+    }
+  }
+
+  private void onSessionClosed() {
+    if (!lost && !sessions.removeClosed()) {
       closedWhileIdle = waiting.isEmpty();
       failPendingRequests();
       onLost.accept(this);
@@ -138,7 +177,18 @@ final class MemcachedConnection implements AutoCloseable {
     return capacity;
   }
 
+  /** First waits for the requests on all sessions, so that the result counts what was sent. */
   private MemcachedSlabUsage slabUsage() throws IOException {
+    List<SharedReactorSession> busy =
+        sessions.all().size() > 1 ? sessions.acquireBusy() : List.of();
+    try {
+      for (SharedReactorSession session : busy) {
+        CountDownLatch answered = new CountDownLatch(1);
+        exchange(session, List.of(command("version", "version", answered)), answered);
+      }
+    } finally {
+      busy.forEach(session -> sessions.release(session, 1));
+    }
     return MemcachedSlabUsage.of(stats("stats"), stats("stats slabs"));
   }
 
@@ -170,9 +220,11 @@ final class MemcachedConnection implements AutoCloseable {
 
   /** Fetches all the parts in one request; each part records its own outcome. */
   void get(List<MemcachedPartReceiver> parts) throws IOException {
+    growIfBusy();
+    long bytes = parts.stream().mapToLong(MemcachedPartReceiver::valueBytes).sum();
     MemcachedGetPartsCommand command = new MemcachedGetPartsCommand(parts, this::onBytesReceived);
     try {
-      exchange(List.of(command), command.getLatch());
+      exchange(List.of(command), command.getLatch(), bytes);
     } finally {
       command.abandon(); // the caller may now release the pages
     }
@@ -185,6 +237,7 @@ final class MemcachedConnection implements AutoCloseable {
    */
   void store(MemcachedPartFormat format, SliceBlockId id, List<ByteBuffer> content)
       throws IOException {
+    growIfBusy();
     int count = MemcachedPartLayout.count(id);
     CountDownLatch answered = new CountDownLatch(count);
     List<MemcachedLineReplyCommand> commands = new ArrayList<>();
@@ -279,13 +332,33 @@ final class MemcachedConnection implements AutoCloseable {
     return commands.stream().map(MemcachedLineReplyCommand::response).toList();
   }
 
-  /** Sends all commands and waits for all responses. */
   private void exchange(List<? extends Command> commands, CountDownLatch answered)
+      throws IOException {
+    long bytes = 0;
+    for (Command command : commands) {
+      bytes += command.getIoBuffer().remaining();
+    }
+    exchange(commands, answered, bytes);
+  }
+
+  private void exchange(List<? extends Command> commands, CountDownLatch answered, long bytes)
+      throws IOException {
+    SharedReactorSession session = sessions.acquire(bytes);
+    try {
+      exchange(session, commands, answered);
+    } finally {
+      sessions.release(session, bytes);
+    }
+  }
+
+  /** Sends all commands and waits for all responses. */
+  private void exchange(
+      SharedReactorSession session, List<? extends Command> commands, CountDownLatch answered)
       throws IOException {
     waiting.add(answered);
     roundTrips.increment();
     try {
-      send(commands);
+      send(session, commands);
       // If the connection was lost before the latch was registered, the latch would never open.
       if (!lost) {
         await(answered);
@@ -307,20 +380,17 @@ final class MemcachedConnection implements AutoCloseable {
     }
   }
 
-  private void send(List<? extends Command> commands) throws IOException, InterruptedException {
+  private void send(SharedReactorSession session, List<? extends Command> commands)
+      throws IOException, InterruptedException {
     ExtstoreWritePacer paced = pacer;
     long deadline = System.nanoTime() + options.requestTimeout().toNanos();
     for (Command command : commands) {
       if (paced != null && command.getCommandType() == CommandType.SET) {
-        paced.send(command.getIoBuffer().remaining(), deadline, () -> sendCommand(command));
+        paced.send(command.getIoBuffer().remaining(), deadline, () -> session.send(command));
       } else {
-        sendCommand(command);
+        session.send(command);
       }
     }
-  }
-
-  private void sendCommand(Command command) {
-    sessions.get(ThreadLocalRandom.current().nextInt(sessions.size())).send(command);
   }
 
   private void await(CountDownLatch answered) throws IOException, InterruptedException {
@@ -398,6 +468,6 @@ final class MemcachedConnection implements AutoCloseable {
   @Override
   public void close() {
     failPendingRequests();
-    sessions.forEach(SharedReactorSession::closeAsync);
+    sessions.all().forEach(SharedReactorSession::closeAsync);
   }
 }

@@ -62,8 +62,8 @@ final class MemcachedNode {
   private volatile SlowMemcachedDetector slowServerDetector;
   private final ReconnectBackoff backoff;
 
-  /** Bytes in flight to the server, which share the connection with reads. */
-  private final AtomicLong storeBytesInFlight = new AtomicLong();
+  /** Keeps a slow server from taking the window that all servers share. */
+  private final MemcachedStoreWindow stores;
 
   private final MemcachedReactors reactors;
   private final BusyServerCheck busyCheck;
@@ -112,7 +112,8 @@ final class MemcachedNode {
     this.background = background;
     this.reactors = reactors;
     this.busyCheck = new BusyServerCheck(this::queryTraffic, options.idleTimeout());
-    this.readBytes = new Semaphore(options.readBytesMax(), true);
+    this.readBytes = new Semaphore(options.serverBytesMax(), true);
+    this.stores = new MemcachedStoreWindow(options.serverBytesMax(), options);
     this.slowServerDetector = SlowMemcachedDetector.of(options.timeoutsFor(capacity));
     this.backoff = new ReconnectBackoff(options.retryAfter());
   }
@@ -200,7 +201,7 @@ final class MemcachedNode {
    */
   void get(List<MemcachedPartReceiver> parts) throws IOException {
     long inFlight =
-        storeBytesInFlight.get() + options.readBytesMax() - readBytes.availablePermits();
+        (long) stores.bytesInFlight() + options.serverBytesMax() - readBytes.availablePermits();
     withConnection(
         used -> {
           long sentAt = System.nanoTime();
@@ -215,22 +216,34 @@ final class MemcachedNode {
   }
 
   /**
-   * Stores a block.
+   * Stores a block once this server's window and that of all servers have room for it.
    *
    * @throws MemcachedUnavailableException if the server is out of service or fails during the call
    * @throws IOException if the server rejects the block; the message includes its response
    */
-  void store(MemcachedPartFormat format, SliceBlockId id, List<ByteBuffer> content)
+  void store(
+      MemcachedPartFormat format,
+      SliceBlockId id,
+      List<ByteBuffer> content,
+      MemcachedStoreWindow allServers)
       throws IOException {
-    storeBytesInFlight.addAndGet(id.length());
+    long nanos = Long.MAX_VALUE;
+    stores.acquire(id.length());
     try {
-      withConnection(
-          connection -> {
-            connection.store(format, id, content);
-            return id;
-          });
+      allServers.acquire(id.length());
+      try {
+        long began = System.nanoTime();
+        withConnection(
+            connection -> {
+              connection.store(format, id, content);
+              return id;
+            });
+        nanos = System.nanoTime() - began;
+      } finally {
+        allServers.release(id.length(), nanos);
+      }
     } finally {
-      storeBytesInFlight.addAndGet(-id.length());
+      stores.release(id.length(), nanos);
     }
   }
 

@@ -13,9 +13,10 @@ import java.util.UUID;
  * @param requestTimeout total timeout of a request, with the same consequence
  * @param connectTimeout connect timeout
  * @param retryAfter initial delay before a failed server is retried in the background
- * @param connections number of connections per server, 1 or more
- * @param readBytesMax maximum bytes in flight from one server, 4 MiB or more; further reads wait
- * @param storeBytesMax maximum bytes in flight to the servers, which occupy heap meanwhile; 4 MiB
+ * @param connections maximum number of connections per server, 1 or more
+ * @param serverBytesMax maximum bytes in flight from one server, and as many to it; 4 MiB or more.
+ *     Further requests wait
+ * @param storeBytesMax maximum bytes in flight to all servers, which occupy heap meanwhile; 4 MiB
  *     or more
  * @param fillBytesMax maximum bytes of pages queued for background stores, 4 MiB or more; excess
  *     blocks are dropped
@@ -29,12 +30,29 @@ public record MemcachedOptions(
     Duration connectTimeout,
     Duration retryAfter,
     int connections,
-    int readBytesMax,
+    int serverBytesMax,
     int storeBytesMax,
     int fillBytesMax,
     Duration storeWaitMax,
     Duration readWaitMax) {
   private static final int SSD_TIMEOUT_FACTOR = 3;
+
+  /** What any link carries within the timeouts. */
+  static final int WINDOW_BYTES_MIN = 16 << 20;
+
+  /**
+   * Clouds limit a TCP flow to 5 Gbit/s, so 16 GiB/s need four to each of eight equally busy
+   * servers.
+   */
+  private static final int CONNECTIONS_MAX = 6;
+
+  private static final int CORES_PER_CONNECTION = 8;
+
+  /** Two blocks, so that one is transferred while the other is requested or acknowledged. */
+  private static final int CONNECTION_BYTES = 2 * SliceBlockId.BYTES_MAX;
+
+  private static final int STORE_BYTES_MAX = 256 << 20;
+  private static final int STORE_HEAP_PART = 16;
 
   public MemcachedOptions {
     requirePositive("answers", idleTimeout);
@@ -46,31 +64,35 @@ public record MemcachedOptions(
     if (connections < 1) {
       throw new IllegalArgumentException("connections to memcached: " + connections);
     }
-    if (Math.min(readBytesMax, Math.min(storeBytesMax, fillBytesMax)) < SliceBlockId.BYTES_MAX) {
+    if (Math.min(serverBytesMax, Math.min(storeBytesMax, fillBytesMax)) < SliceBlockId.BYTES_MAX) {
       throw new IllegalArgumentException(
           "the limits on bytes in flight from and to memcached must hold one block of 4 MiB: %d, %d, %d"
-              .formatted(readBytesMax, storeBytesMax, fillBytesMax));
+              .formatted(serverBytesMax, storeBytesMax, fillBytesMax));
     }
   }
 
-  /**
-   * Returns the defaults: one connection; 1 s for the idle timeout, connect timeout and retry
-   * delay; 5 s per request; 16 MiB in flight and 16 MiB queued; waits of 30 s to store and 10 s for
-   * pages.
-   */
-  public static MemcachedOptions defaults(UUID namespace) {
+  /** Returns the defaults for a process with this heap limit and number of cores. */
+  public static MemcachedOptions forHost(UUID namespace, long heapBytes, int cores) {
+    int connections = Math.max(1, Math.min(CONNECTIONS_MAX, cores / CORES_PER_CONNECTION));
     return new MemcachedOptions(
         namespace,
         Duration.ofSeconds(1),
         Duration.ofSeconds(5),
         Duration.ofSeconds(1),
         Duration.ofSeconds(1),
-        1,
-        16 << 20,
-        16 << 20,
-        16 << 20,
+        connections,
+        Math.max(WINDOW_BYTES_MIN, connections * CONNECTION_BYTES),
+        (int) Math.max(WINDOW_BYTES_MIN, Math.min(STORE_BYTES_MAX, heapBytes / STORE_HEAP_PART)),
+        WINDOW_BYTES_MIN,
         Duration.ofSeconds(30),
         Duration.ofSeconds(10));
+  }
+
+  /** The threads that keep the connections to this many servers busy with stores. */
+  int storeThreads(int servers) {
+    long useful = (long) servers * connections * CONNECTION_BYTES;
+    return (int)
+        (Math.max(CONNECTION_BYTES, Math.min(useful, storeBytesMax)) / SliceBlockId.BYTES_MAX);
   }
 
   /**

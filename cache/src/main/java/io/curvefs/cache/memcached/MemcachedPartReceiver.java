@@ -36,6 +36,11 @@ final class MemcachedPartReceiver {
     return key;
   }
 
+  /** The length of a valid value. */
+  int valueBytes() {
+    return format.valueBytes(id, part);
+  }
+
   /**
    * Records that the server has a value.
    *
@@ -44,7 +49,7 @@ final class MemcachedPartReceiver {
   boolean begin(long valueBytes) {
     boolean first = !present;
     present = true;
-    return first && valueBytes == format.valueBytes(id, part);
+    return first && valueBytes == valueBytes();
   }
 
   /** Consumes the next bytes of the value from {@code bytes}. */

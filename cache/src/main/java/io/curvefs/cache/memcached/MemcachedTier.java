@@ -27,8 +27,6 @@ import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Semaphore;
-import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -50,9 +48,6 @@ public final class MemcachedTier implements AutoCloseable {
    */
   public static final int ITEM_BYTES_MIN = MemcachedPartLayout.BYTES + (1 << 10);
 
-  /** Two threads, so that one block is sent while another awaits its responses. */
-  private static final int FILL_THREADS = 2;
-
   /**
    * Read-ahead completes blocks in bursts, so the queue may hold an eighth of the pool, to this.
    */
@@ -70,7 +65,7 @@ public final class MemcachedTier implements AutoCloseable {
   private final Set<SliceBlockId> offered = ConcurrentHashMap.newKeySet();
 
   /** Limits the bytes copied to the heap for in-flight stores. */
-  private final Semaphore storeBytes;
+  private final MemcachedStoreWindow storeWindow;
 
   private volatile MemcachedPartFormat format;
 
@@ -93,14 +88,14 @@ public final class MemcachedTier implements AutoCloseable {
     this.namespace = options.namespace();
     this.format = MemcachedPartFormat.unsigned(namespace);
     this.pool = pool;
-    this.storeBytes = new Semaphore(options.storeBytesMax(), true);
+    this.storeWindow = new MemcachedStoreWindow(options.storeBytesMax(), options);
     long burstBytes =
         Math.min(FILL_BURST_BYTES_MAX, (long) pool.capacity() * PagePool.PAGE_BYTES / 8);
     this.storeQueue =
         new TierWriteQueue(
             "memcached",
             "curvefs-memcached-fill",
-            FILL_THREADS,
+            options.storeThreads(1),
             Math.max(options.fillBytesMax(), burstBytes));
     this.writeThrough = new MemcachedWriteThrough(options.storeWaitMax(), counters);
     this.admission = new MemcachedAdmissionClient(namespace);
@@ -117,6 +112,9 @@ public final class MemcachedTier implements AutoCloseable {
   public void setServers(Collection<WeightedMemcachedAddress> wanted) {
     servers.setServers(Set.copyOf(wanted));
     admission.retain(servers.all());
+    int threads = options.storeThreads(serverCount());
+    storeQueue.setThreadsMax(threads);
+    writeThrough.setThreadsMax(threads);
   }
 
   /** Asks whether a file has been removed. Thread-safe, repeatable, and may block. */
@@ -165,6 +163,11 @@ public final class MemcachedTier implements AutoCloseable {
 
   public int serverCount() {
     return servers.all().size();
+  }
+
+  /** Returns the bytes that can be in flight from all servers together. */
+  public long readBytesMax() {
+    return (long) serverCount() * options.serverBytesMax();
   }
 
   /** Returns the addresses of the servers that are out of service. */
@@ -468,26 +471,8 @@ public final class MemcachedTier implements AutoCloseable {
 
   private void store(MemcachedNode node, SliceBlockId id, List<ByteBuffer> content)
       throws IOException {
-    acquireStoreBytes(id.length());
-    try {
-      node.store(format, id, content);
-      counters.bytesStored.add(id.length());
-    } finally {
-      storeBytes.release(id.length());
-    }
-  }
-
-  private void acquireStoreBytes(int bytes) throws IOException {
-    try {
-      if (!storeBytes.tryAcquire(bytes, options.storeWaitMax().toMillis(), TimeUnit.MILLISECONDS)) {
-        throw new IOException(
-            "the memcached servers accepted less than %s bytes within %s s"
-                .formatted(options.storeBytesMax(), options.storeWaitMax().toSeconds()));
-      }
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw new InterruptedIOException("interrupted while waiting to store in memcached");
-    }
+    node.store(format, id, content, storeWindow);
+    counters.bytesStored.add(id.length());
   }
 
   /**

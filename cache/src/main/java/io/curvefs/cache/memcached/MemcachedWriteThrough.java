@@ -16,10 +16,11 @@ import org.jspecify.annotations.Nullable;
  * which bounds the queue and slows the writer to the servers' speed. Thread-safe.
  */
 final class MemcachedWriteThrough implements AutoCloseable {
-  private static final int THREADS = 16;
+  private static final int THREADS_MIN = 16;
 
   private final ThreadPoolExecutor threads =
-      AbandonableCallRunner.pool("curvefs-memcached-write", THREADS, new LinkedBlockingQueue<>());
+      AbandonableCallRunner.pool(
+          "curvefs-memcached-write", THREADS_MIN, new LinkedBlockingQueue<>());
   private final Duration queuedMax;
   private final CacheTierCounters counters;
 
@@ -29,6 +30,13 @@ final class MemcachedWriteThrough implements AutoCloseable {
   MemcachedWriteThrough(Duration queuedMax, CacheTierCounters counters) {
     this.queuedMax = queuedMax;
     this.counters = counters;
+  }
+
+  synchronized void setThreadsMax(int wanted) {
+    int count = Math.max(THREADS_MIN, wanted);
+    threads.setMaximumPoolSize(Math.max(count, threads.getCorePoolSize()));
+    threads.setCorePoolSize(count);
+    threads.setMaximumPoolSize(count);
   }
 
   /** Never blocks. The future completes normally once the block is stored or given up. */

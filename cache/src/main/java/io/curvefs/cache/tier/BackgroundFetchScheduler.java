@@ -19,6 +19,10 @@ import org.jspecify.annotations.Nullable;
  * bandwidth-delay product ({@link AdaptiveConcurrencyLimit}). Foreground loads bypass the
  * scheduler. Thread-safe.
  *
+ * <p>Small and large blocks have separate windows, because their latencies are not comparable. Nor
+ * are those of hits and downloads, and a load is admitted before its source is known. A run of hits
+ * therefore widens a window, and the next download returns it to the object store's.
+ *
  * <p>The wait for {@code download_limit} counts as transfer time, or the read-ahead window would
  * grow without gain.
  */
@@ -26,16 +30,15 @@ final class BackgroundFetchScheduler {
   /** A small block counts as this much: its cost is the request, not the transfer. */
   private static final int WEIGHT_MIN = 256 << 10;
 
-  private final int countMax;
+  /** All loads in a widened window may miss, so it is at most this multiple of the store's. */
+  private static final int WIDENING_MAX = 8;
 
-  @GuardedBy("this")
-  private final AdaptiveConcurrencyLimit concurrencyLimit;
+  private final int countMax;
+  private final SizeClassWindow small;
+  private final SizeClassWindow large;
 
   @GuardedBy("this")
   private final Deque<QueuedLoad> waiting = new ArrayDeque<>();
-
-  @GuardedBy("this")
-  private long bytesInFlight;
 
   @GuardedBy("this")
   private int count;
@@ -44,26 +47,71 @@ final class BackgroundFetchScheduler {
   @GuardedBy("this")
   private final Map<SliceBlockId, Integer> running = new HashMap<>();
 
-  /** The part of {@link #bytesInFlight} that other hosts are downloading. */
-  private final AtomicLong suspendedBytes = new AtomicLong();
-
-  private volatile long windowBytes;
-
   private record QueuedLoad(SliceBlockId id, BooleanSupplier start) {}
+
+  /** A limit in blocks of the largest size. Guarded by the scheduler. */
+  private static final class SampledLimit {
+    final AdaptiveConcurrencyLimit blocks;
+    int unsampledBytes;
+
+    SampledLimit(int blocksMax) {
+      blocks = new AdaptiveConcurrencyLimit(Math.max(blocksMax, AdaptiveConcurrencyLimit.INITIAL));
+    }
+
+    /** Small loads give one sample for each block's worth, so that the limit grows no faster. */
+    void completed(SliceBlockId id, long beganNanos, long endedNanos, boolean limited) {
+      unsampledBytes += weight(id);
+      if (isLarge(id.length()) || unsampledBytes >= SliceBlockId.BYTES_MAX) {
+        unsampledBytes = 0;
+        blocks.completed(beganNanos, endedNanos, limited);
+      }
+    }
+
+    long bytes() {
+      return (long) blocks.limit() * SliceBlockId.BYTES_MAX;
+    }
+  }
+
+  /** Changed under the scheduler's lock, except for {@link #suspendedBytes}. */
+  private static final class SizeClassWindow {
+    final SampledLimit downloads;
+    final SampledLimit hits;
+
+    /** The part of {@link #bytesInFlight} that other hosts are downloading. */
+    final AtomicLong suspendedBytes = new AtomicLong();
+
+    long bytesInFlight;
+
+    /** What the hits since the last download may add to the window. */
+    long hitBytes;
+
+    volatile long bytes;
+
+    SizeClassWindow(int blocksMax) {
+      downloads = new SampledLimit(blocksMax);
+      hits = new SampledLimit(blocksMax);
+      resize();
+    }
+
+    void resize() {
+      long least = downloads.bytes();
+      long most = Math.min(hits.bytes(), WIDENING_MAX * least);
+      bytes = Math.max(least, Math.min(most, least + hitBytes));
+    }
+  }
 
   /**
    * @param countMax maximum number of loads in flight, regardless of link capacity
    */
   BackgroundFetchScheduler(int countMax) {
     this.countMax = countMax;
-    this.concurrencyLimit =
-        new AdaptiveConcurrencyLimit(Math.max(countMax, AdaptiveConcurrencyLimit.INITIAL));
-    this.windowBytes = (long) concurrencyLimit.limit() * SliceBlockId.BYTES_MAX;
+    this.small = new SizeClassWindow(countMax / (SliceBlockId.BYTES_MAX / WEIGHT_MIN));
+    this.large = new SizeClassWindow(countMax);
   }
 
-  /** The bytes that may be in flight now. */
+  /** The bytes of large blocks that may be in flight now, here and on other hosts. */
   long windowBytes() {
-    return windowBytes;
+    return large.bytes + large.suspendedBytes.get();
   }
 
   /**
@@ -109,31 +157,48 @@ final class BackgroundFetchScheduler {
     synchronized (this) {
       bytes = running.containsKey(id) ? weight(id) : 0;
     }
-    suspendedBytes.addAndGet(bytes);
+    windowOf(bytes).suspendedBytes.addAndGet(bytes);
     dispatch();
     return bytes;
   }
 
   /** Does not wait for admission, because a reader may have joined the load. */
   void resume(int bytes) {
-    suspendedBytes.addAndGet(-bytes);
+    windowOf(bytes).suspendedBytes.addAndGet(-bytes);
   }
 
-  long suspendedBytes() {
-    return suspendedBytes.get();
+  /** No cache has the block, so the following ones may have to be downloaded too. */
+  synchronized void recordMiss(SliceBlockId id) {
+    SizeClassWindow window = windowOf(id.length());
+    window.hitBytes = 0;
+    window.resize();
+  }
+
+  /** Records the object store's latency for a block. */
+  synchronized void recordDownload(SliceBlockId id, long beganNanos, long endedNanos) {
+    SizeClassWindow window = windowOf(id.length());
+    window.downloads.completed(id, beganNanos, endedNanos, isLimiting(window));
+    window.resize();
   }
 
   /**
-   * Records the object store's latency for a block. Small blocks are ignored, because they are not
-   * comparable.
+   * Records a cache's latency for a block.
+   *
+   * @param usefulBytesMax what that cache can deliver at once
    */
-  void recordLatency(SliceBlockId id, long beganNanos, long endedNanos) {
-    if (id.length() > SliceBlockId.BYTES_MAX / 2) {
-      synchronized (this) {
-        concurrencyLimit.completed(beganNanos, endedNanos, !waiting.isEmpty());
-        windowBytes = (long) concurrencyLimit.limit() * SliceBlockId.BYTES_MAX;
-      }
+  synchronized void recordHit(
+      SliceBlockId id, long beganNanos, long endedNanos, long usefulBytesMax) {
+    SizeClassWindow window = windowOf(id.length());
+    window.hits.completed(id, beganNanos, endedNanos, isLimiting(window));
+    if (window.downloads.bytes() + window.hitBytes < usefulBytesMax) {
+      window.hitBytes += weight(id);
     }
+    window.resize();
+  }
+
+  @GuardedBy("this")
+  private boolean isLimiting(SizeClassWindow window) {
+    return !waiting.isEmpty() && windowOf(waiting.getFirst().id.length()) == window;
   }
 
   private void dispatch() {
@@ -146,20 +211,31 @@ final class BackgroundFetchScheduler {
 
   private synchronized @Nullable QueuedLoad admit() {
     QueuedLoad first = waiting.peekFirst();
-    long downloading = bytesInFlight - suspendedBytes.get();
-    if (first == null || count >= countMax || downloading + weight(first.id) > windowBytes) {
+    if (first == null || count >= countMax) {
+      return null;
+    }
+    SizeClassWindow window = windowOf(first.id.length());
+    if (window.bytesInFlight - window.suspendedBytes.get() + weight(first.id) > window.bytes) {
       return null;
     }
     count++;
     running.merge(first.id, 1, Integer::sum);
-    bytesInFlight += weight(first.id);
+    window.bytesInFlight += weight(first.id);
     return waiting.removeFirst();
   }
 
   private synchronized void releaseSlot(SliceBlockId id) {
     count--;
     running.computeIfPresent(id, (same, loads) -> loads == 1 ? null : loads - 1);
-    bytesInFlight -= weight(id);
+    windowOf(id.length()).bytesInFlight -= weight(id);
+  }
+
+  private SizeClassWindow windowOf(int blockBytes) {
+    return isLarge(blockBytes) ? large : small;
+  }
+
+  private static boolean isLarge(int blockBytes) {
+    return blockBytes > SliceBlockId.BYTES_MAX / 2;
   }
 
   private static int weight(SliceBlockId id) {

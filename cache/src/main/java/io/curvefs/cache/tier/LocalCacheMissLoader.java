@@ -135,8 +135,10 @@ final class LocalCacheMissLoader {
     if (memcached == null) {
       return loadFromSource(id);
     }
+    long began = System.nanoTime();
     PagedBytes content = memcached.read(id);
     if (content != null) {
+      scheduler.recordHit(id, began, System.nanoTime(), memcached.readBytesMax());
       return content;
     }
     try (CrossHostDownload download = new CrossHostDownload(id, memcached, scheduler, options)) {
@@ -152,6 +154,7 @@ final class LocalCacheMissLoader {
   }
 
   PagedBytes loadFromSource(SliceBlockId id) throws IOException {
+    scheduler.recordMiss(id);
     PagedBytes content =
         PagedBytes.fill(
             pool,
@@ -160,7 +163,7 @@ final class LocalCacheMissLoader {
             into -> {
               long began = System.nanoTime();
               source.load(id, 0, id.length(), into);
-              scheduler.recordLatency(id, began, System.nanoTime());
+              scheduler.recordDownload(id, began, System.nanoTime());
             });
     countLoad(id.length());
     content.setOrigin(ServiceTier.STORE);

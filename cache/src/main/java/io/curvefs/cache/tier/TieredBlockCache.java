@@ -33,6 +33,9 @@ import org.jspecify.annotations.Nullable;
 
 /** A block cache that tries memory, then disk and memcached if configured, then the source. */
 public final class TieredBlockCache implements BlockCache {
+  /** Each block that is read from disk needs a core for its checksums. */
+  private static final long DISK_READ_BYTES_MAX =
+      (long) Runtime.getRuntime().availableProcessors() * SliceBlockId.BYTES_MAX;
 
   private final MemoryTier memory;
   private final @Nullable DiskTier disk;
@@ -229,7 +232,11 @@ public final class TieredBlockCache implements BlockCache {
   private PagedBytes loadFromLowerTiers(SliceBlockId id) throws IOException {
     PagedBytes content = warmups.findBeingStored(id);
     if (content == null && disk != null) {
+      long began = System.nanoTime();
       content = disk.read(id);
+      if (content != null && RunningPrefetch.current() != null) { // readers avoid the lock
+        scheduler.recordHit(id, began, System.nanoTime(), DISK_READ_BYTES_MAX);
+      }
     }
     if (content == null) {
       content = remote.loadFromRemote(id);
@@ -300,12 +307,12 @@ public final class TieredBlockCache implements BlockCache {
   /** As much can wait for its reader as is in flight, here and for this host on others. */
   @Override
   public long usefulReadAheadBytes() {
-    return 2 * (scheduler.windowBytes() + scheduler.suspendedBytes());
+    return 2 * scheduler.windowBytes();
   }
 
   @Override
   public boolean hasPrefetchBacklog() {
-    return prefetcher.pendingBytes() > scheduler.windowBytes() + scheduler.suspendedBytes();
+    return prefetcher.pendingBytes() > scheduler.windowBytes();
   }
 
   @Override

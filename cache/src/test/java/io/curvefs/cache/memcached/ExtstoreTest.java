@@ -31,8 +31,7 @@ class ExtstoreTest {
 
   @TempDir Path directory;
   private final PagePool pool = new PagePool(32L << 20);
-  private final MemcachedTier tier =
-      new MemcachedTier(TestOptions.patient(UUID.randomUUID()), pool);
+  private MemcachedTier tier = new MemcachedTier(TestOptions.patient(UUID.randomUUID()), pool);
 
   @AfterEach
   void close() {
@@ -94,6 +93,14 @@ class ExtstoreTest {
   @Tag("extended")
   void a_server_that_flushes_only_when_its_memory_is_full_evicts_nothing_either()
       throws IOException {
+    fillsItsCapacityWithoutLoss("");
+  }
+
+  @Test
+  @Tag("extended")
+  void a_burst_on_several_connections_evicts_nothing() throws IOException {
+    tier.close();
+    tier = new MemcachedTier(TestOptions.largeHost(UUID.randomUUID()), pool);
     fillsItsCapacityWithoutLoss("");
   }
 

@@ -15,6 +15,23 @@ public final class TestOptions {
     return waiting(namespace, LONG);
   }
 
+  /** Like {@link #patient}, with the connections and windows of a host of 128 cores. */
+  public static MemcachedOptions largeHost(UUID namespace) {
+    MemcachedOptions host = MemcachedOptions.forHost(namespace, 21L << 30, 128);
+    return new MemcachedOptions(
+        namespace,
+        LONG,
+        LONG,
+        LONG,
+        host.retryAfter(),
+        host.connections(),
+        host.serverBytesMax(),
+        host.storeBytesMax(),
+        host.fillBytesMax(),
+        LONG,
+        LONG);
+  }
+
   /** Waits only so long for an answer, and tries a lost server again at once. */
   public static MemcachedOptions waiting(UUID namespace, Duration silenceMax) {
     return returning(namespace, silenceMax, Duration.ofMillis(20));

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.cache.SliceBlockId;
 import java.util.ArrayDeque;
 import java.util.Deque;
+import java.util.function.IntToLongFunction;
 import org.junit.jupiter.api.Test;
 
 class BackgroundFetchSchedulerTest {
@@ -23,7 +24,18 @@ class BackgroundFetchSchedulerTest {
   private void roundTrip(int number, long nanos) {
     for (int left = inFlight.size(); left > 0; left--) {
       SliceBlockId id = inFlight.remove();
-      scheduler.recordLatency(id, number * nanos, (number + 1) * nanos);
+      scheduler.recordMiss(id);
+      scheduler.recordDownload(id, number * nanos, (number + 1) * nanos);
+      scheduler.done(id);
+    }
+  }
+
+  /** Completes hits whose latency follows from the number in flight. */
+  private void hit(int count, long usefulBytesMax, IntToLongFunction nanos) {
+    for (int i = 0; i < count; i++) {
+      long latency = nanos.applyAsLong(inFlight.size());
+      SliceBlockId id = inFlight.remove();
+      scheduler.recordHit(id, 0, latency, usefulBytesMax);
       scheduler.done(id);
     }
   }
@@ -49,5 +61,60 @@ class BackgroundFetchSchedulerTest {
   void more_small_blocks_than_large_ones_are_in_flight() {
     submit(1000, 100_000);
     assertThat(inFlight).hasSize(128);
+  }
+
+  @Test
+  void small_blocks_grow_a_window_of_their_own_to_thirty_thousand_a_second() {
+    submit(10_000, 100 << 10);
+    for (int i = 0; i < 2; i++) {
+      roundTrip(i, 30 * MILLI);
+    }
+    assertThat(inFlight).hasSizeBetween(900, 2048);
+    assertThat(scheduler.windowBytes()).isEqualTo(8L * SliceBlockId.BYTES_MAX);
+  }
+
+  @Test
+  void small_blocks_do_not_flood_a_link_that_they_fill() {
+    submit(100_000, 100 << 10);
+    for (int i = 0; i < 50_000; i++) {
+      long nanos = inFlight.size() * 8 * MILLI; // 100 Mbit/s
+      SliceBlockId id = inFlight.remove();
+      scheduler.recordDownload(id, 0, nanos);
+      scheduler.done(id);
+      assertThat(inFlight.size()).isLessThan(400);
+    }
+  }
+
+  @Test
+  void on_a_slow_link_few_small_blocks_are_in_flight() {
+    submit(1000, 100 << 10);
+    roundTrip(0, 30_000 * MILLI);
+    assertThat(inFlight).hasSize(16);
+  }
+
+  @Test
+  void hits_widen_the_window_until_a_block_must_be_downloaded() {
+    submit(1000, SliceBlockId.BYTES_MAX);
+    hit(100, 1 << 30, loads -> 7 * MILLI);
+    assertThat(inFlight).hasSize(64);
+
+    scheduler.recordMiss(inFlight.element());
+    assertThat(scheduler.windowBytes()).isEqualTo(8L * SliceBlockId.BYTES_MAX);
+  }
+
+  @Test
+  void hits_widen_the_window_only_as_far_as_their_cache_delivers() {
+    submit(1000, SliceBlockId.BYTES_MAX);
+    hit(100, 16 << 20, loads -> 7 * MILLI);
+    assertThat(inFlight).hasSize(8);
+    hit(100, 64 << 20, loads -> 7 * MILLI);
+    assertThat(inFlight).hasSize(16);
+  }
+
+  @Test
+  void hits_do_not_flood_a_link_that_they_fill() {
+    submit(1000, SliceBlockId.BYTES_MAX);
+    hit(500, 1 << 30, loads -> loads * 100 * MILLI);
+    assertThat(inFlight).hasSizeLessThan(24);
   }
 }

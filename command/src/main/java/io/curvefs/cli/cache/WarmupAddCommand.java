@@ -62,8 +62,9 @@ final class WarmupAddCommand implements Callable<Integer> {
       names = {"-p", "--threads"},
       paramLabel = "N",
       description =
-          "Number of download threads (1 to 1024); the mount uses as many as the link needs. Default: ${DEFAULT-VALUE}")
-  private int threads = WarmupJobRequest.THREADS_DEFAULT;
+          "Number of download threads (1 to 1024); the mount uses as many as the link needs."
+              + " Default: 8 per core of the mount, at least 128")
+  private @Nullable Integer threads;
 
   @Option(
       names = "--bandwidth",
@@ -141,14 +142,15 @@ final class WarmupAddCommand implements Callable<Integer> {
               WarmupJobKind.ADD,
               paths.isEmpty() ? String.valueOf(list) : String.join(" ", paths),
               storage == null ? usual : storage,
-              threads,
+              threads == null ? WarmupJobRequest.THREADS_DEFAULT : threads,
               bandwidth == null ? 0 : ByteSize.parse("--bandwidth", bandwidth),
               pin,
               force,
               share,
               windowBytes);
       WarmupJobRequest wanted = storage == null ? named.withDefaultTiers() : named;
-      WarmupControlClient.JobSubmission request = warmups.request(wanted);
+      WarmupControlClient.JobSubmission request =
+          warmups.request(threads == null ? wanted.withAutoThreads() : wanted);
       WarmupPathTranslator translate = new WarmupPathTranslator(mount.root());
       translate.addArguments(paths, request);
       if (given != null) {

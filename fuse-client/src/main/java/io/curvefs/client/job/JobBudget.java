@@ -27,7 +27,7 @@ public final class JobBudget {
 
   private static final int HEAP_PART = 4;
   private static final int THREADS_PER_CORE = 24;
-  private static final int THREADS_MIN = 512;
+  private static final int THREADS_MIN = 768;
   private static final long GUARANTEED_BYTES = 8 << 20;
   private static final int GUARANTEED_THREADS = 32;
   private static final int IDLE_SECONDS = 2;

@@ -147,7 +147,10 @@ final class ObjectDataPath implements DataPath {
       boolean atSite = options.site() != null;
       DownloadLeases.Timeouts leases =
           atSite ? DownloadLeases.Timeouts.DISTANT : DownloadLeases.Timeouts.DEFAULTS;
-      this.memcached = new MemcachedTier(MemcachedOptions.defaults(uuid), pool, leases);
+      Runtime host = Runtime.getRuntime();
+      MemcachedOptions shared =
+          MemcachedOptions.forHost(uuid, host.maxMemory(), host.availableProcessors());
+      this.memcached = new MemcachedTier(shared, pool, leases);
       Duration pageWaitMax = options.objectStoreMax().plus(PAGE_WAIT_MARGIN);
       DiskTierOptions onDisk = options.diskCache().tier(uuid, budget.diskQueueBytes(), pageWaitMax);
       RemovedFiles removed =

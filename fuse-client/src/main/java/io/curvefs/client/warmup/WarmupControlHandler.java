@@ -264,7 +264,8 @@ public final class WarmupControlHandler {
       }
       heads.invalidate(upload);
       byte[] json = head.substring(0, nul).toByteArray();
-      requests.put(upload, WarmupProtocol.parse(json, WarmupJobRequest.class));
+      requests.put(
+          upload, WarmupProtocol.parse(json, WarmupJobRequest.class).withResolvedThreads());
       bytes = head.substring(nul + 1);
     }
     try {

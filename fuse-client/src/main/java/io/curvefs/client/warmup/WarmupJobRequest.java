@@ -20,6 +20,8 @@ import org.jspecify.annotations.Nullable;
  * @param subtree the directory to which the job is confined; null for the whole mount
  * @param mountPoint the job's root as the submitting command sees it; null unless that command
  *     serves {@link HostLookups}
+ * @param autoThreads whether the mount is to replace {@code threads} with its own default, because
+ *     the command may be confined to fewer cores. Release 0.6 and earlier ignore it.
  */
 public record WarmupJobRequest(
     WarmupJobKind kind,
@@ -35,9 +37,11 @@ public record WarmupJobRequest(
         @Nullable PersistentCacheTier optionalTier,
     @JsonInclude(JsonInclude.Include.NON_NULL) @Nullable WarmupSubtree subtree,
     @JsonInclude(JsonInclude.Include.NON_NULL) @JsonProperty("mount_point")
-        @Nullable String mountPoint) {
-  public static final int THREADS_DEFAULT = 128;
+        @Nullable String mountPoint,
+    @JsonInclude(JsonInclude.Include.NON_NULL) @JsonProperty("auto_threads")
+        @Nullable Boolean autoThreads) {
   public static final int THREADS_MAX = 1024;
+  public static final int THREADS_DEFAULT = threadsFor(Runtime.getRuntime().availableProcessors());
 
   /** Maximum length of a title, in characters. */
   public static final int TITLE_MAX = 200;
@@ -95,23 +99,44 @@ public record WarmupJobRequest(
         windowBytes,
         null,
         null,
+        null,
         null);
   }
 
+  /** The default for a host. At a latency of 30 ms, 1024 threads fetch 34,000 files a second. */
+  static int threadsFor(int cores) {
+    return Math.max(128, Math.min(THREADS_MAX, 8 * cores));
+  }
+
+  /** Returns the request for a user who has named no number of threads. */
+  public WarmupJobRequest withAutoThreads() {
+    return with(threads, true, subtree, mountPoint);
+  }
+
+  /** Returns the request with which this mount runs the job. */
+  WarmupJobRequest withResolvedThreads() {
+    return with(
+        Boolean.TRUE.equals(autoThreads) ? THREADS_DEFAULT : threads, null, subtree, mountPoint);
+  }
+
   public WarmupJobRequest withSubtree(@Nullable WarmupSubtree directory) {
-    return withRoot(directory, mountPoint);
+    return with(threads, autoThreads, directory, mountPoint);
   }
 
   public WarmupJobRequest withMountPoint(String point) {
-    return withRoot(subtree, point);
+    return with(threads, autoThreads, subtree, point);
   }
 
-  private WarmupJobRequest withRoot(@Nullable WarmupSubtree directory, @Nullable String point) {
+  private WarmupJobRequest with(
+      int count,
+      @Nullable Boolean auto,
+      @Nullable WarmupSubtree directory,
+      @Nullable String point) {
     return new WarmupJobRequest(
         kind,
         title,
         storage,
-        threads,
+        count,
         bytesPerSecond,
         pin,
         force,
@@ -119,7 +144,8 @@ public record WarmupJobRequest(
         windowBytes,
         optionalTier,
         directory,
-        point);
+        point,
+        auto);
   }
 
   /** Returns the request for a user who has named no tier, which also fills memcached if it can. */
@@ -138,7 +164,8 @@ public record WarmupJobRequest(
             windowBytes,
             PersistentCacheTier.MEMCACHED,
             subtree,
-            mountPoint);
+            mountPoint,
+            autoThreads);
   }
 
   /** Creates a request with default options. */

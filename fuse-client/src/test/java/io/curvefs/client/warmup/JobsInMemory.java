@@ -34,6 +34,7 @@ abstract class JobsInMemory {
   final SimpleMeterRegistry registry = new SimpleMeterRegistry();
   final List<WarmupJobScheduler> opened = new ArrayList<>();
   JobBudget budget = JobBudget.forHost(4L << 30, 128);
+  long transferBytes = 32 * MIB;
   private int uploads;
 
   @AfterEach
@@ -58,7 +59,7 @@ abstract class JobsInMemory {
             ByteString.copyFromUtf8("/mnt"),
             tiers,
             where,
-            32 * MIB,
+            transferBytes,
             budget,
             registry,
             InstantSource.system(),

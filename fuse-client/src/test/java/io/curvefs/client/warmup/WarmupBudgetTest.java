@@ -23,13 +23,52 @@ class WarmupBudgetTest extends JobsInMemory {
     budget = JobBudget.forHost(384 * MIB, 2);
     tiers.allowed.drainPermits();
     WarmupJobScheduler jobs = open();
-    int id = begin(jobs, add(), "/");
-    while (tiers.allowed.getQueueLength() < WarmupJobRequest.THREADS_DEFAULT) {
+    int threads = WarmupJobRequest.threadsFor(2);
+    int id = begin(jobs, withThreads(threads), "/");
+    while (tiers.allowed.getQueueLength() < threads) {
       pause();
     }
-    assertThat(budget.threadsUsed()).isEqualTo(1 + WarmupJobRequest.THREADS_DEFAULT);
+    assertThat(budget.threadsUsed()).isEqualTo(1 + 128);
     tiers.allowed.release(200);
     assertThat(end(jobs, id).filesCached()).isEqualTo(200);
+  }
+
+  private static WarmupJobRequest withThreads(int threads) {
+    return new WarmupJobRequest(
+        WarmupJobKind.ADD,
+        "",
+        WarmupTierSelection.DISK,
+        threads,
+        0,
+        false,
+        false,
+        WarmupShare.ALL,
+        0);
+  }
+
+  @Test
+  void a_single_job_on_a_large_host_has_a_thousand_small_files_in_flight() throws IOException {
+    for (int i = 200; i < 1100; i++) {
+      tree.file(root, "f" + i, 10);
+    }
+    budget = JobBudget.forHost(21L << 30, 128);
+    transferBytes = 1L << 30;
+    tiers.allowed.drainPermits();
+    WarmupJobScheduler jobs = open();
+    int id = begin(jobs, withThreads(WarmupJobRequest.threadsFor(128)), "/");
+    while (tiers.allowed.getQueueLength() < 1024) {
+      pause();
+    }
+    tiers.allowed.release(1100);
+    assertThat(end(jobs, id).filesCached()).isEqualTo(1100);
+  }
+
+  @Test
+  void the_mount_chooses_the_threads_unless_the_user_has() throws IOException {
+    byte[] json = WarmupProtocol.json(withThreads(7).withAutoThreads().withMountPoint("/mnt"));
+    assertThat(WarmupProtocol.parse(json, WarmupJobRequest.class).withResolvedThreads())
+        .isEqualTo(withThreads(WarmupJobRequest.THREADS_DEFAULT).withMountPoint("/mnt"));
+    assertThat(withThreads(7).withResolvedThreads()).isEqualTo(withThreads(7));
   }
 
   @Test
