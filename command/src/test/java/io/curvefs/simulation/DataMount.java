@@ -3,11 +3,12 @@ package io.curvefs.simulation;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.BlockSinkProvider;
 import io.curvefs.client.file.object.BucketBlockLoader;
 import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.file.writeback.Writeback;
-import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.pagecache.Kernel;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.vfs.CallerIdentity;
@@ -41,6 +42,10 @@ public final class DataMount {
   private static final Duration COMMIT_AGE = Duration.ofSeconds(30);
 
   private static final Duration UPLOAD_DEADLINE = Duration.ofSeconds(30);
+  private static final Duration RETRY_PAUSE = Duration.ofMillis(500);
+
+  /** Makes a dead drive count as lost after 10 s, which is within a run's faults. */
+  private static final Duration SHORT_RETRY_PAUSE = Duration.ofMillis(5);
 
   private final Vfs vfs;
   private final ObjectFileIoProvider data;
@@ -63,9 +68,9 @@ public final class DataMount {
   static DataMount withJournal(SimulatedMount mount, Kernel kernel, JournalDisk disk)
       throws IOException {
     String uuid = mount.meta().fileSystem().getUuid();
-    Journal journal = disk.open(mount.process(), UUID.fromString(uuid));
+    JournalSet journal = disk.open(mount.process(), UUID.fromString(uuid));
     ObjectStore claiming =
-        new JournalClaimingObjectStore(mount.store(), uuid, journal.name(), () -> false);
+        new JournalClaimingObjectStore(mount.store(), uuid, journal.names(), () -> false);
     return new DataMount(
         mount, kernel, new SlowUplink(claiming, mount.process(), disk::uploadDelay), disk, journal);
   }
@@ -75,7 +80,7 @@ public final class DataMount {
       Kernel kernel,
       ObjectStore store,
       @Nullable JournalDisk disk,
-      @Nullable Journal journal) {
+      @Nullable JournalSet journal) {
     this.disk = disk;
     SimulatedProcess process = mount.process();
     BucketBlockLoader loader = new BucketBlockLoader(mount.namespace(), store, process);
@@ -92,7 +97,12 @@ public final class DataMount {
             kernelCache,
             journal == null
                 ? BlockSinkProvider.BUCKET
-                : Writeback.over(journal, UPLOAD_DEADLINE, BUFFER_BYTES / 2));
+                : Writeback.over(
+                    journal,
+                    () -> true,
+                    UPLOAD_DEADLINE,
+                    BUFFER_BYTES / 2,
+                    journal.all().size() == 1 ? RETRY_PAUSE : SHORT_RETRY_PAUSE));
     vfs =
         new Vfs(
             mount.namespace(),
@@ -105,6 +115,10 @@ public final class DataMount {
 
   public Vfs vfs() {
     return vfs;
+  }
+
+  WriteBackBacklogStats backlog() {
+    return data.backlog().staged().orElseThrow();
   }
 
   /** Journals an open file's data without a mark, as when a save fills a block. */

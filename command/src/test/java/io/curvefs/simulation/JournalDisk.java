@@ -1,82 +1,106 @@
 package io.curvefs.simulation;
 
 import io.curvefs.client.file.writeback.journal.Journal;
-import io.curvefs.client.file.writeback.journal.JournalSegmentStore;
-import io.curvefs.client.testing.LossySegments;
+import io.curvefs.client.file.writeback.journal.JournalSet;
+import io.curvefs.proto.Inode;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
 import java.io.IOException;
-import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
-import java.util.Random;
 import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The disk of a write-back journal, which one process uses at a time. When that process ends, the
- * power often fails too, so that unsynced writes are lost or torn.
+ * The drives with a host's write-back journals, which one process uses at a time. When that process
+ * ends, the power often fails too, so that unsynced writes are lost or torn.
  */
 public final class JournalDisk {
-  private static final Duration LATENCY_MIN = Duration.ofNanos(100_000);
-  private static final Duration LATENCY_MAX = Duration.ofMillis(10);
-
-  /** Longer than the time after which the journal considers its disk hung. */
-  private static final Duration SLOW_LATENCY_MAX = Duration.ofSeconds(8);
-
   /** The faults of a disk that is in use. */
   enum Fault {
     NONE,
     FULL,
     FAILING_SYNC,
-    SLOW
+    SLOW,
+
+    /** A drive fails every call, until the fault or the process ends. */
+    DEAD
   }
 
   private final Simulation simulation;
   private final String name;
   private final long journalBytesMax;
   private final Duration uploadDelayMax;
-  private LossySegments segments = new LossySegments();
-  private @Nullable Journal journal;
-  private Fault fault = Fault.NONE;
+  private final List<JournalDrive> drives = new ArrayList<>();
+
+  /** The disk from which its drive was removed, if any. */
+  private @Nullable JournalDisk origin;
+
+  private @Nullable JournalSet journals;
 
   public JournalDisk(Simulation simulation, String name) {
+    this(
+        simulation,
+        name,
+        simulation.chance(0.4) ? 1 : simulation.random().nextInt(2, 4),
+        simulation.chance(0.2) ? 256 << 10 : 2 << 20);
+  }
+
+  JournalDisk(Simulation simulation, String name, int driveCount, long journalBytesMax) {
     this.simulation = simulation;
     this.name = name;
-    journalBytesMax = simulation.chance(0.2) ? 256 << 10 : 2 << 20;
+    this.journalBytesMax = journalBytesMax;
     uploadDelayMax = simulation.between(Duration.ofMillis(500), Duration.ofSeconds(15));
+    while (drives.size() < driveCount) {
+      drives.add(new JournalDrive(simulation, name));
+    }
   }
 
-  /** Recovers the journal for a new mount. */
-  Journal open(SimulatedProcess process, UUID fileSystem) throws IOException {
-    process.onKill(this::crash);
-    journal =
-        Journal.open(
-            new Store(process, segments),
-            fileSystem,
-            journalBytesMax,
-            true,
-            process,
-            process,
-            () -> {});
-    if (journal.usage().blocks() > 0) {
-      simulation.count("journal.recovered");
+  /** Recovers the journals for a new mount. */
+  JournalSet open(SimulatedProcess process, UUID fileSystem) throws IOException {
+    process.onKill(() -> journals = null);
+    List<Journal> opened = new ArrayList<>();
+    for (JournalDrive drive : List.copyOf(drives)) {
+      opened.add(drive.open(process, fileSystem, journalBytesMax));
     }
-    if (!segments.notes().isEmpty()) {
-      throw new AssertionError("a crash has damaged " + name + ": " + segments.notes());
-    }
-    return journal;
+    journals = new JournalSet(opened, false);
+    return journals;
   }
 
-  private void crash() {
-    journal = null;
-    LossySegments crashed = segments;
-    segments =
-        simulation.chance(0.7)
-            ? crashed.afterPowerCut(new Random(simulation.random().nextLong()))
-            : crashed.copy();
-    setFault(fault);
+  int driveCount() {
+    return drives.size();
+  }
+
+  /** Gives the next mount an empty drive instead of this one, which is returned as a disk. */
+  JournalDisk replaceDrive(int index) {
+    JournalDisk removed = new JournalDisk(simulation, name + "-drive" + index, 0, journalBytesMax);
+    removed.origin = this;
+    removed.drives.add(drives.set(index, new JournalDrive(simulation, name)));
+    return removed;
+  }
+
+  @Nullable JournalDisk origin() {
+    return origin;
+  }
+
+  /** Gives the next mount another disk's drives too. */
+  void attach(JournalDisk other) {
+    drives.addAll(other.drives);
+  }
+
+  /** Whether a file has, or had, data on one of the drives. */
+  boolean hasWritten(Inode file) {
+    return drives.stream().anyMatch(drive -> drive.hasWritten(file));
+  }
+
+  /** Whether a drive with data of a file has ever been {@link Fault#DEAD}. */
+  boolean hasFailedUnder(Inode file) {
+    return drives.stream().anyMatch(drive -> drive.hasDied() && drive.hasWritten(file));
+  }
+
+  boolean hasLostJournal() {
+    return journals != null && journals.all().stream().anyMatch(Journal::isLost);
   }
 
   /** Returns how long the next upload from this disk waits for the network. */
@@ -84,119 +108,22 @@ public final class JournalDisk {
     return simulation.between(uploadDelayMax.dividedBy(20), uploadDelayMax);
   }
 
+  /** Sets the fault of all drives. */
   void setFault(Fault next) {
-    fault = next;
-    segments.fail(fault == Fault.FULL);
-    segments.failForces(fault == Fault.FAILING_SYNC);
+    drives.forEach(drive -> drive.setFault(next));
   }
 
-  /** Whether a mount has opened the journal, and has nothing left to commit. */
+  void setFault(int drive, Fault next) {
+    drives.get(drive).setFault(next);
+  }
+
+  /** Whether a mount has opened the journals, and has nothing left to commit. */
   public boolean isDrained() {
-    return journal != null && journal.usage().blocks() == 0;
+    return journals != null && journals.isDrained();
   }
 
   @Override
   public String toString() {
     return name;
-  }
-
-  /** Adds the time that writes take, in which their process may be killed. */
-  private final class Store implements JournalSegmentStore {
-    private final SimulatedProcess process;
-    private final LossySegments files;
-
-    Store(SimulatedProcess process, LossySegments files) {
-      this.process = process;
-      this.files = files;
-    }
-
-    private void awaitDisk() {
-      process.pause(
-          fault == Fault.SLOW
-              ? simulation.between(LATENCY_MAX, SLOW_LATENCY_MAX)
-              : simulation.between(LATENCY_MIN, LATENCY_MAX));
-    }
-
-    @Override
-    public List<Long> list() throws IOException {
-      return files.list();
-    }
-
-    @Override
-    public Segment create(long number) throws IOException {
-      awaitDisk();
-      return delayed(files.create(number));
-    }
-
-    @Override
-    public Segment open(long number) throws IOException {
-      return delayed(files.open(number));
-    }
-
-    @Override
-    public void delete(long number) throws IOException {
-      awaitDisk();
-      files.delete(number);
-    }
-
-    @Override
-    public String setAside(long number) throws IOException {
-      return files.setAside(number);
-    }
-
-    @Override
-    public void writeNote(String note, String text) throws IOException {
-      files.writeNote(note, text);
-    }
-
-    @Override
-    public Map<String, String> notes() {
-      return files.notes();
-    }
-
-    @Override
-    public void pause() {}
-
-    @Override
-    public String name() {
-      return name;
-    }
-
-    @Override
-    public void close() {}
-
-    private Segment delayed(Segment segment) {
-      return new Segment() {
-        @Override
-        public long size() throws IOException {
-          return segment.size();
-        }
-
-        @Override
-        public void append(List<ByteBuffer> buffers) throws IOException {
-          segment.append(buffers);
-        }
-
-        @Override
-        public void force() throws IOException {
-          awaitDisk();
-          segment.force();
-        }
-
-        @Override
-        public void truncate(long size) throws IOException {
-          awaitDisk();
-          segment.truncate(size);
-        }
-
-        @Override
-        public void read(long offset, ByteBuffer dst) throws IOException {
-          segment.read(offset, dst);
-        }
-
-        @Override
-        public void close() {}
-      };
-    }
   }
 }

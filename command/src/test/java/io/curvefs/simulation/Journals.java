@@ -1,5 +1,6 @@
 package io.curvefs.simulation;
 
+import io.curvefs.proto.Inode;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
 import java.io.IOException;
@@ -10,7 +11,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The write-back journals of a scenario's hosts, and their faults. A host that is lost is replaced
- * by one with a new disk. Its old disk may return in another machine, which only uploads.
+ * by one with a new disk. Its old disk may return in another machine, which only uploads. A host
+ * may also lose one of its drives, which may return there or in another machine.
  */
 public final class Journals {
   private final Scenario scenario;
@@ -50,13 +52,18 @@ public final class Journals {
     return disk;
   }
 
-  /** Whether a disk's host was lost, and the disk has not returned. */
-  public boolean isLost(@Nullable JournalDisk disk) {
-    return lost.contains(disk);
+  /** Whether a file may have data on a drive that has left this disk's host, and not returned. */
+  public boolean isLost(@Nullable JournalDisk disk, Inode file) {
+    return lost.contains(disk) || lost.stream().anyMatch(other -> other.hasWritten(file));
   }
 
   public boolean hasLost() {
     return !lost.isEmpty();
+  }
+
+  /** Whether a drive with data of a file has been dead while it was mounted. */
+  public boolean hasFailedUnder(Inode file) {
+    return disks.stream().anyMatch(disk -> disk.hasFailedUnder(file));
   }
 
   /** Runs in the driver until the faults end. */
@@ -65,16 +72,26 @@ public final class Journals {
     while (isEnabled && scenario.hasFaults()) {
       JournalDisk disk = disks.get(simulation.random().nextInt(disks.size()));
       JournalDisk.Fault fault =
-          simulation.chance(0.5)
+          simulation.chance(0.4)
               ? JournalDisk.Fault.NONE
               : faults[simulation.random().nextInt(faults.length)];
-      simulation.trace(() -> "FAULT of " + disk + ": " + fault);
+      int drive = simulation.random().nextInt(disk.driveCount());
+      simulation.trace(() -> "FAULT of " + disk + ", drive " + drive + ": " + fault);
       simulation.count("journal.disk." + fault);
-      disk.setFault(fault);
+      disk.setFault(drive, fault);
       simulation.driver().pause(simulation.between(Duration.ofSeconds(1), Duration.ofSeconds(10)));
-      disk.setFault(JournalDisk.Fault.NONE);
+      while (fault == JournalDisk.Fault.DEAD && scenario.hasFaults() && simulation.chance(0.95)) {
+        simulation.driver().pause(Duration.ofSeconds(1));
+      }
+      if (disk.hasLostJournal()) {
+        simulation.count("journal.drive-lost-while-mounted");
+      }
+      disks.forEach(each -> each.setFault(JournalDisk.Fault.NONE)); // the drive may have moved
       if (scenario.hasFaults() && hasLost() && simulation.chance(0.04)) {
         returnDisk(lost.get(0));
+      }
+      if (scenario.hasFaults() && hasLost() && simulation.chance(0.2)) {
+        returnToOrigin(lost.get(lost.size() - 1));
       }
     }
   }
@@ -83,13 +100,34 @@ public final class Journals {
   public void failHostOf(@Nullable JournalDisk disk) {
     for (SimulatedHost host : scenario.hosts()) {
       if (disk != null && disk.equals(host.disk())) {
-        if (simulation.chance(0.7)) {
+        if (disk.driveCount() > 1 && simulation.chance(0.5)) {
+          JournalDisk drive = disk.replaceDrive(simulation.random().nextInt(disk.driveCount()));
+          simulation.trace(() -> "FAULT " + host.name() + " loses " + drive);
+          simulation.count("journal.drive-lost");
+          disks.add(drive);
+          lost.add(drive);
+        } else if (simulation.chance(0.7)) {
           simulation.trace(() -> "FAULT " + host.name() + " is lost with " + disk);
           simulation.count("journal.host-lost");
           lost.add(disk);
           host.setDisk(newDisk());
         }
         host.crash(simulation.between(Duration.ofSeconds(1), Duration.ofSeconds(45)));
+      }
+    }
+  }
+
+  /** Restarts the host that has lost a drive with that drive, if there is such a host. */
+  private void returnToOrigin(JournalDisk drive) {
+    JournalDisk origin = drive.origin();
+    for (SimulatedHost host : scenario.hosts()) {
+      if (origin != null && origin.equals(host.disk())) {
+        simulation.trace(() -> "FAULT " + host.name() + " restarts with " + drive);
+        simulation.count("journal.drive-returned");
+        lost.remove(drive);
+        disks.remove(drive);
+        origin.attach(drive);
+        host.crash(Duration.ofSeconds(1));
       }
     }
   }
@@ -124,7 +162,7 @@ public final class Journals {
   /** Waits until every disk that is not lost has been uploaded and committed. */
   public void awaitDrained() throws Exception {
     for (JournalDisk disk : disks) {
-      scenario.await(disk + " is uploaded", () -> isLost(disk) || disk.isDrained());
+      scenario.await(disk + " is uploaded", () -> lost.contains(disk) || disk.isDrained());
     }
   }
 

@@ -31,8 +31,8 @@ record UncachedBlockReader(CacheMissBlockLoader source) implements BlockCache {
   }
 
   @Override
-  public PagedBytes read(SliceBlockId id) {
-    throw new UnsupportedOperationException("only warmup reads whole blocks");
+  public PagedBytes read(SliceBlockId id) throws IOException {
+    throw new IOException("nothing is cached"); // for a block that its journal cannot read
   }
 
   @Override

@@ -30,7 +30,7 @@ public final class JournalClaimingObjectStore extends ForwardingObjectStore {
   private static final int RELEASE_SECONDS_MAX = 15;
 
   private final String fsUuid;
-  private final byte[] journalLocation;
+  private final List<byte[]> locations;
   private final BooleanSupplier isDrained;
   private final Map<Integer, CompletableFuture<Void>> claims = new ConcurrentHashMap<>();
 
@@ -38,14 +38,18 @@ public final class JournalClaimingObjectStore extends ForwardingObjectStore {
    * Wraps a store.
    *
    * @param store the underlying store, which is closed with this one
-   * @param journal the journal's directory on this host
-   * @param isDrained whether the journal has nothing left to commit; called on close
+   * @param journals the journals' directories on this host; new claims name the first
+   * @param isDrained whether the journals have nothing left to commit; called on close
    */
   public JournalClaimingObjectStore(
-      ObjectStore store, String fsUuid, String journal, BooleanSupplier isDrained) {
+      ObjectStore store, String fsUuid, List<String> journals, BooleanSupplier isDrained) {
     super(store);
     this.fsUuid = fsUuid;
-    this.journalLocation = (hostName() + ":" + journal).getBytes(StandardCharsets.UTF_8);
+    String host = hostName();
+    this.locations =
+        journals.stream()
+            .map(journal -> (host + ":" + journal).getBytes(StandardCharsets.UTF_8))
+            .toList();
     this.isDrained = isDrained;
   }
 
@@ -88,8 +92,8 @@ public final class JournalClaimingObjectStore extends ForwardingObjectStore {
 
   private CompletableFuture<Void> claim(int session) {
     return store.put(
-        JournalClaimMarker.of(fsUuid, journalLocation, session).key(),
-        List.of(ByteBuffer.wrap(journalLocation)));
+        JournalClaimMarker.of(fsUuid, locations.get(0), session).key(),
+        List.of(ByteBuffer.wrap(locations.get(0))));
   }
 
   /**
@@ -114,11 +118,14 @@ public final class JournalClaimingObjectStore extends ForwardingObjectStore {
   }
 
   private void release() {
-    String journal = JournalClaimMarker.of(fsUuid, journalLocation, 0).journal();
+    List<String> journals =
+        locations.stream()
+            .map(location -> JournalClaimMarker.of(fsUuid, location, 0).journal())
+            .toList();
     try {
       store.delete(
           JournalClaimMarker.all(store, fsUuid).stream()
-              .filter(claim -> claim.journal().equals(journal))
+              .filter(claim -> journals.contains(claim.journal()))
               .map(JournalClaimMarker::key)
               .toList());
     } catch (ObjectStoreException e) {

@@ -26,7 +26,7 @@ class JournalClaimingObjectStoreTest {
   }
 
   private ObjectStore mount(String journal, boolean isDrained) {
-    return new JournalClaimingObjectStore(faulty, FS, journal, () -> isDrained);
+    return new JournalClaimingObjectStore(faulty, FS, List.of(journal), () -> isDrained);
   }
 
   @Test

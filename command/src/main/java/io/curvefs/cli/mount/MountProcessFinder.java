@@ -29,17 +29,18 @@ final class MountProcessFinder {
   }
 
   /**
-   * Finds the directory of a process's write-back journal from its open files. Empty if it has no
-   * journal or belongs to another user.
+   * Finds the directories of a process's write-back journals from its open files. Empty if it has
+   * no journal or belongs to another user.
    */
-  static Optional<Path> journal(ProcessHandle process) {
+  static List<Path> journals(ProcessHandle process) {
     try (Stream<Path> open = Files.list(procFile(process, "fd"))) {
       return open.flatMap(descriptor -> target(descriptor).stream())
           .filter(JournalSegmentDirectory::isSegment)
           .map(Path::getParent)
-          .findFirst();
+          .distinct()
+          .toList();
     } catch (IOException e) {
-      return Optional.empty();
+      return List.of();
     }
   }
 

@@ -2,6 +2,7 @@ package io.curvefs.cli.mount;
 
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
+import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.mount.DeadMountException;
 import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountPointOperations;
@@ -12,7 +13,9 @@ import io.curvefs.client.text.TerminalEscaper;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
+import java.util.StringJoiner;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
 import picocli.CommandLine.Command;
@@ -88,10 +91,10 @@ public final class UmountCommand implements Callable<Integer> {
       unmountSubdirectory(absolute, staged);
       return 0;
     }
-    Optional<Path> journal =
+    List<Path> journals =
         staged.isPresent()
-            ? staged.map(known -> Path.of(known.directory()))
-            : worker.flatMap(MountProcessFinder::journal);
+            ? JournalSet.directoriesIn(staged.get().directory())
+            : worker.map(MountProcessFinder::journals).orElse(List.of());
     if (staged.isPresent()) {
       if (noWait) {
         MountControlClient.containing(absolute).leaveBacklog();
@@ -113,14 +116,12 @@ public final class UmountCommand implements Callable<Integer> {
               + " is unmounted, but its process is not visible from here: it may still be"
               + " writing to the object store");
     }
-    if (journal.isPresent() && staged.isEmpty()) {
-      awaitUnresponsiveProcess(mounted, process.get(), journal.get());
+    if (!journals.isEmpty() && staged.isEmpty()) {
+      awaitUnresponsiveProcess(mounted, process.get(), journals);
     } else {
       await(mounted, process.get(), SECONDS_MAX);
     }
-    if (journal.isPresent()) {
-      reportRemainingData(absolute, journal.get());
-    }
+    reportRemainingData(absolute, journals);
     return 0;
   }
 
@@ -222,16 +223,19 @@ public final class UmountCommand implements Callable<Integer> {
    * it could not be told to skip the upload.
    */
   private void awaitUnresponsiveProcess(
-      MountTable.MountEntry mounted, ProcessHandle process, Path journal) throws IOException {
+      MountTable.MountEntry mounted, ProcessHandle process, List<Path> journals)
+      throws IOException {
     if (noWait) {
       process.destroy(); // SIGTERM: the data stays in the journal
       await(mounted, process, SECONDS_MAX);
       return;
     }
-    System.err.println(
-        ("curvefs: up to %s bytes in %s are not uploaded yet; the mount process keeps"
-                + " running to upload them")
-            .formatted(bytesIn(journal), journal));
+    for (Path journal : journals) {
+      System.err.println(
+          ("curvefs: up to %s bytes in %s are not uploaded yet; the mount process keeps"
+                  + " running to upload them")
+              .formatted(bytesIn(journal), journal));
+    }
     await(mounted, process, waitSecondsMax);
   }
 
@@ -331,19 +335,27 @@ public final class UmountCommand implements Callable<Integer> {
   }
 
   /**
-   * Reports the data that the process has left in its journal.
+   * Reports the data that the process has left in its journals.
    *
    * @throws IOException if data is left and {@code --no-wait} was not given
    */
-  private void reportRemainingData(Path mountPoint, Path journal) throws IOException {
-    long bytes = bytesIn(journal);
+  private void reportRemainingData(Path mountPoint, List<Path> journals) throws IOException {
+    long bytes = 0;
+    StringJoiner directories = new StringJoiner(", ");
+    for (Path journal : journals) {
+      long own = bytesIn(journal);
+      if (own > 0) {
+        bytes += own;
+        directories.add(journal.toString());
+      }
+    }
     if (bytes == 0) {
       return;
     }
     String left =
         ("%s bytes remain in %s; other hosts cannot read their files until the next mount of this file"
                 + " system on this host has uploaded them")
-            .formatted(bytes, journal);
+            .formatted(bytes, directories);
     if (!noWait) {
       throw new IOException(mountPoint + " is unmounted, but " + left);
     }

@@ -310,7 +310,8 @@ class LeakedObjectSweepTest extends InspectionFixture {
         32 << 20,
         bucket ->
             faults.apply(
-                new JournalClaimingObjectStore(bucket, uuid, "/var/journal", isDrained::get)),
+                new JournalClaimingObjectStore(
+                    bucket, uuid, List.of("/var/journal"), isDrained::get)),
         segments,
         DAY);
   }

@@ -13,6 +13,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.DataMount;
@@ -181,10 +182,16 @@ final class SavedFiles {
     if (code == ErrorCode.EHOSTDOWN) {
       simulation.count("checkpoints.read-lost");
       boolean hasSession = coordinator().get(RowKeys.liveSession(file.session.value())) != null;
-      if (file.disk == null || (file.writer.isAlive() && hasSession)) {
+      Inode stored = find(file.inode).map(StoredFile::inode).orElse(null);
+      if (stored == null) {
+        assertThat(file.mayBeRemoved).as("%s is gone, so it was removed", file).isTrue();
+        return;
+      }
+      boolean isHeld = file.writer.isAlive() && hasSession;
+      if (file.disk == null || (isHeld && !scenario.journals().hasFailedUnder(stored))) {
         throw new AssertionError(file + " is reported as lost", failure);
       }
-      if (scenario.journals().isLost(file.disk)) {
+      if (scenario.journals().isLost(file.disk, stored)) {
         return;
       }
     }
@@ -218,7 +225,7 @@ final class SavedFiles {
         continue;
       }
       if (isPending(stored.get())) {
-        assertThat(scenario.journals().isLost(file.disk))
+        assertThat(scenario.journals().isLost(file.disk, stored.get().inode()))
             .as("%s is pending, so its disk is lost", file)
             .isTrue();
       } else if (stored.get().inode().getNlink() > 0 || stored.get().inode().hasTrashed()) {

@@ -4,6 +4,16 @@ import io.curvefs.id.InodeId;
 
 /** Is notified of this mount's own changes to file data. Must not block. */
 public interface FileDataListener {
+  /** For changes that local readers treat like those of another mount. */
+  FileDataListener IGNORING =
+      new FileDataListener() {
+        @Override
+        public void changedLocally(InodeId inode, long dataVersion) {}
+
+        @Override
+        public void localWritesLost(InodeId inode) {}
+      };
+
   /**
    * Reports that this mount has changed a file's data.
    *

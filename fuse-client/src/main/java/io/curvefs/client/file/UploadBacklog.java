@@ -12,6 +12,11 @@ public interface UploadBacklog {
     return Optional.empty();
   }
 
+  /** Whether a journal that the previous worker may have written is unavailable. */
+  default boolean lacksJournal() {
+    return false;
+  }
+
   /** Waits until nothing is {@link #staged}, and returns false on timeout. */
   default boolean awaitUploaded(Duration timeout) throws InterruptedException {
     return true;

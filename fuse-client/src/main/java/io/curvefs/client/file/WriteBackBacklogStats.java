@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  * @param oldest the age of the oldest block
  * @param throttled the number of closes and fsyncs delayed because uploads are lagging
  * @param failures the number of failed attempts
- * @param directory the journal's directory
+ * @param directory the journals' directories; see {@code JournalSet.name}
  * @param failure why the last upload failed, or otherwise the last commit of a file; null if none
  *     failed
  * @param damaged a message for each range that the journal's disk has lost

@@ -1,9 +1,11 @@
 package io.curvefs.client.mount;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.cache.queue.AbandonableCallRunner.WorkTimeoutException;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
+import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.WritebackOptions;
 import io.curvefs.proto.FileSystem;
@@ -11,12 +13,17 @@ import io.curvefs.runtime.io.HomeDirectory;
 import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
+import java.io.Closeable;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.BasicFileAttributes;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.Callable;
@@ -27,9 +34,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Decides whether a mount needs a write-back journal, and opens it. Data left by an earlier mount
- * is uploaded first: it is recorded nowhere else, and uploading it later would overwrite newer
- * writes.
+ * Decides which write-back journals a mount needs, and opens them. Data left by an earlier mount is
+ * uploaded first: it is recorded nowhere else, and uploading it later would overwrite newer writes.
+ * Used once.
  */
 final class JournalOpener {
   private static final Logger log = LoggerFactory.getLogger(JournalOpener.class);
@@ -48,6 +55,12 @@ final class JournalOpener {
   private final WritebackOptions ofAccount;
 
   private final JournalRegistry accountRegistry;
+
+  /** The open journals by the file keys of their directories, which may have several paths. */
+  private final Map<Object, Journal> opened = new LinkedHashMap<>();
+
+  private final List<String> warnings = new ArrayList<>();
+  private boolean lacksJournal;
 
   /**
    * Creates the opener.
@@ -77,20 +90,81 @@ final class JournalOpener {
   }
 
   /**
-   * Opens the mount's journal, or returns null if it needs none.
+   * Opens the mount's journals, or returns null if it needs none.
    *
    * @throws IOException with a one-line message for the user
    */
-  @Nullable Journal open() throws IOException {
-    Path own = writeback.journalDirectory(fileSystem.getUuid());
-    Journal left = openLeftoverElsewhere(own);
-    if (left != null) {
-      return left;
+  @Nullable JournalSet open() throws IOException {
+    try {
+      openAll(writeback.journalDirectories(fileSystem.getUuid()), registered());
+    } catch (IOException | RuntimeException e) {
+      opened.values().forEach(JournalOpener::close);
+      throw e;
     }
-    if (!writeback.enabled()) {
-      return openLeftover(own);
+    return opened.isEmpty() ? null : new JournalSet(List.copyOf(opened.values()), lacksJournal);
+  }
+
+  /** Returns a line for each disk that {@link #open} has left out. */
+  List<String> warnings() {
+    return List.copyOf(warnings);
+  }
+
+  private void openAll(List<Path> own, List<Path> registered) throws IOException {
+    List<Path> elsewhere = registered.stream().filter(path -> !own.contains(path)).toList();
+    if (writeback.enabled() && own.size() > 1) {
+      openUsable(own, registered);
+      elsewhere.forEach(directory -> openLeftoverElsewhere(directory, false));
+      return;
     }
-    Journal journal = openWanted(own);
+    elsewhere.forEach(directory -> openLeftoverElsewhere(directory, writeback.enabled()));
+    if (writeback.enabled() && opened.isEmpty()) {
+      openWanted(own.get(0));
+      return;
+    }
+    for (Path directory : own) {
+      try {
+        openLeftover(directory);
+      } catch (IOException e) {
+        if (own.size() == 1 && opened.isEmpty()) {
+          throw e;
+        }
+        log.error("data left by an earlier mount may not be uploaded: {}", e.getMessage());
+      }
+    }
+  }
+
+  /** Opens a journal on each disk that works, and fails if none does. */
+  private void openUsable(List<Path> own, List<Path> registered) throws IOException {
+    Path first = own.get(0);
+    IOException failure = null;
+    for (Path directory : own) {
+      boolean wasUsed = registered.contains(directory);
+      try {
+        if (wasUsed && isMissing(directory)) {
+          lacksJournal = true;
+        }
+        if (directory.equals(first) || !isInMemory(directory) || isVolatile()) {
+          openWanted(directory);
+        } else {
+          openLeftover(directory);
+        }
+      } catch (Journal.IncompatibleException e) {
+        throw e;
+      } catch (IOException e) {
+        if (e instanceof JournalSegmentDirectory.InUseException && directory.equals(first)) {
+          throw e;
+        }
+        failure = failure == null ? e : failure;
+        lacksJournal |= wasUsed;
+        warnings.add("write-back uses the other disks until the next mount: " + e.getMessage());
+      }
+    }
+    if (failure != null && opened.isEmpty()) {
+      throw failure;
+    }
+  }
+
+  private void register(Path own) {
     try {
       registry.register(own);
     } catch (IOException e) {
@@ -103,24 +177,35 @@ final class JournalOpener {
         log.info("a mount with another $HOME will not find the journal {}: {}", own, e.toString());
       }
     }
-    return journal;
   }
 
   /** Whether the options put the journal where a reboot loses it. Call it after {@link #open}. */
   boolean isVolatile() {
     Path directory = writeback.directory();
     try {
-      return writeback.enabled()
-          && callWithTimeout(directory, () -> LocalFiles.isInMemory(directory));
+      return writeback.enabled() && isInMemory(directory);
     } catch (IOException e) {
       log.info("cannot determine the file system type of {}: {}", directory, e.toString());
       return false;
     }
   }
 
-  private Journal openWanted(Path own) throws IOException {
+  private boolean isInMemory(Path directory) throws IOException {
+    return callWithTimeout(
+        directory,
+        () -> {
+          Path existing = directory;
+          while (existing != null && !Files.exists(existing)) {
+            existing = existing.getParent();
+          }
+          return existing != null && LocalFiles.isInMemory(existing);
+        });
+  }
+
+  private void openWanted(Path own) throws IOException {
     try {
-      return open(own);
+      open(own, true);
+      register(own);
     } catch (WorkTimeoutException e) {
       throw new IOException(
           e.getMessage()
@@ -133,38 +218,18 @@ final class JournalOpener {
    * Opens a leftover journal in the configured directory. Usually there is none, so a hung cache
    * disk must not prevent the mount.
    */
-  private @Nullable Journal openLeftover(Path own) throws IOException {
+  private void openLeftover(Path own) throws IOException {
     try {
-      return needsUpload(own) ? openUnlessInUse(own) : null;
+      if (needsUpload(own)) {
+        openUnlessInUse(own, false);
+      }
     } catch (WorkTimeoutException e) {
       log.warn(
           "{}. If an earlier mount with -o writeback left data there, it is not uploaded"
               + " now, and will later overwrite data written in the meantime: mount again once"
               + " the disk responds",
           e.getMessage());
-      return null;
     }
-  }
-
-  /**
-   * Opens a journal that an earlier mount at this mount point left in a different directory.
-   * Returns null if there is none.
-   */
-  private @Nullable Journal openLeftoverElsewhere(Path own) {
-    List<Path> registered = registered();
-    for (Path elsewhere : registered) {
-      Journal left = elsewhere.equals(own) ? null : openLeftoverIn(elsewhere);
-      if (left != null) {
-        log.warn(
-            "{} holds data that an earlier mount did not upload: this mount takes over that journal",
-            elsewhere);
-        registered.stream()
-            .filter(other -> !other.equals(elsewhere))
-            .forEach(this::warnOfOtherJournal);
-        return left;
-      }
-    }
-    return null;
   }
 
   private List<Path> registered() {
@@ -174,7 +239,7 @@ final class JournalOpener {
       if (!ofAccount.equals(writeback)) {
         journals.addAll(accountRegistry.registered());
         // Like this mount's own journal, it may have been written at another mount point.
-        Path earlier = ofAccount.journalDirectory(fileSystem.getUuid());
+        Path earlier = ofAccount.journalDirectories(fileSystem.getUuid()).get(0);
         if (!ofAccount.directory().equals(writeback.directory())
             && callWithTimeout(earlier, () -> JournalSegmentDirectory.bytesIn(earlier)) > 0) {
           journals.add(earlier);
@@ -186,23 +251,38 @@ final class JournalOpener {
     return List.copyOf(journals);
   }
 
-  private @Nullable Journal openLeftoverIn(Path elsewhere) {
+  private boolean isMissing(Path journal) throws IOException {
+    boolean isMissing = !callWithTimeout(journal, () -> Files.exists(journal));
+    if (isMissing) {
+      log.warn(
+          "the journal {} of an earlier mount on this host is missing: if its disk is not"
+              + " mounted, mount the disk, then mount this file system again",
+          journal);
+    }
+    return isMissing;
+  }
+
+  /** Opens a journal that an earlier mount at this mount point left, if it has data. */
+  private void openLeftoverElsewhere(Path elsewhere, boolean acceptsBlocks) {
     try {
-      if (!callWithTimeout(elsewhere, () -> Files.exists(elsewhere))) {
-        log.warn(
-            "the journal {} of an earlier mount on this host is missing: if its disk is not"
-                + " mounted, mount the disk, then mount this file system again",
-            elsewhere);
-        return null;
+      if (isMissing(elsewhere)) {
+        return;
       }
       if (options.readOnly()) {
         needsUpload(elsewhere); // only to log the warning
-        return null;
+        return;
       }
-      Journal journal = openUnlessInUse(elsewhere);
-      if (journal == null || journal.usage().blocks() > 0) {
-        return journal;
+      Journal journal = openUnlessInUse(elsewhere, acceptsBlocks);
+      if (journal == null) {
+        return;
       }
+      if (journal.usage().blocks() > 0) {
+        log.warn(
+            "{} holds data that an earlier mount did not upload: this mount takes over that journal",
+            elsewhere);
+        return;
+      }
+      opened.values().remove(journal);
       journal.close();
       if (callWithTimeout(elsewhere, () -> JournalSegmentDirectory.bytesIn(elsewhere)) == 0) {
         registry.unregister(elsewhere); // everything was uploaded, and no process can add more
@@ -212,20 +292,6 @@ final class JournalOpener {
       }
     } catch (IOException e) {
       log.error("data left by an earlier mount may not be uploaded: {}", e.getMessage());
-    }
-    return null;
-  }
-
-  private void warnOfOtherJournal(Path journal) {
-    try {
-      if (callWithTimeout(journal, () -> JournalSegmentDirectory.bytesIn(journal)) > 0) {
-        log.warn(
-            "{} also holds data to upload: unless another process is uploading it, mount"
-                + " again after the current journal is uploaded",
-            journal);
-      }
-    } catch (IOException e) {
-      log.error("the data in {} may not be uploaded: {}", journal, e.getMessage());
     }
   }
 
@@ -259,9 +325,11 @@ final class JournalOpener {
     }
   }
 
-  private @Nullable Journal openUnlessInUse(Path directory) throws IOException {
+  @CanIgnoreReturnValue
+  private @Nullable Journal openUnlessInUse(Path directory, boolean acceptsBlocks)
+      throws IOException {
     try {
-      return open(directory);
+      return open(directory, acceptsBlocks);
     } catch (JournalSegmentDirectory.InUseException e) {
       log.info("journal {} is in use by another process, which uploads it", directory);
       return null;
@@ -282,26 +350,44 @@ final class JournalOpener {
     }
   }
 
-  private static void close(JournalSegmentDirectory late) {
+  private static void close(Closeable unused) {
     try {
-      late.close();
+      unused.close();
     } catch (IOException e) {
       log.warn("closing a write-back journal failed", e);
     }
   }
 
-  private Journal open(Path directory) throws IOException {
+  private Object fileKey(Path directory) throws IOException {
+    return callWithTimeout(
+        directory,
+        () ->
+            Files.exists(directory)
+                ? Files.readAttributes(directory, BasicFileAttributes.class).fileKey()
+                : directory);
+  }
+
+  /** Returns null if it is open already, because a second attempt would release its lock. */
+  @CanIgnoreReturnValue
+  private @Nullable Journal open(Path directory, boolean acceptsBlocks) throws IOException {
+    if (!opened.isEmpty() && opened.containsKey(fileKey(directory))) {
+      return null;
+    }
     JournalSegmentDirectory segments = openSegments(directory);
     try {
       UUID uuid = UUID.fromString(fileSystem.getUuid());
-      return Journal.open(
-          segments,
-          uuid,
-          writeback.followsDisk() ? Journal.FOLLOW_DISK : writeback.bytesMax(),
-          writeback.enabled(),
-          WallClock.SYSTEM,
-          Scheduler.SYSTEM,
-          progress);
+      Object key = fileKey(directory);
+      Journal journal =
+          Journal.open(
+              segments,
+              uuid,
+              writeback.followsDisk() ? Journal.FOLLOW_DISK : writeback.bytesMax(),
+              acceptsBlocks,
+              WallClock.SYSTEM,
+              Scheduler.SYSTEM,
+              progress);
+      opened.put(key, journal);
+      return journal;
     } catch (IOException | RuntimeException e) {
       segments.close();
       throw e;

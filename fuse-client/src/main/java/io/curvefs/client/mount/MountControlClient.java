@@ -221,7 +221,7 @@ public final class MountControlClient {
   /**
    * Acknowledged writes that are not yet in the object store.
    *
-   * @param directory the journal's directory
+   * @param directory the journals' directories; see {@code JournalSet.name}
    * @param failure why the last upload attempt failed; empty if it succeeded
    * @param damaged descriptions of the first ranges that were lost on the journal's disk
    */

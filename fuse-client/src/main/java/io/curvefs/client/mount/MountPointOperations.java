@@ -170,7 +170,7 @@ public final class MountPointOperations {
       requireOutside(mountPoint, options.diskCache().directories(), "cache_dir");
     }
     if (options.writeback().enabled()) {
-      requireOutside(mountPoint, List.of(options.writeback().directory()), "writeback_dir");
+      requireOutside(mountPoint, options.writeback().directories(), "writeback_dir");
     }
   }
 

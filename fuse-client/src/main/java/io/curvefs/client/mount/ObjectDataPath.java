@@ -22,7 +22,7 @@ import io.curvefs.client.file.object.BucketBlockLoader;
 import io.curvefs.client.file.object.ImportedBlockLoader;
 import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.file.writeback.Writeback;
-import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.mount.options.DiskCacheOptions.CachePopulation;
 import io.curvefs.client.mount.options.MemoryBudget;
@@ -49,6 +49,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 import java.util.Set;
@@ -92,6 +93,7 @@ final class ObjectDataPath implements DataPath {
   private final boolean trimsMemory;
 
   private final boolean hasVolatileJournal;
+  private final List<String> journalWarnings;
   private final TieredBlockCache cache;
   private final ObjectFileIoProvider data;
 
@@ -136,14 +138,15 @@ final class ObjectDataPath implements DataPath {
                   ByteRateLimiter.of(options.downloadBytesPerSecond())));
       JournalOpener opener =
           new JournalOpener(options, fileSystem, mountPoint, this::evictableBytesOn, progress);
-      Journal journal = opener.open();
+      JournalSet journals = opener.open();
+      this.journalWarnings = opener.warnings();
       this.hasVolatileJournal = opener.isVolatile();
       this.objects =
-          journal == null
+          journals == null
               ? store
               : opened(
                   new JournalClaimingObjectStore(
-                      store, uuid.toString(), journal.name(), () -> journal.usage().blocks() == 0));
+                      store, uuid.toString(), journals.names(), journals::isDrained));
       boolean atSite = options.site() != null;
       DownloadLeases.Timeouts leases =
           atSite ? DownloadLeases.Timeouts.DISTANT : DownloadLeases.Timeouts.DEFAULTS;
@@ -169,7 +172,7 @@ final class ObjectDataPath implements DataPath {
                           limits(options),
                           store.metrics(),
                           options.sourcePolicy())),
-                  journal == null ? bucket : Writeback.source(journal, bucket)));
+                  journals == null ? bucket : Writeback.source(journals, bucket)));
       this.trimsMemory = !options.hasMemoryCacheSize();
       this.memory =
           new MemoryTier(pool, budget.cacheBytes(), budget.readAheadBytes(), System::nanoTime);
@@ -188,8 +191,8 @@ final class ObjectDataPath implements DataPath {
               : null;
       this.cache =
           opened(new TieredBlockCache(pool, memory, disk, memcached, source, tiers, saves));
-      if (journal != null) {
-        opened(journal); // closed after its writers, and before the cache, whose threads read it
+      if (journals != null) {
+        opened(journals); // closed after its writers, and before the cache, whose threads read it
       }
       if (options.memcached()) {
         namespace
@@ -198,10 +201,13 @@ final class ObjectDataPath implements DataPath {
         namespace.meta().onCacheServers(servers -> memcached.setServers(members(servers)));
       }
       BlockSinkProvider.SinkProviderFactory places =
-          journal == null
+          journals == null
               ? BlockSinkProvider.BUCKET
               : Writeback.over(
-                  journal, options.writeback().deadline(), budget.transferBytes() / 4 * 3);
+                  journals,
+                  CpuPressure.ofThisProcess()::isHigh,
+                  options.writeback().deadline(),
+                  budget.transferBytes() / 4 * 3);
       this.data =
           opened(
               new ObjectFileIoProvider(
@@ -248,15 +254,16 @@ final class ObjectDataPath implements DataPath {
 
   @Override
   public List<String> warnings() {
-    if (disk == null) {
-      return List.of();
+    List<String> warnings = new ArrayList<>(journalWarnings);
+    if (disk != null) {
+      disk.unavailableDirectories()
+          .forEach(
+              (directory, why) ->
+                  warnings.add(
+                      "cache_dir %s is unusable; nothing is cached there until it works: %s"
+                          .formatted(directory, why)));
     }
-    return disk.unavailableDirectories().entrySet().stream()
-        .map(
-            left ->
-                "cache_dir %s is unusable; nothing is cached there until it works: %s"
-                    .formatted(left.getKey(), left.getValue()))
-        .toList();
+    return warnings;
   }
 
   @Override

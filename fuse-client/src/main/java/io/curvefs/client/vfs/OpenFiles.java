@@ -297,7 +297,8 @@ final class OpenFiles {
   private void inherit(FileHandleRecord saved) {
     SharedFileState shared = acquire(saved.inode(), saved.generation(), saved.isWritable());
     shared.data.inherited(saved.generation());
-    if (shared.data.failures() > 0) { // the journal's recovery has already dropped data
+    // The journal's recovery may already have dropped data.
+    if (shared.data.failures() > 0 || mayHaveUsedMissingJournal(saved, shared.data)) {
       saved.markLostData();
     }
     if (saved.bypassesJournal()) {
@@ -307,6 +308,15 @@ final class OpenFiles {
       losses.incrementAndGet();
     }
     handles.inherit(saved.handle(), new FileHandle(shared, null, saved.generation(), saved));
+  }
+
+  /** An upgrade marks journaled data. After a crash, nothing else would reveal its loss. */
+  private boolean mayHaveUsedMissingJournal(FileHandleRecord saved, FileIo file) {
+    return state.origin() == MountState.Origin.CRASH
+        && data.backlog().lacksJournal()
+        && saved.hasWritten()
+        && !saved.bypassesJournal()
+        && !file.isDirty();
   }
 
   private SharedFileState acquire(InodeId inode, int generation, boolean writable) {

@@ -1,14 +1,25 @@
 package io.curvefs.client.mount;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
+import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.mount.options.MountOptions;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.BlockPlacement;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.io.HomeDirectory;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.UUID;
@@ -25,10 +36,10 @@ class JournalOpenerTest {
     return home.resolve(name).resolve(FILE_SYSTEM.getUuid());
   }
 
-  private Journal mount(String directory) throws IOException {
+  private JournalSet mount(String directory) throws IOException {
     MountOptions options =
         MountOptions.parse("writeback,writeback_dir=" + home.resolve(directory), false, home);
-    Journal journal =
+    JournalSet journal =
         new JournalOpener(options, FILE_SYSTEM, Path.of("/mnt"), device -> 0, () -> {}).open();
     assertThat(journal).isNotNull();
     return journal;
@@ -44,13 +55,98 @@ class JournalOpenerTest {
 
   @Test
   void a_journal_is_remembered_until_nobody_has_it_and_it_is_empty() throws IOException {
-    Journal uploading = mount("a");
+    JournalSet uploading = mount("a");
     mount("b").close();
     assertThat(register().registered()).containsExactlyInAnyOrder(directory("a"), directory("b"));
 
     uploading.close();
     mount("b").close();
     assertThat(register().registered()).containsExactly(directory("b"));
+  }
+
+  private JournalOpener opener(String options) {
+    MountOptions parsed = MountOptions.parse(options.replace("~", home.toString()), false, home);
+    return new JournalOpener(parsed, FILE_SYSTEM, Path.of("/mnt"), device -> 0, () -> {});
+  }
+
+  private List<String> journalsIn(String... caches) {
+    return List.of(caches).stream()
+        .map(cache -> directory(cache + "/writeback").toString())
+        .toList();
+  }
+
+  private static void appendBlock(Journal journal) {
+    Timestamp time = Timestamp.getDefaultInstance();
+    Journal.NewBlock block =
+        new Journal.NewBlock(
+            new InodeId(5),
+            new SliceBlockId(1, 0, 1),
+            0,
+            List.of(),
+            1,
+            time,
+            0,
+            -1,
+            BlockPlacement.AT_OFFSET);
+    assertThat(journal.append(block, List.of(ByteBuffer.allocate(1)), failure -> {})).isPresent();
+  }
+
+  @Test
+  void the_data_of_all_disks_is_found_whatever_the_next_mounts_options() throws IOException {
+    try (JournalSet journals = opener("writeback,cache_dir=~/a:~/b:~/c").open()) {
+      assertThat(journals.names()).isEqualTo(journalsIn("a", "b", "c"));
+      assertThat(JournalSet.directoriesIn(journals.name()))
+          .map(Path::toString)
+          .isEqualTo(journals.names());
+      journals.all().forEach(JournalOpenerTest::appendBlock);
+    }
+    for (String options :
+        List.of(
+            "", "cache_dir=~/b:~/c", "writeback,cache_dir=~/b", "writeback,cache_dir=~/d:~/a")) {
+      try (JournalSet journals = opener(options).open()) {
+        assertThat(journals.usage().blocks()).as(options).isEqualTo(3);
+        assertThat(journals.held().getAcceptsWrites()).isEqualTo(options.contains("writeback"));
+      }
+    }
+  }
+
+  @Test
+  void a_mount_starts_without_a_disk_that_has_failed() throws IOException {
+    String options = "writeback,cache_dir=~/a:~/b:~/c";
+    opener(options).open().close();
+    Files.move(home.resolve("a"), home.resolve("removed"));
+    Files.createFile(home.resolve("a"));
+
+    JournalOpener opener = opener(options);
+    try (JournalSet journals = opener.open()) {
+      assertThat(journals.names()).isEqualTo(journalsIn("b", "c"));
+      assertThat(journals.lacksJournal()).isTrue();
+      assertThat(opener.warnings()).singleElement().asString().contains(journalsIn("a"));
+    }
+  }
+
+  @Test
+  void a_second_mount_needs_its_first_directory_and_does_without_the_others() throws IOException {
+    try (JournalSet first = opener("writeback,cache_dir=~/a:~/b").open()) {
+      assertThatThrownBy(() -> opener("writeback,cache_dir=~/a:~/c").open())
+          .isInstanceOf(JournalSegmentDirectory.InUseException.class);
+      try (JournalSet second = opener("writeback,cache_dir=~/c:~/b").open()) {
+        assertThat(second.names())
+            .isEqualTo(journalsIn("c"))
+            .doesNotContainAnyElementsOf(first.names());
+      }
+    }
+  }
+
+  @Test
+  void a_tmpfs_and_a_second_path_to_a_disk_get_no_journal() throws IOException {
+    Files.createSymbolicLink(home.resolve("link"), Files.createDirectory(home.resolve("a")));
+    String memory = LocalFiles.isInMemory(home) ? "" : ":/dev/shm/curvefs-never-created";
+    JournalOpener opener = opener("writeback,cache_dir=~/a:~/link" + memory);
+    try (JournalSet journals = opener.open()) {
+      assertThat(journals.names()).isEqualTo(journalsIn("a"));
+      assertThat(opener.warnings()).isEmpty();
+    }
   }
 
   @Test
@@ -69,7 +165,7 @@ class JournalOpenerTest {
       System.setProperty("user.home", home.toString());
       HomeDirectory.select(Map.of("CURVEFS_USER_HOME", scratch.toString()));
       MountOptions options = MountOptions.parse("writeback", false, scratch);
-      Journal journal =
+      JournalSet journal =
           new JournalOpener(options, FILE_SYSTEM, Path.of("/mnt"), device -> 0, () -> {}).open();
       assertThat(journal).isNotNull();
       journal.close();
@@ -89,7 +185,7 @@ class JournalOpenerTest {
   void the_default_size_counts_only_the_space_above_cache_free() throws IOException {
     MountOptions options =
         MountOptions.parse("writeback,cache_free=" + home.toFile().getTotalSpace(), false, home);
-    try (Journal journal =
+    try (JournalSet journal =
         new JournalOpener(options, FILE_SYSTEM, Path.of("/mnt"), device -> 0, () -> {}).open()) {
       assertThat(journal.usage().storedBytesMax()).isEqualTo(64 << 20);
     }

@@ -14,6 +14,7 @@ import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.file.writeback.Writeback;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.JournalSegmentStore;
+import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
@@ -32,6 +33,7 @@ import io.curvefs.runtime.time.WallClock;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.UnaryOperator;
@@ -59,7 +61,7 @@ public final class LocalMount implements AutoCloseable {
   private final TieredBlockCache cache;
   private final BucketBlockLoader source;
   private final SourceBuckets sources;
-  private final Journal journal;
+  private final JournalSet journal;
 
   public LocalMount(LocalCluster cluster, String fileSystem) throws IOException {
     this(cluster, fileSystem, MetaOptions.DEFAULTS, 64 << 20, UnaryOperator.identity());
@@ -202,14 +204,17 @@ public final class LocalMount implements AutoCloseable {
     journal =
         segments == null
             ? null
-            : Journal.open(
-                segments,
-                UUID.fromString(meta.fileSystem().getUuid()),
-                64 << 20,
-                true,
-                WallClock.SYSTEM,
-                Scheduler.SYSTEM,
-                () -> {});
+            : new JournalSet(
+                List.of(
+                    Journal.open(
+                        segments,
+                        UUID.fromString(meta.fileSystem().getUuid()),
+                        64 << 20,
+                        true,
+                        WallClock.SYSTEM,
+                        Scheduler.SYSTEM,
+                        () -> {})),
+                false);
     source = new BucketBlockLoader(namespace, objects, WallClock.SYSTEM);
     sources = new SourceBuckets(meta::fileSystem, S3ConnectionLimits.DEFAULTS, objects.metrics());
     pool = new PagePool(writeBufferBytes + memoryCacheBytes + passingBytes);
@@ -235,7 +240,8 @@ public final class LocalMount implements AutoCloseable {
             seen,
             journal == null
                 ? BlockSinkProvider.BUCKET
-                : Writeback.over(journal, deadline, writeBufferBytes / 4, Duration.ofMillis(20)));
+                : Writeback.over(
+                    journal, () -> true, deadline, writeBufferBytes / 4, Duration.ofMillis(20)));
     vfs =
         new Vfs(
             namespace, data, seen, new NoControl(), new VfsOptions(InodeId.ROOT, false, 32 << 20));

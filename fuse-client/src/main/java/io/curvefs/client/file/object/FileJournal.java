@@ -25,6 +25,9 @@ public interface FileJournal {
   /** Records that this block replaces the one with the same position. */
   void rename(PendingBlock block);
 
+  /** Whether its disk has failed, so that its blocks cannot be uploaded. */
+  boolean isLost();
+
   /** Returns when a block of any file was last uploaded from the journal. */
   long lastUploadNanos();
 }

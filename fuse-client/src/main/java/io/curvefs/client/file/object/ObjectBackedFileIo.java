@@ -331,14 +331,14 @@ public final class ObjectBackedFileIo implements FileIo {
   }
 
   /**
-   * Waits until the sealed blocks are committed. If they are dropped instead, only their writers
-   * get the error.
+   * Waits until the sealed blocks are committed. If they are dropped or lost instead, only their
+   * users get the error.
    */
   void awaitVisible() throws IOException {
     try {
       uploader.awaitCommitted();
     } catch (IOException e) {
-      if (written.hasPending()) {
+      if (written.hasPending() && !written.hasLostBlocks()) {
         throw e;
       }
     }

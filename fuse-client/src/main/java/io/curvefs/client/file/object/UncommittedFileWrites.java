@@ -239,7 +239,12 @@ public final class UncommittedFileWrites {
   /** See {@link FileIo#journaled}. */
   synchronized BooleanSupplier journaled() {
     long last = pending.lastSequence();
-    return () -> hasJournaledUpTo(last);
+    return () -> hasJournaledUpTo(last) && !hasLostBlocks();
+  }
+
+  /** Whether blocks are pending in a journal whose disk has failed. */
+  public synchronized boolean hasLostBlocks() {
+    return journal != null && journal.isLost() && hasJournaledUpTo(Long.MAX_VALUE);
   }
 
   private synchronized boolean hasJournaledUpTo(long sequence) {
@@ -415,7 +420,7 @@ public final class UncommittedFileWrites {
   }
 
   /** Returns whether there is dirty data or a sealed but uncommitted block. */
-  synchronized boolean hasPending() {
+  public synchronized boolean hasPending() {
     return !active.isEmpty() || !pending.isEmpty();
   }
 
@@ -761,7 +766,7 @@ public final class UncommittedFileWrites {
    */
   public synchronized long extendedDeadline(long before) {
     PendingBlock first = pending.first();
-    if (first == null || first.is(BlockState.READY) || !mayCommit()) {
+    if (first == null || first.is(BlockState.READY) || !mayCommit() || hasLostBlocks()) {
       return before;
     }
     long later = before;
@@ -803,6 +808,17 @@ public final class UncommittedFileWrites {
     }
     requireNoFailureSince(failuresBefore);
     return !pending.hasWriteThroughUpTo(last);
+  }
+
+  /** Makes the journaled blocks yield to other mounts' changes, as after the end of a session. */
+  public synchronized void detachFromSession() {
+    pending
+        .journaledPrefix()
+        .forEach(block -> block.setBasis(new WriteBasis(0, block.basis().version())));
+  }
+
+  public synchronized boolean hasUnmarkedBlocks() {
+    return !marks.due(pending.journaledPrefix()).isEmpty();
   }
 
   /**

@@ -8,6 +8,7 @@ import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.Journal.UnreadableException;
+import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.file.writeback.journal.JournalThread;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
@@ -19,13 +20,11 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Collections;
-import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.PriorityQueue;
-import java.util.TreeMap;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutorService;
@@ -33,18 +32,22 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiFunction;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Uploads blocks from the journal to the object store with bounded concurrency: first those that a
+ * Uploads blocks from the journals to the object store with bounded concurrency: first those that a
  * caller is waiting for, then the oldest. A failed upload is retried for the lifetime of the mount.
  * Only a block that can no longer be read from any source is given up: it is set aside and its file
  * is committed without the object, so that readers get an error instead of zeros. Thread-safe.
  *
- * <p>Uploads yield to a {@linkplain SaveDetector save} while the journal has room and nobody waits
- * for them.
+ * <p>One thread chooses the blocks, and others read and checksum them. Each disk has a share of
+ * those threads and of the bytes in flight, so one that hangs does not stop the others.
+ *
+ * <p>Uploads yield to a {@linkplain SaveDetector save} that is short of CPU time or of their disk,
+ * while the journal has room and nobody waits for them.
  *
  * <p>When uploads stall beyond the deadline, writers are slowed but not stopped, because the
  * journal should keep a job alive during an outage. The default deadline is that of the kernel's
@@ -57,10 +60,9 @@ final class JournalUploadQueue implements AutoCloseable {
   /** Bytes that may always be in flight, however small the upload window or the budget. */
   static final long BYTES_MIN = 24L << 20;
 
-  /** Minimum bytes charged per block, which limits the number of small blocks in flight. */
-  private static final long CHARGE_BYTES_MIN = BYTES_MIN / 64;
+  private static final int CORES_PER_READER = 4;
 
-  /** During a save, one block is in flight for this many cores, so none on a small host. */
+  /** While uploads yield, one block is in flight for this many cores; none on a small host. */
   private static final int CORES_PER_BLOCK_WHILE_SAVING = 8;
 
   /** The longest time for which uploads yield to one save, unless the deadline is short. */
@@ -83,7 +85,10 @@ final class JournalUploadQueue implements AutoCloseable {
   /** Maximum delay of one close or fsync when uploads lag. */
   private static final Duration THROTTLE = Duration.ofSeconds(1);
 
-  private final Journal journal;
+  private final JournalSet journals;
+  private final Map<Journal, DiskUploadQueue> disks = new LinkedHashMap<>();
+  private final int readersPerDisk;
+  private final BooleanSupplier cpuPressure;
   private final ObjectStore objects;
   private final PagePool pool;
   private final long budgetBytes;
@@ -96,39 +101,28 @@ final class JournalUploadQueue implements AutoCloseable {
   private final Scheduler scheduler;
   private final JournalThread thread;
 
+  /** Never interrupted, like a {@link JournalThread}. */
+  private final ExecutorService readers;
+
   /**
    * Dedicated threads, because all background threads may be waiting for a reconciliation that runs
    * here.
    */
   private final ExecutorService reconcileExecutor;
 
-  /**
-   * The upload queue: awaited blocks first, then the oldest. A block that was given a new id may be
-   * queued under both; the old entry is dropped when dequeued.
-   */
-  @GuardedBy("this")
-  private final PriorityQueue<UploadTask> waiting =
-      new PriorityQueue<>(
-          Comparator.comparing((UploadTask item) -> !item.first)
-              .thenComparingLong(item -> item.block.position().sequence()));
-
   /** The number of waiters for each awaited file. */
   @GuardedBy("this")
   private final Map<BlockOwner, Integer> awaited = new HashMap<>();
 
-  /**
-   * Blocks that are queued, in flight or awaiting a retry, by sequence number. Excludes blocks that
-   * the journal cannot read, which must not throttle writers.
-   */
-  @GuardedBy("this")
-  private final TreeMap<Long, PendingBlock> notUploaded = new TreeMap<>();
-
   @GuardedBy("this")
   private final SaveDetector saves;
 
-  /** Whether the journal was half full after the latest block. */
+  /** Whether CPU time was short after the latest block. */
   @GuardedBy("this")
-  private boolean needsSpace;
+  private boolean isCpuShort;
+
+  @GuardedBy("this")
+  private long arrivals;
 
   @GuardedBy("this")
   private long bytesInFlight;
@@ -158,23 +152,11 @@ final class JournalUploadQueue implements AutoCloseable {
 
   private volatile long lastUploadNanos;
 
-  /**
-   * A block to upload.
-   *
-   * @param attempts the number of failed attempts
-   * @param unread how many of the latest attempts failed because the journal could not read the
-   *     block
-   * @param first whether a caller is waiting for its file
-   */
-  private record UploadTask(
-      BlockOwner owner, PendingBlock block, int attempts, int unread, boolean first) {
-    UploadTask asFirst() {
-      return new UploadTask(owner, block, attempts, unread, true);
-    }
-  }
-
   /** The file that owns a block. Called without any lock held. */
   interface BlockOwner {
+    /** Returns the journal with its blocks. Takes no lock. */
+    Journal journal();
+
     /** Whether the block still needs to be committed. */
     boolean isWanted(PendingBlock block);
 
@@ -214,12 +196,13 @@ final class JournalUploadQueue implements AutoCloseable {
    * @param budgetBytes the pool memory that blocks in flight may use
    * @param copies the fallback for blocks that the journal cannot read; it may read the journal
    *     again
+   * @param cpuPressure whether uploads would take CPU time from a save
    * @param deadline how long uploads may make no progress before writers are throttled
    * @param pauseMin the initial retry delay, doubled on each retry
    * @param timer schedules retries; runs nothing that blocks
    */
   JournalUploadQueue(
-      Journal journal,
+      JournalSet journals,
       ObjectStore objects,
       PagePool pool,
       long budgetBytes,
@@ -227,10 +210,14 @@ final class JournalUploadQueue implements AutoCloseable {
       BiFunction<SliceBlockId, List<ByteBuffer>, CompletableFuture<Void>> upload,
       WallClock clock,
       Scheduler scheduler,
+      BooleanSupplier cpuPressure,
       Duration deadline,
       Duration pauseMin,
       ScheduledExecutorService timer) {
-    this.journal = journal;
+    this.journals = journals;
+    journals.all().forEach(journal -> disks.put(journal, new DiskUploadQueue()));
+    this.readersPerDisk = Math.max(1, scheduler.cores() / CORES_PER_READER / disks.size());
+    this.cpuPressure = cpuPressure;
     this.objects = objects;
     this.pool = pool;
     this.budgetBytes = budgetBytes;
@@ -245,28 +232,39 @@ final class JournalUploadQueue implements AutoCloseable {
     this.scheduler = scheduler;
     this.lastUploadNanos = scheduler.nanoTime();
     this.reconcileExecutor = scheduler.newElasticPool("writeback-settle", RECONCILE_THREADS);
+    this.readers = scheduler.newCachedPool("writeback-read");
     this.thread = new JournalThread(scheduler, "writeback-upload");
     thread.start(this::run);
   }
 
-  Journal journal() {
-    return journal;
+  JournalSet journals() {
+    return journals;
+  }
+
+  private DiskUploadQueue diskOf(Journal journal) {
+    return Objects.requireNonNull(disks.get(journal));
+  }
+
+  private DiskUploadQueue diskOf(UploadTask item) {
+    return diskOf(item.owner().journal());
   }
 
   /** Reports a block that a program has just written, before it is added. */
-  void onJournaled(int bytes) {
+  void onJournaled(Journal journal, int bytes) {
     boolean isHalfFull = journal.isHalfFull();
+    boolean isSaturated = journal.isSaturated();
+    boolean isCpuBusy = cpuPressure.getAsBoolean();
     synchronized (this) {
       saves.onJournaled(bytes, scheduler.nanoTime());
-      needsSpace = isHalfFull;
+      diskOf(journal).needsSpace = isHalfFull;
+      diskOf(journal).isSaturated = isSaturated;
+      isCpuShort = isCpuBusy;
     }
   }
 
-  void add(BlockOwner owner, PendingBlock block) {
-    synchronized (this) {
-      notUploaded.put(block.position().sequence(), block);
-    }
-    add(new UploadTask(owner, block, 0, 0, false));
+  synchronized void add(BlockOwner owner, PendingBlock block) {
+    diskOf(owner.journal()).notUploaded.put(block.position().sequence(), block);
+    add(new UploadTask(owner, block, ++arrivals, 0, 0, 0, false));
   }
 
   /**
@@ -275,9 +273,7 @@ final class JournalUploadQueue implements AutoCloseable {
    */
   synchronized void prioritize(BlockOwner owner) {
     awaited.merge(owner, 1, Integer::sum);
-    List<UploadTask> found = waiting.stream().filter(item -> item.owner == owner).toList();
-    waiting.removeIf(item -> item.owner == owner);
-    found.forEach(item -> waiting.add(item.asFirst()));
+    diskOf(owner.journal()).prioritize(owner);
     scheduler.signalAll(this);
   }
 
@@ -287,69 +283,94 @@ final class JournalUploadQueue implements AutoCloseable {
   }
 
   private synchronized void add(UploadTask item) {
-    waiting.add(awaited.containsKey(item.owner) ? item.asFirst() : item);
+    diskOf(item).add(awaited.containsKey(item.owner()) ? item.asFirst() : item);
     scheduler.signalAll(this);
   }
 
   private void run() {
     try {
       for (UploadTask item = next(); item != null; item = next()) {
-        send(item);
+        UploadTask chosen = item;
+        readers.execute(() -> readAndSend(chosen));
       }
+      awaitReaders();
     } catch (InterruptedException e) {
       // closed
+    } finally {
+      readers.shutdown();
+    }
+  }
+
+  private synchronized void awaitReaders() throws InterruptedException {
+    while (disks.values().stream().anyMatch(DiskUploadQueue::isReading)) {
+      scheduler.waitOn(this, Long.MAX_VALUE);
     }
   }
 
   private synchronized @Nullable UploadTask next() throws InterruptedException {
-    for (long nanos = delayNanos(); !closed && nanos > 0; nanos = delayNanos()) {
-      scheduler.waitOn(this, nanos);
+    while (!closed) {
+      // The store's upload window grows only while more is offered than it sends.
+      long bytesMax = Math.max(BYTES_MIN, Math.min(budgetBytes, 2 * objects.uploadWindowBytes()));
+      long waitNanos = Long.MAX_VALUE;
+      UploadTask best = null;
+      for (DiskUploadQueue disk : disks.values()) {
+        UploadTask item = disk.peek(readersPerDisk, bytesMax / disks.size());
+        long delay = item == null ? Long.MAX_VALUE : delayNanos(disk, item);
+        if (delay > 0) {
+          waitNanos = Math.min(waitNanos, delay);
+        } else if (item != null && (best == null || item.precedes(best))) {
+          best = item;
+        }
+      }
+      if (best != null && bytesInFlight + best.chargeBytes() <= bytesMax) {
+        diskOf(best).beginRead(best, scheduler.nanoTime());
+        bytesInFlight += best.chargeBytes();
+        return best;
+      }
+      scheduler.waitOn(this, waitNanos);
     }
-    if (closed) {
-      return null;
-    }
-    UploadTask item = waiting.remove();
-    bytesInFlight += charge(item);
-    return item;
+    return null;
   }
 
-  /** Returns how long the next upload has to wait unless something changes. */
+  /** Returns how long a disk's next upload has to wait unless something changes. */
   @GuardedBy("this")
-  private long delayNanos() {
-    UploadTask item = waiting.peek();
-    if (item == null || !fits(item)) {
-      return Long.MAX_VALUE;
+  private long delayNanos(DiskUploadQueue disk, UploadTask item) {
+    long now = scheduler.nanoTime();
+    if (item.owner().journal().isLost()) { // one block at a time checks whether the disk is back
+      long due = disk.lastFailedReadNanos + TimeUnit.MILLISECONDS.toNanos(PAUSE_MILLIS_MAX);
+      return disk.isReading() ? Long.MAX_VALUE : due - now;
     }
     long blocksMax = scheduler.cores() / CORES_PER_BLOCK_WHILE_SAVING;
     boolean yields =
-        !item.first
-            && !needsSpace
-            && bytesInFlight + charge(item) > blocksMax * SliceBlockId.BYTES_MAX;
-    return yields ? saves.remainingNanos(scheduler.nanoTime()) : 0;
+        (isCpuShort || disk.isSaturated)
+            && !item.first()
+            && !disk.needsSpace
+            && bytesInFlight + item.chargeBytes() > blocksMax * SliceBlockId.BYTES_MAX;
+    return yields ? saves.remainingNanos(now) : 0;
   }
 
-  @GuardedBy("this")
-  private boolean fits(UploadTask item) {
-    // The store's upload window grows only while more is offered than it sends.
-    long bytesMax = Math.max(BYTES_MIN, Math.min(budgetBytes, 2 * objects.uploadWindowBytes()));
-    return bytesInFlight + charge(item) <= bytesMax;
-  }
-
-  private static long charge(UploadTask item) {
-    return Math.max(CHARGE_BYTES_MIN, item.block.id().length());
+  private void readAndSend(UploadTask item) {
+    try {
+      send(item);
+    } finally {
+      synchronized (this) {
+        diskOf(item).endRead(item, scheduler.nanoTime());
+        scheduler.signalAll(this);
+      }
+    }
   }
 
   private void send(UploadTask item) {
-    if (!item.owner.isWanted(item.block)) {
+    if (!item.owner().isWanted(item.block())) {
       releaseBudget(item);
-      untrack(item.block);
+      untrack(item);
       return;
     }
-    SliceBlockId id = item.block.id();
+    SliceBlockId id = item.block().id();
     PagedBytes content;
     CompletableFuture<Void> put;
     try {
-      content = read(id);
+      content = read(item.owner().journal(), id);
     } catch (UnreadableException e) {
       releaseBudget(item);
       unreadable(item, e);
@@ -367,7 +388,7 @@ final class JournalUploadQueue implements AutoCloseable {
     put.whenComplete(
         (done, problem) -> {
           if (problem == null) {
-            item.owner.cacheUploaded(id, content);
+            item.owner().cacheUploaded(id, content);
           }
           content.release();
           releaseBudget(item);
@@ -375,7 +396,7 @@ final class JournalUploadQueue implements AutoCloseable {
         });
   }
 
-  private PagedBytes read(SliceBlockId id) throws IOException {
+  private PagedBytes read(Journal journal, SliceBlockId id) throws IOException {
     try {
       return PagedBytes.fill(
           pool,
@@ -385,6 +406,7 @@ final class JournalUploadQueue implements AutoCloseable {
             if (!journal.read(id, 0, id.length(), into)) {
               throw new IOException("block " + id + " is no longer in the journal");
             }
+            onGoodRead(journal);
           });
     } catch (UnreadableException e) {
       try {
@@ -395,35 +417,63 @@ final class JournalUploadQueue implements AutoCloseable {
     }
   }
 
-  /** Handles a block that the journal cannot read; the error may be transient or permanent. */
-  private void unreadable(UploadTask item, UnreadableException why) {
-    untrack(item.block);
-    int readsMax = why.isPermanent() ? DAMAGED_READS_MAX : FAILED_READS_MAX;
-    if (item.unread + 1 >= readsMax && trySetAside(item.block)) {
-      item.owner.uploadedFromJournal(item.block, true);
-      return;
+  private void onGoodRead(Journal journal) {
+    synchronized (this) {
+      diskOf(journal).goodReads++;
     }
-    failed(null, String.valueOf(why.getMessage()));
-    item.owner.checkFileExists();
-    scheduleRetry(item, item.unread + 1);
-    item.owner.uploadedFromJournal(item.block, false);
+    journal.setLost(false);
   }
 
-  private boolean trySetAside(PendingBlock block) {
+  /** Handles a block that the journal cannot read; the error may be transient or permanent. */
+  private void unreadable(UploadTask item, UnreadableException why) {
+    untrack(item);
+    boolean isDiskDown = recordFailedRead(item);
+    Journal journal = item.owner().journal();
+    int readsMax = why.isPermanent() ? DAMAGED_READS_MAX : FAILED_READS_MAX;
+    if (item.unread() + 1 >= readsMax && !journal.isLost()) {
+      if (trySetAside(journal, item.block())) {
+        item.owner().uploadedFromJournal(item.block(), true);
+        return;
+      }
+      if (!why.isPermanent() && disks.size() > 1 && isDiskDown) {
+        journal.setLost(true);
+      }
+    }
+    if (journal.isLost()) {
+      item.owner().uploadFailed(item.block(), why);
+      forgetUploadFailure();
+    } else {
+      failed(null, String.valueOf(why.getMessage()));
+    }
+    item.owner().checkFileExists();
+    scheduleRetry(item, item.unread() + 1);
+    item.owner().uploadedFromJournal(item.block(), false);
+  }
+
+  /** Returns whether no other block of the disk was read since this one's previous attempt. */
+  private synchronized boolean recordFailedRead(UploadTask item) {
+    diskOf(item).lastFailedReadNanos = scheduler.nanoTime();
+    return diskOf(item).goodReads == item.goodReads();
+  }
+
+  /** For failures that the journal itself reports as damage. */
+  private synchronized void forgetUploadFailure() {
+    uploadFailure = null;
+  }
+
+  private boolean trySetAside(Journal journal, PendingBlock block) {
     try {
       journal.setAside(block.id());
     } catch (IOException e) {
       log.error("write-back: a damaged block cannot be set aside: {}", e.getMessage());
       return false;
     }
-    synchronized (this) {
-      uploadFailure = null; // the journal itself reports the damage
-    }
+    forgetUploadFailure();
     return true;
   }
 
   private synchronized void releaseBudget(UploadTask item) {
-    bytesInFlight -= charge(item);
+    bytesInFlight -= item.chargeBytes();
     scheduler.signalAll(this);
   }
 
@@ -431,8 +481,8 @@ final class JournalUploadQueue implements AutoCloseable {
    * Stops tracking a block. A replacement with the same sequence number stays, because it still has
    * to be uploaded.
    */
-  private synchronized void untrack(PendingBlock block) {
-    notUploaded.remove(block.position().sequence(), block);
+  private synchronized void untrack(UploadTask item) {
+    diskOf(item).notUploaded.remove(item.sequence(), item.block());
     scheduler.signalAll(this);
   }
 
@@ -441,20 +491,22 @@ final class JournalUploadQueue implements AutoCloseable {
    */
   private void onUploadComplete(UploadTask item, @Nullable Throwable problem) {
     if (problem == null) {
-      untrack(item.block);
+      untrack(item);
       succeeded();
     } else {
-      failed(null, "uploading block " + item.block.id() + ": " + cause(problem).getMessage());
-      item.owner.uploadFailed(item.block, cause(problem));
+      failed(null, "uploading block " + item.block().id() + ": " + cause(problem).getMessage());
+      item.owner().uploadFailed(item.block(), cause(problem));
       scheduleRetry(item, 0);
     }
-    item.owner.uploadedFromJournal(item.block, problem == null);
+    item.owner().uploadedFromJournal(item.block(), problem == null);
   }
 
   private void scheduleRetry(UploadTask item, int unread) {
-    long pause = backoffMillis.delay(item.attempts);
-    schedule(
-        () -> add(new UploadTask(item.owner, item.block, item.attempts + 1, unread, false)), pause);
+    UploadTask retry;
+    synchronized (this) {
+      retry = item.retry(unread, diskOf(item).goodReads);
+    }
+    schedule(() -> add(retry), backoffMillis.delay(item.attempts()));
   }
 
   private synchronized void succeeded() {
@@ -498,8 +550,8 @@ final class JournalUploadQueue implements AutoCloseable {
       log.error(
           "write-back: {}. {} bytes are waiting in {} and will be retried",
           message,
-          journal.usage().bytes(),
-          journal.name());
+          journals.usage().bytes(),
+          journals.name());
     }
   }
 
@@ -530,7 +582,7 @@ final class JournalUploadQueue implements AutoCloseable {
   }
 
   /** Records that a file's blocks up to this sequence number are committed or obsolete. */
-  void done(InodeId inode, long upTo) {
+  void done(Journal journal, InodeId inode, long upTo) {
     journal.done(inode, upTo, ignored -> {});
     synchronized (this) {
       if (commitFailures.remove(inode) != null) {
@@ -541,11 +593,11 @@ final class JournalUploadQueue implements AutoCloseable {
   }
 
   /**
-   * Returns the time of the last successful upload or, before the first, of construction. Takes no
-   * lock.
+   * Returns the time of the last successful upload or, before the first, of construction. It stops
+   * while a read from this journal hangs. Takes no lock.
    */
-  long lastUploadNanos() {
-    return lastUploadNanos;
+  long lastUploadNanos(Journal journal) {
+    return diskOf(journal).progressNanos(lastUploadNanos);
   }
 
   /** Delays a writer for a bounded time while uploads lag behind the deadline. */
@@ -577,9 +629,13 @@ final class JournalUploadQueue implements AutoCloseable {
    * time.
    */
   private synchronized boolean isBehind() {
-    return !notUploaded.isEmpty()
-        && scheduler.nanoTime() - lastUploadNanos > deadline.toNanos()
-        && age(notUploaded.firstEntry().getValue().changed()).compareTo(deadline) > 0;
+    return scheduler.nanoTime() - lastUploadNanos > deadline.toNanos()
+        && disks.entrySet().stream()
+            .filter(disk -> !disk.getKey().isLost())
+            .map(disk -> disk.getValue().notUploaded.firstEntry())
+            .anyMatch(
+                oldest ->
+                    oldest != null && age(oldest.getValue().changed()).compareTo(deadline) > 0);
   }
 
   private Duration age(@Nullable Timestamp written) {
@@ -600,7 +656,7 @@ final class JournalUploadQueue implements AutoCloseable {
    */
   boolean awaitEmpty(Duration timeout) throws InterruptedException {
     long until = scheduler.nanoTime() + timeout.toNanos();
-    while (journal.usage().blocks() > 0) {
+    while (journals.usage().blocks() > 0) {
       long left = until - scheduler.nanoTime();
       if (left <= 0) {
         return false;
@@ -613,7 +669,7 @@ final class JournalUploadQueue implements AutoCloseable {
   }
 
   WriteBackBacklogStats usage() {
-    Journal.JournalUsage usage = journal.usage();
+    Journal.JournalUsage usage = journals.usage();
     Duration age = age(usage.oldest());
     synchronized (this) {
       return new WriteBackBacklogStats(
@@ -625,7 +681,7 @@ final class JournalUploadQueue implements AutoCloseable {
           age,
           throttled,
           failures,
-          journal.name(),
+          journals.name(),
           failure(),
           usage.damaged());
     }

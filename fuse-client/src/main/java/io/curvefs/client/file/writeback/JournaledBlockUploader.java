@@ -48,6 +48,9 @@ import org.slf4j.LoggerFactory;
  * Write-through uploads and all commits are delegated to a {@link BlockUploader}. This class does
  * the I/O, and reports each outcome to {@link UncommittedFileWrites}. Thread-safe.
  *
+ * <p>Invariant: all blocks of one instance are in one journal, so a disk takes only its own files
+ * with it, and their sequence numbers give their order.
+ *
  * <p>A change of the modification time is journaled. One of the mode or owner is not: if it
  * precedes the journaling, it reaches the metaserver before close or fsync returns.
  */
@@ -61,9 +64,16 @@ final class JournaledBlockUploader
   private final BlockUploader bucket;
   private final FileExtentCache chunks;
   private final JournalUploadQueue uploads;
-  private final Journal journal;
   private final JournaledSetattr changes;
   private final Consumer<InodeId> drained;
+
+  /** The mount's first journal, until the file is placed. */
+  private volatile Journal journal;
+
+  private volatile boolean isPlaced;
+
+  /** The journal's {@link Journal#losses} that the blocks already reflect. */
+  private volatile int lossesSeen;
 
   /** The blocks of an earlier mount, until they are checked for missing predecessors. */
   private volatile List<StagedBlock> unchecked = List.of();
@@ -87,7 +97,7 @@ final class JournaledBlockUploader
     this.state = state;
     this.bucket = new BlockUploader(store, inode, chunks, state, this);
     this.uploads = uploads;
-    this.journal = uploads.journal();
+    this.journal = uploads.journals().all().get(0);
     this.drained = drained;
     this.changes = new JournaledSetattr(store, inode, state, this);
     state.setJournal(this);
@@ -97,25 +107,46 @@ final class JournaledBlockUploader
 
   @Override
   public JournalPosition append(PendingBlock block, List<ByteBuffer> content) {
-    OptionalLong sequence =
-        journal.append(
-            new Journal.NewBlock(
-                inode,
-                block.id(),
-                block.chunk(),
-                block.extents(),
-                block.fileEnd(),
-                block.mtime(),
-                chunks.generation(),
-                store.namespace().meta().pendingWrites().hasFormat10()
-                    ? block.basis().version()
-                    : -1,
-                block.placement()),
-            content,
-            failure -> journaled(block, failure));
+    boolean hasFormat10 = store.namespace().meta().pendingWrites().hasFormat10();
+    Journal.NewBlock record =
+        new Journal.NewBlock(
+            inode,
+            block.id(),
+            block.chunk(),
+            block.extents(),
+            block.fileEnd(),
+            block.mtime(),
+            chunks.generation(),
+            hasFormat10 ? block.basis().version() : -1,
+            block.placement());
+    if (!isPlaced) {
+      // Before format version 10, a file has room for the watermarks of only four writers.
+      Journal chosen = uploads.journals().choose(record, hasFormat10);
+      if (chosen == null) {
+        return bypass();
+      }
+      place(chosen);
+    }
+    OptionalLong sequence = journal.append(record, content, failure -> journaled(block, failure));
     return sequence.isPresent()
         ? JournalPosition.of(journal.writerId(), sequence.getAsLong())
         : bypass();
+  }
+
+  private void place(Journal chosen) {
+    journal = chosen;
+    isPlaced = true;
+    lossesSeen = chosen.losses();
+  }
+
+  @Override
+  public Journal journal() {
+    return journal;
+  }
+
+  @Override
+  public boolean isLost() {
+    return journal.isLost();
   }
 
   @Override
@@ -135,7 +166,7 @@ final class JournaledBlockUploader
 
   @Override
   public long lastUploadNanos() {
-    return uploads.lastUploadNanos();
+    return uploads.lastUploadNanos(journal);
   }
 
   /** Handles the completion of an append. Runs on the journal's thread and must not block. */
@@ -148,11 +179,11 @@ final class JournaledBlockUploader
     UncommittedFileWrites.Appended appended = state.appended(block);
     bucket.cacheOrRelease(
         block, appended.data(), appended.isPending() && !isCachedAfterUpload(block.id()));
-    uploads.onJournaled(block.id().length());
+    uploads.onJournaled(journal, block.id().length());
     InlineBlock inline = block.inline();
     if (!appended.isPending()) {
       if (appended.isOldest()) {
-        uploads.done(inode, block.position().sequence());
+        uploads.done(journal, inode, block.position().sequence());
       }
     } else if (block.isSuperseded()) {
       scheduleCommitIfDue();
@@ -205,21 +236,32 @@ final class JournaledBlockUploader
       return;
     }
     changes.sendAttributes(); // overlaps with the journal write
-    if (!state.awaitJournaled() || !journal.isCrashSafe(inode)) {
+    // A lost file can still be truncated, and announce reports the loss.
+    if (!state.awaitJournaled() || (!isLost() && !journal.isCrashSafe(inode))) {
       awaitCommitted();
     }
   }
 
   @Override
   public void announce() throws IOException {
-    if (!marks().tryMark()) {
+    if ((isLost() && state.hasUnmarkedBlocks()) || !marks().tryMark()) {
       awaitCommitted();
     }
   }
 
   @Override
   public void tryAnnounce() throws IOException {
-    var unused = marks().tryMark();
+    if (!marks().tryMark()) {
+      requireNotLost(); // nothing would tell the next worker of the loss
+    }
+  }
+
+  private void requireNotLost() throws ErrorCodeException {
+    if (state.hasLostBlocks()) {
+      throw new ErrorCodeException(
+          ErrorCode.EHOSTDOWN,
+          "inode " + inode + " has data on the failed disk of journal " + journal.name());
+    }
   }
 
   private PendingMarkSender marks() {
@@ -276,6 +318,11 @@ final class JournaledBlockUploader
 
   @Override
   public boolean isWanted(PendingBlock block) {
+    int losses = journal.losses();
+    if (losses != lossesSeen) { // other hosts may have rewritten the file while it was lost
+      state.detachFromSession();
+      lossesSeen = losses;
+    }
     return state.isPending(block) && !block.isSuperseded();
   }
 
@@ -350,13 +397,14 @@ final class JournaledBlockUploader
   private void notifyDone(List<PendingBlock> blocks) {
     long done = blocks.stream().mapToLong(block -> block.position().sequence()).max().orElse(0);
     if (done != 0) {
-      uploads.done(inode, done);
+      uploads.done(journal, inode, done);
     }
     drained.accept(inode);
   }
 
   @Override
   public void awaitCommitted() throws IOException {
+    requireNotLost();
     uploads.prioritize(this);
     try {
       bucket.awaitCommitted();
@@ -417,7 +465,8 @@ final class JournaledBlockUploader
    * Adopts the blocks that an earlier mount left in the journal. {@link #reconcile} then resumes
    * their upload.
    */
-  void recover(List<StagedBlock> blocks) {
+  void recover(Journal source, List<StagedBlock> blocks) {
+    place(source);
     unchecked = blocks;
     hasUnversionedBlocks = blocks.stream().anyMatch(block -> block.knownVersion() < 0);
     blocks.forEach(block -> chunks.setGeneration(block.generation()));

@@ -1,6 +1,7 @@
 package io.curvefs.client.file.writeback;
 
 import io.curvefs.cache.CacheMissBlockLoader;
+import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.BlockSink;
 import io.curvefs.client.file.object.BlockSinkProvider;
@@ -8,21 +9,28 @@ import io.curvefs.client.file.object.FileExtentCache;
 import io.curvefs.client.file.object.ObjectIoContext;
 import io.curvefs.client.file.object.UncommittedFileWrites;
 import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.client.meta.session.PendingWriteClient;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.FormatHold;
 import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -38,10 +46,19 @@ public final class Writeback implements BlockSinkProvider {
   private final JournalUploadQueue uploads;
 
   /** Blocks left by an earlier mount, until their file adopts them. */
-  private final Map<InodeId, List<StagedBlock>> recovered = new ConcurrentSkipListMap<>();
+  private final Map<InodeId, List<Leftover>> recovered = new ConcurrentSkipListMap<>();
+
+  /** One file's blocks in one journal, oldest first. */
+  private record Leftover(Journal journal, List<StagedBlock> blocks) {
+    Instant staged() {
+      Timestamp last = blocks.get(blocks.size() - 1).staged();
+      return Instant.ofEpochSecond(last.getSeconds(), last.getNanos());
+    }
+  }
 
   private Writeback(
-      Journal journal,
+      JournalSet journals,
+      BooleanSupplier cpuPressure,
       Duration deadline,
       long uploadBytesMax,
       Duration pauseMin,
@@ -52,7 +69,7 @@ public final class Writeback implements BlockSinkProvider {
     this.drained = drained;
     this.uploads =
         new JournalUploadQueue(
-            journal,
+            journals,
             store.objects(),
             store.buffer().pool(),
             uploadBytesMax,
@@ -60,13 +77,15 @@ public final class Writeback implements BlockSinkProvider {
             store::upload,
             store.clock(),
             store.scheduler(),
+            cpuPressure,
             deadline,
             pauseMin,
             timer);
-    timer.scheduleWithFixedDelay(journal::watchDisk, 1, 1, TimeUnit.SECONDS);
+    timer.scheduleWithFixedDelay(
+        () -> journals.all().forEach(Journal::watchDisk), 1, 1, TimeUnit.SECONDS);
     PendingWriteClient marks = store.namespace().meta().pendingWrites();
-    marks.hold(journal::held);
-    if (journal.held().getAcceptsWrites() && !marks.isAvailable()) {
+    marks.hold(journals::held);
+    if (journals.held().getAcceptsWrites() && !marks.isAvailable()) {
       FormatHold format = FormatHold.of(store.namespace().meta().routing());
       log.warn(
           format.blocks(PendingWrites.FORMAT_VERSION)
@@ -76,26 +95,34 @@ public final class Writeback implements BlockSinkProvider {
               : "write-back: close and fsync wait for the upload until all metaservers run release 0.6 or"
                   + " later and have enabled write-back, because other hosts would read incomplete files");
     }
-    for (StagedBlock block : journal.recovered()) {
-      recovered.computeIfAbsent(block.inode(), inode -> new ArrayList<>()).add(block);
+    for (Journal journal : journals.all()) {
+      journal.recovered().stream()
+          .collect(Collectors.groupingBy(StagedBlock::inode))
+          .forEach(
+              (inode, blocks) ->
+                  recovered
+                      .computeIfAbsent(inode, same -> new ArrayList<>())
+                      .add(new Leftover(journal, blocks)));
     }
     if (!recovered.isEmpty()) {
       log.info(
           "{} files have data in {} left by an earlier mount; uploading it now",
           recovered.size(),
-          journal.name());
+          journals.name());
     }
   }
 
   /**
-   * Returns an opener that stages blocks in a journal.
+   * Returns an opener that stages blocks in journals.
    *
-   * @param journal the journal, which the caller still owns
+   * @param journals which the caller still owns
+   * @param cpuPressure whether uploads would take CPU time from a save
    * @param deadline the age of staged data at which writers are throttled
    * @param uploadBytesMax the memory for blocks being uploaded; at least 24 MiB is used
    */
-  public static SinkProviderFactory over(Journal journal, Duration deadline, long uploadBytesMax) {
-    return over(journal, deadline, uploadBytesMax, JournalUploadQueue.PAUSE_MIN);
+  public static SinkProviderFactory over(
+      JournalSet journals, BooleanSupplier cpuPressure, Duration deadline, long uploadBytesMax) {
+    return over(journals, cpuPressure, deadline, uploadBytesMax, JournalUploadQueue.PAUSE_MIN);
   }
 
   /**
@@ -104,19 +131,24 @@ public final class Writeback implements BlockSinkProvider {
    * @param pauseMin the initial delay before a failed upload is retried, doubled on each retry
    */
   public static SinkProviderFactory over(
-      Journal journal, Duration deadline, long uploadBytesMax, Duration pauseMin) {
+      JournalSet journals,
+      BooleanSupplier cpuPressure,
+      Duration deadline,
+      long uploadBytesMax,
+      Duration pauseMin) {
     return (store, timer, drained) ->
-        new Writeback(journal, deadline, uploadBytesMax, pauseMin, store, timer, drained);
+        new Writeback(
+            journals, cpuPressure, deadline, uploadBytesMax, pauseMin, store, timer, drained);
   }
 
   /**
    * Returns a source that reads blocks from the journal and falls back to the object store. A block
    * that the journal cannot read may have been uploaded before the previous mount was killed.
    */
-  public static CacheMissBlockLoader source(Journal journal, CacheMissBlockLoader objects) {
+  public static CacheMissBlockLoader source(JournalSet journals, CacheMissBlockLoader objects) {
     return (id, offset, length, into) -> {
       try {
-        if (!journal.read(id, offset, length, into)) {
+        if (!journals.read(id, offset, length, into)) {
           objects.load(id, offset, length, into);
         }
       } catch (Journal.UnreadableException e) {
@@ -133,12 +165,52 @@ public final class Writeback implements BlockSinkProvider {
   public BlockSink of(InodeId inode, FileExtentCache chunks, UncommittedFileWrites state) {
     JournaledBlockUploader commits =
         new JournaledBlockUploader(store, inode, chunks, state, uploads, drained);
-    List<StagedBlock> blocks = recovered.remove(inode);
-    if (blocks != null) {
-      commits.recover(blocks);
-      uploads.reconcile(commits::reconcile);
+    List<Leftover> parts = recovered.remove(inode);
+    if (parts != null) {
+      parts.sort(Comparator.comparing(Leftover::staged));
+      Leftover newest = parts.remove(parts.size() - 1);
+      commits.recover(newest.journal, newest.blocks);
+      uploads.reconcile(() -> commitEarlier(inode, parts.iterator(), commits::reconcile));
     }
     return commits;
+  }
+
+  /**
+   * Commits or drops a file's blocks in its other journals, one journal at a time and as if other
+   * hosts had them. They exist if a crash has lost the record of their commit, or if their disk was
+   * absent for a while. The file cannot be accessed before {@code then} has run.
+   */
+  private void commitEarlier(InodeId inode, Iterator<Leftover> parts, Runnable then) {
+    if (!parts.hasNext()) {
+      then.run();
+      return;
+    }
+    Leftover part = parts.next();
+    FileExtentCache chunks =
+        new FileExtentCache(store.namespace(), store.scheduler(), inode, FileDataListener.IGNORING);
+    UncommittedFileWrites state = new UncommittedFileWrites(store, inode, chunks);
+    JournaledBlockUploader commits =
+        new JournaledBlockUploader(store, inode, chunks, state, uploads, same -> {});
+    commits.recover(part.journal, part.blocks);
+    try {
+      commits.reconcile();
+    } finally {
+      whenDrained(state, commits, () -> commitEarlier(inode, parts, then));
+    }
+  }
+
+  private void whenDrained(UncommittedFileWrites state, BlockSink commits, Runnable then) {
+    if (state.hasPending()) {
+      commits.scheduleCommitIfDue(); // a backoff may have prevented it
+      uploads.reconcileLater(() -> whenDrained(state, commits, then));
+    } else {
+      then.run();
+    }
+  }
+
+  @Override
+  public boolean lacksJournal() {
+    return uploads.journals().lacksJournal();
   }
 
   @Override

@@ -252,14 +252,14 @@ final class MountOptionCatalog {
       WRITING.add(
           "writeback_dir",
           OptionSyntax.DIRECTORY,
-          "writeback in the first cache_dir",
+          "writeback in each cache_dir",
           "directory of the write-back journal");
   static final MountOptionDefinition<Long> WRITEBACK_SIZE =
       WRITING.add(
           "writeback_size",
           OptionSyntax.SIZE,
           "adaptive: half of the space above cache_free",
-          "size limit of the journal; when it is full, writes wait for the object store",
+          "size limit of all journals; when they are full, writes wait for the object store",
           "64M"); // several segments, each of at least one block
   static final MountOptionDefinition<Duration> WRITEBACK_DEADLINE =
       WRITING.add(

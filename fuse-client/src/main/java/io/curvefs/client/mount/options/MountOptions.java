@@ -177,8 +177,7 @@ public record MountOptions(
             allowOther(given, privileged),
             isOn(MountOptionCatalog.LOCAL_LOCKS, given),
             !isOn(MountOptionCatalog.NO_ACL, given),
-            WritebackOptions.from(
-                given, diskCache.directories().get(0), stateDirectory(privileged, home)),
+            WritebackOptions.from(given, diskCache.directories(), stateDirectory(privileged, home)),
             passed,
             MountOptionCatalog.METRICS.isSetIn(given)
                 ? MountOptionCatalog.METRICS.valueIn(given)
@@ -204,7 +203,7 @@ public record MountOptions(
    * Returns the write-back options that a user other than root gets with another home directory.
    */
   public WritebackOptions writebackWithHome(Path home) {
-    Path cache = DiskCacheOptions.from(given, cacheDefault(false, home)).directories().get(0);
+    List<Path> cache = DiskCacheOptions.from(given, cacheDefault(false, home)).directories();
     return WritebackOptions.from(given, cache, stateDirectory(false, home));
   }
 

@@ -1,9 +1,9 @@
 package io.curvefs.client.mount.options;
 
-import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.proto.WritebackMode;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 
 /**
@@ -11,14 +11,14 @@ import java.util.Map;
  *
  * @param mode the files whose close and fsync return once the data is in the journal; data left by
  *     an earlier mount is uploaded in every mode
- * @param directory the parent directory of the journals, one per file system
- * @param bytesMax the journal's size limit on disk; see {@link #followsDisk}
+ * @param directories the parent directories of the journals; not empty
+ * @param bytesMax the size limit of all journals together; see {@link #followsDisk}
  * @param deadline how long uploads may make no progress before writers are throttled
  * @param register the directory in which this host registers its journals; see {@code
  *     JournalRegistry}
  */
 public record WritebackOptions(
-    WritebackMode mode, Path directory, long bytesMax, Duration deadline, Path register) {
+    WritebackMode mode, List<Path> directories, long bytesMax, Duration deadline, Path register) {
   public WritebackOptions {
     if (bytesMax != MountOptions.AUTO
         && bytesMax < MountOptionCatalog.WRITEBACK_SIZE.minimumValue()) {
@@ -31,15 +31,16 @@ public record WritebackOptions(
   /**
    * Extracts the write-back options from the given mount options.
    *
-   * @param cacheDirectory the directory that contains the journals by default
+   * @param cacheDirectories the directories that contain the journals by default
    * @param state the state directory of the host or mounting user, which no option changes
    * @throws IllegalArgumentException if an option is invalid; the message names it
    */
-  static WritebackOptions from(Map<String, String> given, Path cacheDirectory, Path state) {
+  static WritebackOptions from(Map<String, String> given, List<Path> cacheDirectories, Path state) {
     return new WritebackOptions(
         modeIn(given),
-        MountOptionCatalog.WRITEBACK_DIR.valueIn(
-            given, FileNameCodec.of(cacheDirectory.resolve("writeback"))),
+        MountOptionCatalog.WRITEBACK_DIR.isSetIn(given)
+            ? List.of(MountOptionCatalog.WRITEBACK_DIR.valueIn(given))
+            : cacheDirectories.stream().map(cache -> cache.resolve("writeback")).toList(),
         MountOptionCatalog.WRITEBACK_SIZE.isSetIn(given)
             ? MountOptionCatalog.WRITEBACK_SIZE.valueIn(given)
             : MountOptions.AUTO,
@@ -73,7 +74,12 @@ public record WritebackOptions(
         .name();
   }
 
-  public Path journalDirectory(String fileSystemUuid) {
-    return directory.resolve(fileSystemUuid);
+  /** Returns the first directory, which is fixed for the life of a mount. */
+  public Path directory() {
+    return directories.get(0);
+  }
+
+  public List<Path> journalDirectories(String fileSystemUuid) {
+    return directories.stream().map(parent -> parent.resolve(fileSystemUuid)).toList();
   }
 }

@@ -12,6 +12,7 @@ import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.object.TailMerger;
 import io.curvefs.client.file.object.UncommittedFileWrites;
 import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.testing.LossySegments;
@@ -49,6 +50,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -67,6 +69,7 @@ class StagedUploadsTest {
   private final BlockingQueue<Runnable> background = new LinkedBlockingQueue<>();
   private final PagePool pool = new PagePool(32 << 20);
   private final Map<SliceBlockId, byte[]> copies = new HashMap<>();
+  private boolean isCpuShort = true;
   private Journal journal;
   private JournalUploadQueue uploads;
   private ObjectIoContext store;
@@ -140,7 +143,7 @@ class StagedUploadsTest {
   void open() throws IOException {
     journal =
         Journal.open(segments, new UUID(1, 2), 64 << 20, true, CLOCK, Scheduler.SYSTEM, () -> {});
-    uploads = newQueue(Scheduler.SYSTEM);
+    uploads = newQueue(withCores(4, System::nanoTime), journal); // one reader keeps the order
     DirtyMemoryLimiter buffer =
         new DirtyMemoryLimiter(new PagePool(1 << 20), 1 << 20, Duration.ofSeconds(200));
     store =
@@ -163,9 +166,9 @@ class StagedUploadsTest {
     commits = new JournaledBlockUploader(store, INODE, null, state, uploads, inode -> {});
   }
 
-  private JournalUploadQueue newQueue(Scheduler scheduler) {
+  private JournalUploadQueue newQueue(Scheduler scheduler, Journal... journals) {
     return new JournalUploadQueue(
-        journal,
+        new JournalSet(List.of(journals), false),
         objects,
         pool,
         4 * JournalUploadQueue.BYTES_MIN,
@@ -173,6 +176,7 @@ class StagedUploadsTest {
         (id, content) -> objects.put(Long.toString(id.slice()), content),
         CLOCK,
         scheduler,
+        () -> isCpuShort,
         Duration.ofSeconds(30),
         JournalUploadQueue.PAUSE_MIN,
         timer);
@@ -289,24 +293,82 @@ class StagedUploadsTest {
     awaitExactly(2 * UNDER_WAY_MAX + 1);
   }
 
-  /** Replaces the queue with that of a host with 16 cores, on which a save never ends. */
-  private void beginSave() {
-    InvocationHandler frozen =
+  private static Scheduler withCores(int cores, LongSupplier nanoTime) {
+    InvocationHandler host =
         (proxy, method, arguments) ->
             switch (method.getName()) {
-              case "nanoTime" -> 0L;
-              case "cores" -> 16;
+              case "nanoTime" -> nanoTime.getAsLong();
+              case "cores" -> cores;
               default -> method.invoke(Scheduler.SYSTEM, arguments);
             };
+    return (Scheduler)
+        Proxy.newProxyInstance(
+            Scheduler.class.getClassLoader(), new Class<?>[] {Scheduler.class}, host);
+  }
+
+  /** Replaces the queue with that of a host with 16 cores, on which a save never ends. */
+  private void beginSave() {
     uploads.close();
-    uploads =
-        newQueue(
-            (Scheduler)
-                Proxy.newProxyInstance(
-                    getClass().getClassLoader(), new Class<?>[] {Scheduler.class}, frozen));
-    uploads.onJournaled((int) SaveDetector.BYTES_MIN);
+    uploads = newQueue(withCores(16, () -> 0), journal);
+    uploads.onJournaled(journal, (int) SaveDetector.BYTES_MIN);
     for (long slice = 1; slice <= UNDER_WAY_MAX; slice++) {
       uploads.add(commits, staged(slice));
+    }
+  }
+
+  @Test
+  void uploads_do_not_yield_to_a_save_that_has_enough_cpu_time_and_disk_bandwidth()
+      throws Exception {
+    isCpuShort = false;
+    beginSave();
+    awaitExactly(UNDER_WAY_MAX);
+  }
+
+  @Test
+  void a_large_host_reads_on_many_threads_and_a_hung_disk_holds_up_no_other() throws Exception {
+    CountDownLatch hung = new CountDownLatch(4); // of 8 readers for 32 cores
+    CompletableFuture<Void> resumed = new CompletableFuture<>();
+    try (Journal other =
+        Journal.open(
+            new LossySegments(),
+            new UUID(1, 2),
+            64 << 20,
+            true,
+            CLOCK,
+            Scheduler.SYSTEM,
+            () -> {})) {
+      uploads.close();
+      uploads = newQueue(withCores(32, System::nanoTime), journal, other);
+      JournalUploadQueue.BlockOwner onHungDisk =
+          new JournalUploadQueue.BlockOwner() {
+            @Override
+            public Journal journal() {
+              return other;
+            }
+
+            @Override
+            public boolean isWanted(PendingBlock block) {
+              hung.countDown();
+              resumed.join();
+              return false;
+            }
+
+            @Override
+            public void uploadedFromJournal(PendingBlock block, boolean good) {}
+
+            @Override
+            public void checkFileExists() {}
+          };
+      for (long slice = 1; slice <= UNDER_WAY_MAX; slice++) {
+        uploads.add(onHungDisk, journaled(slice));
+      }
+      hung.await();
+      for (long slice = 101; slice <= 100 + UNDER_WAY_MAX; slice++) {
+        uploads.add(commits, staged(slice));
+      }
+      awaitExactly(UNDER_WAY_MAX - 4);
+    } finally {
+      resumed.complete(null);
     }
   }
 
@@ -335,7 +397,7 @@ class StagedUploadsTest {
           .isPresent();
       assertThat(failure.join()).isNull();
     }
-    uploads.onJournaled(SliceBlockId.BYTES_MAX);
+    uploads.onJournaled(journal, SliceBlockId.BYTES_MAX);
     awaitExactly(UNDER_WAY_MAX - UNDER_WAY_MAX / 3);
   }
 

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.proto.WritebackMode;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 
 class WritebackOptionsTest {
@@ -21,20 +22,21 @@ class WritebackOptionsTest {
         .isEqualTo(
             new WritebackOptions(
                 WritebackMode.WRITEBACK_NONE,
-                Path.of("/home/me/.cache/curvefs/writeback"),
+                List.of(Path.of("/home/me/.cache/curvefs/writeback")),
                 MountOptions.AUTO,
                 Duration.ofSeconds(30),
                 REGISTER));
   }
 
   @Test
-  void the_journal_lies_below_the_first_cache_directory_unless_told_otherwise() {
-    assertThat(parse("writeback,cache_dir=/a:/b").directory()).isEqualTo(Path.of("/a/writeback"));
+  void each_cache_directory_has_a_journal_unless_told_otherwise() {
+    assertThat(parse("writeback,cache_dir=/a:/b").directories())
+        .containsExactly(Path.of("/a/writeback"), Path.of("/b/writeback"));
     assertThat(parse("writeback,cache_dir=/a:/b,writeback_dir=/c"))
         .isEqualTo(
             new WritebackOptions(
                 WritebackMode.WRITEBACK_ALL,
-                Path.of("/c"),
+                List.of(Path.of("/c")),
                 MountOptions.AUTO,
                 Duration.ofSeconds(30),
                 REGISTER));

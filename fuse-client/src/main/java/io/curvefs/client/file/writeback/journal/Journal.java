@@ -15,6 +15,7 @@ import io.curvefs.runtime.io.ChecksummedBuffers;
 import io.curvefs.runtime.io.UnitChecksums;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
+import java.io.Closeable;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.HashMap;
@@ -25,7 +26,9 @@ import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.LongSupplier;
+import java.util.function.Supplier;
 import java.util.random.RandomGenerator;
 import java.util.stream.LongStream;
 import java.util.zip.CRC32C;
@@ -34,13 +37,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The write-back journal: stores written data in segments on a local disk until it is committed.
+ * A write-back journal: stores written data in segments on a local disk until it is committed.
  * {@link JournalAppender} appends new records, {@link JournalRecovery} reads what an earlier mount
  * left, and {@link JournalSegmentLog} removes segments oldest first, so that no block outlives the
  * record that marks it done. Limited in bytes and blocks; a block that does not fit is rejected.
  * Thread-safe.
  */
-public final class Journal implements AutoCloseable {
+public final class Journal implements Closeable {
   private static final Logger log = LoggerFactory.getLogger(Journal.class);
 
   /** The size limit that follows the free space of the disk; see {@link JournalSizeLimit}. */
@@ -79,6 +82,10 @@ public final class Journal implements AutoCloseable {
   @GuardedBy("state")
   private boolean closed;
 
+  private volatile Supplier<JournalLoad> otherJournals = () -> JournalLoad.NONE;
+  private volatile boolean lost;
+  private final AtomicInteger losses = new AtomicInteger();
+
   /**
    * Called when a record is durable or has failed. Runs on the journal's thread and must not block.
    */
@@ -110,6 +117,15 @@ public final class Journal implements AutoCloseable {
     /** Whether the failure is permanent: the read succeeded but returned different data. */
     public boolean isPermanent() {
       return getCause() == null;
+    }
+  }
+
+  /** Thrown for an intact journal that this mount must not use. */
+  public static final class IncompatibleException extends IOException {
+    private static final long serialVersionUID = 1;
+
+    IncompatibleException(String message) {
+      super(message);
     }
   }
 
@@ -157,7 +173,6 @@ public final class Journal implements AutoCloseable {
     this.appender =
         new JournalAppender(
             store.name(), segments, state, limit, nanoTime, scheduler, this::cleanUp);
-    appender.start();
   }
 
   /**
@@ -220,8 +235,11 @@ public final class Journal implements AutoCloseable {
    * waiting for data that it does not have.
    */
   public HeldJournal held() {
-    HeldJournal.Builder held =
-        HeldJournal.newBuilder().addWriters(writerId).setAcceptsWrites(acceptsBlocks);
+    HeldJournal.Builder held = HeldJournal.newBuilder().setAcceptsWrites(acceptsBlocks);
+    if (lost) {
+      return held.build();
+    }
+    held.addWriters(writerId);
     synchronized (state) {
       state.writers().stream().filter(id -> id != 0 && id != writerId).forEach(held::addWriters);
     }
@@ -238,7 +256,61 @@ public final class Journal implements AutoCloseable {
     }
   }
 
+  /**
+   * Records whether the disk has stopped working. A lost journal accepts no blocks and holds no
+   * writers, so its marks count as lost on all hosts. It keeps its blocks, in case the disk
+   * returns.
+   */
+  public void setLost(boolean isLost) {
+    if (lost == isLost) {
+      return;
+    }
+    lost = isLost;
+    if (isLost) {
+      losses.incrementAndGet();
+      log.error("{}", describeLoss());
+    } else {
+      log.info("write-back journal {} can be read again", name());
+    }
+  }
+
+  public boolean isLost() {
+    return lost;
+  }
+
+  /** Returns how often it has become lost. */
+  public int losses() {
+    return losses.get();
+  }
+
+  String describeLoss() {
+    return ("the disk of write-back journal %s has failed, so its %s files are lost unless it works"
+            + " again: 'curvefs writeback status DIR' lists them")
+        .formatted(name(), usage().files());
+  }
+
   // ---- appending ----
+
+  /** Counts other journals against the limits of this one. Called without the journal's lock. */
+  void shareLimits(Supplier<JournalLoad> others) {
+    otherJournals = others;
+  }
+
+  JournalLoad load() {
+    return appender.load();
+  }
+
+  long queuedBytes() {
+    return appender.queuedBytes();
+  }
+
+  boolean followsDisk() {
+    return limit.followsDisk();
+  }
+
+  boolean accepts(NewBlock block) {
+    return acceptsBlocks && !lost && appender.admits(block, otherJournals.get());
+  }
 
   /**
    * Appends a block, which is durable once the completion reports success.
@@ -249,13 +321,14 @@ public final class Journal implements AutoCloseable {
    *     completion is not called
    */
   public OptionalLong append(NewBlock block, List<ByteBuffer> content, AppendCallback completion) {
-    if (!acceptsBlocks || !appender.admits(block)) {
+    if (!accepts(block)) {
       return OptionalLong.empty();
     }
     // Each writer computes its own, so that the journal's thread only waits for the disk.
     int checksum = JournalFormat.checksum(content);
+    JournalLoad others = otherJournals.get();
     synchronized (state) {
-      if (!appender.admits(block)) {
+      if (!appender.admits(block, others)) {
         return OptionalLong.empty();
       }
       JournalBlock.Builder message =
@@ -339,7 +412,12 @@ public final class Journal implements AutoCloseable {
 
   /** Whether more than half of the journal's space or blocks are used. */
   public boolean isHalfFull() {
-    return appender.isHalfFull();
+    return appender.isHalfFull(otherJournals.get());
+  }
+
+  /** Whether blocks arrive faster than the disk writes them. */
+  public boolean isSaturated() {
+    return queuedBytes() >= JournalAppender.BATCH_BYTES / 2;
   }
 
   /** Whether {@link #isCrashSafe} has found segments deleted. */

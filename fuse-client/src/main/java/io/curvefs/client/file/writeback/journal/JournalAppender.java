@@ -39,7 +39,7 @@ final class JournalAppender {
   static final long EXTENTS_MAX = Math.max(262_144, 2 * BLOCKS_MAX);
 
   /** The maximum amount of data written per fsync. */
-  private static final long BATCH_BYTES = 32 << 20;
+  static final long BATCH_BYTES = 32 << 20;
 
   /** The space assumed for a block's record and its padding; few are larger. */
   private static final int RECORD_BYTES = 8 << 10;
@@ -110,6 +110,10 @@ final class JournalAppender {
   @GuardedBy("state")
   private boolean failedPermanently;
 
+  /** The thread starts with the first record, so that an unused disk costs none. */
+  @GuardedBy("state")
+  private boolean started;
+
   @GuardedBy("state")
   private boolean closed;
 
@@ -162,24 +166,39 @@ final class JournalAppender {
     this.thread = new JournalThread(scheduler, "writeback-journal");
   }
 
-  void start() {
-    thread.start(this::run);
+  JournalLoad load() {
+    synchronized (state) {
+      return new JournalLoad(
+          (long) state.count() + queuedBlocks,
+          state.extents() + queuedExtents,
+          limit.followsDisk() ? 0 : segments.storedBytes() + queuedBytes);
+    }
+  }
+
+  /** Returns the size of the records that are not yet durable. */
+  long queuedBytes() {
+    synchronized (state) {
+      return queuedBytes;
+    }
   }
 
   /**
    * Whether a block may be added. The result stays valid while the caller holds the state's
    * monitor.
+   *
+   * @param others the load of the mount's other journals
    */
-  boolean admits(Journal.NewBlock block) {
+  boolean admits(Journal.NewBlock block, JournalLoad others) {
     synchronized (state) {
-      return state.count() + queuedBlocks < BLOCKS_MAX
-          && state.extents() + queuedExtents + block.extents().size() <= EXTENTS_MAX
-          && admits(block.id().length());
+      JournalLoad all = load().plus(others);
+      return all.blocks() < BLOCKS_MAX
+          && all.extents() + block.extents().size() <= EXTENTS_MAX
+          && admits(block.id().length() + others.bytes());
     }
   }
 
   /** Whether a record with this much content may be added. */
-  boolean admits(int contentBytes) {
+  boolean admits(long contentBytes) {
     synchronized (state) {
       if (paused && nanoTime.getAsLong() - pausedUntil >= 0) {
         paused = false;
@@ -194,9 +213,10 @@ final class JournalAppender {
     }
   }
 
-  boolean isHalfFull() {
+  boolean isHalfFull(JournalLoad others) {
     synchronized (state) {
-      return state.count() > BLOCKS_MAX / 2 || segments.storedBytes() > limit.bytes() / 2;
+      return state.count() + others.blocks() > BLOCKS_MAX / 2
+          || segments.storedBytes() + others.bytes() > limit.bytes() / 2;
     }
   }
 
@@ -210,6 +230,10 @@ final class JournalAppender {
     synchronized (state) {
       queue.add(entry);
       count(entry, 1);
+      if (!started && !closed) {
+        started = true;
+        thread.start(this::run);
+      }
       scheduler.signalAll(state);
     }
   }
@@ -465,6 +489,9 @@ final class JournalAppender {
   boolean shutDown() throws InterruptedException {
     synchronized (state) {
       closed = true;
+      if (!started) {
+        return true;
+      }
       scheduler.signalAll(state);
     }
     return thread.join(CLOSE_TIMEOUT);

@@ -305,7 +305,7 @@ final class JournalRecovery {
   }
 
   private IOException unusable(String why) {
-    return new IOException("write-back journal " + store.name() + " " + why);
+    return new Journal.IncompatibleException("write-back journal " + store.name() + " " + why);
   }
 
   private void requireCompatible(HeaderStatus header, long number) throws IOException {

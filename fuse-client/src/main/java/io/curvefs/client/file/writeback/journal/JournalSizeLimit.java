@@ -30,6 +30,10 @@ final class JournalSizeLimit {
     }
   }
 
+  boolean followsDisk() {
+    return followsDisk;
+  }
+
   long bytes() {
     return bytes;
   }

@@ -1,0 +1,46 @@
+package io.curvefs.client.file.writeback;
+
+import io.curvefs.client.file.object.PendingBlock;
+import io.curvefs.client.file.writeback.JournalUploadQueue.BlockOwner;
+
+/**
+ * A journaled block to upload.
+ *
+ * @param arrival its number among the blocks of all journals
+ * @param attempts the number of failed attempts
+ * @param unread how many of the latest attempts failed because the journal could not read the block
+ * @param goodReads how many blocks its journal had read when the last attempt failed
+ * @param first whether a caller is waiting for its file
+ */
+record UploadTask(
+    BlockOwner owner,
+    PendingBlock block,
+    long arrival,
+    int attempts,
+    int unread,
+    long goodReads,
+    boolean first) {
+  /** Minimum bytes charged per block, which limits the number of small blocks in flight. */
+  private static final long CHARGE_BYTES_MIN = JournalUploadQueue.BYTES_MIN / 64;
+
+  UploadTask asFirst() {
+    return new UploadTask(owner, block, arrival, attempts, unread, goodReads, true);
+  }
+
+  UploadTask retry(int unreadNow, long goodReadsNow) {
+    return new UploadTask(owner, block, arrival, attempts + 1, unreadNow, goodReadsNow, false);
+  }
+
+  long sequence() {
+    return block.position().sequence();
+  }
+
+  long chargeBytes() {
+    return Math.max(CHARGE_BYTES_MIN, block.id().length());
+  }
+
+  /** Orders the next tasks of two journals, whose sequence numbers are unrelated. */
+  boolean precedes(UploadTask other) {
+    return first != other.first ? first : arrival < other.arrival;
+  }
+}

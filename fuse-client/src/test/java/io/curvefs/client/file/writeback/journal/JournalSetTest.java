@@ -1,0 +1,76 @@
+package io.curvefs.client.file.writeback.journal;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.client.testing.LossySegments;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.BlockPlacement;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.LongStream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+class JournalSetTest extends JournalFixture {
+  private static final int LARGE = SliceBlockId.BYTES_MAX;
+
+  private final List<LossySegments> disks = new ArrayList<>();
+  private final List<Journal> all = new ArrayList<>();
+  private JournalSet journals;
+
+  @BeforeEach
+  void openEightDisks() throws IOException {
+    for (int i = 0; i < 8; i++) {
+      disks.add(new LossySegments());
+      all.add(open(disks.get(i), 6 << 20));
+    }
+    journals = new JournalSet(all, false);
+  }
+
+  @AfterEach
+  void close() throws IOException {
+    disks.forEach(disk -> disk.hang(false));
+    journals.close();
+  }
+
+  private Journal choose(long inode, int bytes, boolean spreads) {
+    SliceBlockId id = new SliceBlockId(1, 0, bytes);
+    return journals.choose(
+        new Journal.NewBlock(
+            new InodeId(inode), id, 0, List.of(), bytes, at(1), -1, -1, BlockPlacement.AT_OFFSET),
+        spreads);
+  }
+
+  @Test
+  void eight_shards_take_eight_disks_and_a_small_file_returns_to_its_own() {
+    List<Journal> chosen = new ArrayList<>();
+    for (int shard = 1; shard <= 8; shard++) {
+      chosen.add(choose(8L * shard, LARGE, true));
+      assertThat(choose(3, 100, true)).isSameAs(all.get(3));
+    }
+    assertThat(chosen).containsExactlyElementsOf(all);
+  }
+
+  @Test
+  void files_avoid_a_lost_disk() {
+    all.get(0).setLost(true);
+    assertThat(LongStream.rangeClosed(1, 8).mapToObj(inode -> choose(inode, LARGE, true)))
+        .hasSameElementsAs(all.subList(1, 8));
+    assertThat(choose(8, 100, true)).isSameAs(all.get(1));
+    assertThat(choose(5, LARGE, false)).as("before format version 10").isSameAs(all.get(1));
+  }
+
+  @Test
+  void a_fixed_size_limits_all_disks_together_and_one_file_may_use_all_of_it() throws Exception {
+    disks.get(2).hang(true);
+    assertThat(put(all.get(2), 1, new byte[LARGE])).isNotNull();
+
+    assertThat(choose(2, LARGE, true)).isNull();
+    assertThat(put(all.get(3), 2, new byte[LARGE])).isNull();
+    assertThat(all.get(3).isHalfFull()).isTrue();
+    assertThat(journals.usage().storedBytesMax()).isEqualTo(6 << 20);
+  }
+}
