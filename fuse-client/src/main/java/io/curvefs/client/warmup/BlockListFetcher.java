@@ -1,12 +1,16 @@
 package io.curvefs.client.warmup;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
+import io.curvefs.client.job.JobReservation;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Deque;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -15,7 +19,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Fetches the block lists of files in batches: small files share a request, and a large file is
- * fetched part by part. Not thread-safe.
+ * fetched part by part. The sink gets the files in order, on the calling thread. Not thread-safe.
  */
 final class BlockListFetcher {
   /** Maximum attempts for a large file that changes between two of its parts. */
@@ -23,13 +27,30 @@ final class BlockListFetcher {
 
   private static final int PATHS_BYTES_MAX = 128 << 10;
 
+  private static final int PREFETCHED_BATCHES_MAX = 4;
+
+  /** The block lists of more data than this would become stale while they wait. */
+  private static final long PREFETCHED_BYTES_MAX = 1L << 30;
+
+  private static final int FILES_PER_REQUEST = 256;
+
+  /**
+   * An ordered job's files wait for the reader, so block lists fetched early would become stale.
+   */
+  private static final int ORDERED_FILES_PER_REQUEST = 16;
+
   private final WarmupNamespace tree;
   private final WarmupShare share;
-  private final int filesPerRequest;
+  private final boolean ordered;
+  private final JobReservation reservation;
   private final FileSink sink;
   private final CancellationToken cancellation;
   private final List<TargetFile> waiting = new ArrayList<>();
   private int pathsBytes;
+  private final Deque<Batch> batches = new ArrayDeque<>();
+
+  private record Batch(
+      List<TargetFile> targets, long bytes, MetadataPrefetch<Map<InodeId, FilePart>> firstParts) {}
 
   /** A file for a job to process. */
   record TargetFile(ByteString path, InodeId inode, long length) {
@@ -66,37 +87,71 @@ final class BlockListFetcher {
   BlockListFetcher(
       WarmupNamespace tree,
       WarmupShare share,
-      int filesPerRequest,
+      boolean ordered,
+      JobReservation reservation,
       FileSink sink,
       CancellationToken cancellation) {
     this.cancellation = cancellation;
     this.tree = tree;
     this.share = share;
-    this.filesPerRequest = filesPerRequest;
+    this.ordered = ordered;
+    this.reservation = reservation;
     this.sink = sink;
   }
 
   void add(TargetFile target) throws InterruptedException {
     waiting.add(target);
     pathsBytes += target.path().size();
-    if (waiting.size() >= filesPerRequest || pathsBytes > PATHS_BYTES_MAX) {
-      flush();
+    int filesMax = ordered ? ORDERED_FILES_PER_REQUEST : FILES_PER_REQUEST;
+    if (waiting.size() < filesMax && pathsBytes <= PATHS_BYTES_MAX) {
+      return;
+    }
+    Batch batch = endBatch();
+    boolean prefetches = !ordered && batch.firstParts.tryStart();
+    while (!batches.isEmpty() && (!prefetches || isTooFarAhead())) {
+      process(batches.remove());
     }
   }
 
-  /** Processes the files in the pending batch. */
+  private boolean isTooFarAhead() {
+    return batches.size() > PREFETCHED_BATCHES_MAX
+        || batches.stream().mapToLong(Batch::bytes).sum() > PREFETCHED_BYTES_MAX;
+  }
+
+  /** Processes all files that have been added. */
   void flush() throws InterruptedException {
-    if (waiting.isEmpty()) {
-      return;
+    if (!waiting.isEmpty()) {
+      endBatch();
     }
+    while (!batches.isEmpty()) {
+      process(batches.remove());
+    }
+  }
+
+  @CanIgnoreReturnValue
+  private Batch endBatch() {
     List<TargetFile> targets = List.copyOf(waiting);
     waiting.clear();
     pathsBytes = 0;
+    long bytes = targets.stream().mapToLong(TargetFile::length).sum();
+    batches.add(
+        new Batch(targets, bytes, new MetadataPrefetch<>(reservation, () -> firstParts(targets))));
+    return batches.getLast();
+  }
+
+  private Map<InodeId, FilePart> firstParts(List<TargetFile> targets) throws ErrorCodeException {
     HashSet<InodeId> inodes = new HashSet<>();
     targets.forEach(target -> inodes.add(target.inode()));
     Map<InodeId, FilePart> parts = new HashMap<>();
+    tree.firstParts(inodes, share).forEach(part -> parts.put(part.inode(), part));
+    return parts;
+  }
+
+  private void process(Batch batch) throws InterruptedException {
+    List<TargetFile> targets = batch.targets;
+    Map<InodeId, FilePart> parts;
     try {
-      tree.firstParts(inodes, share).forEach(part -> parts.put(part.inode(), part));
+      parts = batch.firstParts.get();
     } catch (ErrorCodeException e) {
       for (TargetFile target : targets) {
         sink.begin(target).failed(WarmupFailureReasons.of(e));

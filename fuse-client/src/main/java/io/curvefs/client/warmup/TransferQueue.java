@@ -15,6 +15,9 @@ import org.slf4j.LoggerFactory;
 /**
  * Runs the transfers of a warmup on as many workers as the budget has for it. One thread submits
  * them. Invariant: while a transfer is queued, a worker or the submitting thread runs the queue.
+ *
+ * <p>Waking or creating a thread costs more than submitting a transfer, so new workers start the
+ * next ones.
  */
 final class TransferQueue {
   private static final Logger log = LoggerFactory.getLogger(TransferQueue.class);
@@ -43,6 +46,10 @@ final class TransferQueue {
   @GuardedBy("this")
   private int workers;
 
+  /** Those of the {@link #workers} that have not looked for their first transfer yet. */
+  @GuardedBy("this")
+  private int starting;
+
   private record Transfer(Runnable work, int heapBytes) {}
 
   TransferQueue(JobReservation reservation, int workersMax, CancellationToken cancellation) {
@@ -60,17 +67,30 @@ final class TransferQueue {
       }
       pending++;
       queued.add(new Transfer(work, heapBytes));
-      if (workers == workersMax) {
+      if (starting > 0) {
         return;
       }
-      if (reservation.tryStartWorker(WORKER_BYTES, this::work)) {
-        workers++;
-        return;
-      }
-      if (workers > 0) {
+    }
+    startWorker();
+  }
+
+  private void startWorker() {
+    synchronized (this) {
+      if (workers == workersMax || queued.size() <= starting) {
         return;
       }
       workers++;
+      starting++;
+    }
+    if (reservation.tryStartWorker(WORKER_BYTES, this::work)) {
+      return;
+    }
+    synchronized (this) {
+      if (workers > 1) { // always if the caller is a worker
+        workers--;
+        starting--;
+        return;
+      }
     }
     work();
   }
@@ -82,7 +102,12 @@ final class TransferQueue {
   }
 
   private void work() {
-    for (Transfer next = take(null); next != null; next = take(next)) {
+    Transfer next = take(null);
+    if (next != null) {
+      startWorker();
+      startWorker();
+    }
+    for (; next != null; next = take(next)) {
       try {
         next.work.run();
       } catch (RuntimeException | Error e) {
@@ -93,10 +118,14 @@ final class TransferQueue {
 
   /** Returns null if this worker is to end. */
   private synchronized @Nullable Transfer take(@Nullable Transfer ended) {
-    if (ended != null) {
+    if (ended == null) {
+      starting--;
+    } else {
       pending--;
       memory.remove(ended.heapBytes);
-      notifyAll();
+      if (pending <= workersMax * (PENDING_PER_THREAD - 1)) { // so that it wakes for many at once
+        notifyAll();
+      }
     }
     if (queued.isEmpty() || (ended != null && workers > 1 && reservation.hasTooManyWorkers())) {
       workers--;

@@ -35,13 +35,6 @@ import org.slf4j.LoggerFactory;
  */
 final class WarmupJob {
   private static final Logger log = LoggerFactory.getLogger(WarmupJob.class);
-  private static final int FILES_PER_REQUEST = 256;
-
-  /**
-   * Smaller for ordered jobs: their files wait for the reader, so block lists fetched early would
-   * become stale.
-   */
-  private static final int ORDERED_FILES_PER_REQUEST = 16;
 
   /** Maximum number of extra passes after the loss of a server that held some of the files. */
   private static final int REPEATS_MAX = 3;
@@ -432,7 +425,7 @@ final class WarmupJob {
       HeldSpaceCounter files =
           new HeldSpaceCounter(
               context.tiers, request.share(), InodeBitmap.bounded(counted), cancellation);
-      pass(fetcher(FILES_PER_REQUEST, files), uncounted());
+      pass(fetcher(false, files), uncounted());
       return files.held();
     }
   }
@@ -465,7 +458,7 @@ final class WarmupJob {
         new WarmupCheckOrEvictSink(
             context.tiers, request.storage().tiers(), evicts, outcomes, cancellation);
     inspector = sink;
-    pass(fetcher(FILES_PER_REQUEST, sink), outcomes);
+    pass(fetcher(false, sink), outcomes);
   }
 
   /** Returns a number that changes whenever cached blocks may have been lost. */
@@ -503,8 +496,7 @@ final class WarmupJob {
                 window)) {
       holds = limited;
       warmer.setOptionalProblem(optionalShortage);
-      int filesPerRequest = ordered ? ORDERED_FILES_PER_REQUEST : FILES_PER_REQUEST;
-      BlockListFetcher parts = fetcher(filesPerRequest, warmer);
+      BlockListFetcher parts = fetcher(ordered, warmer);
       passAndRetry(parts, warmer);
       for (int times = 0; !ordered && times < REPEATS_MAX && generation() != generation; times++) {
         log.info(
@@ -568,7 +560,7 @@ final class WarmupJob {
             outcomes,
             cancellation);
     WarmupResults withoutBlocks = uncounted();
-    pass(fetcher(FILES_PER_REQUEST, verifier), withoutBlocks);
+    pass(fetcher(false, verifier), withoutBlocks);
     verifier.addEmptyFiles(withoutBlocks.filesCached.get());
     return verifier;
   }
@@ -582,8 +574,9 @@ final class WarmupJob {
     }
   }
 
-  private BlockListFetcher fetcher(int filesPerRequest, BlockListFetcher.FileSink sink) {
-    return new BlockListFetcher(context.tree, request.share(), filesPerRequest, sink, cancellation);
+  private BlockListFetcher fetcher(boolean ordered, BlockListFetcher.FileSink sink) {
+    return new BlockListFetcher(
+        context.tree, request.share(), ordered, reservation, sink, cancellation);
   }
 
   private void pass(BlockListFetcher parts, WarmupResults into)

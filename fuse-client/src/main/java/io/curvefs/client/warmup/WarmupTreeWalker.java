@@ -15,15 +15,17 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Walks directory trees page by page, holding one page per level in memory regardless of directory
- * size. Each entry is handled once: as a file, a directory to descend into, a skip or a failure.
- * Not thread-safe.
+ * size, and a few that workers have listed ahead. Each entry is handled once: as a file, a
+ * directory to descend into, a skip or a failure. Not thread-safe.
  */
 final class WarmupTreeWalker {
   /** Maximum directory depth; more than a path of PATH_MAX can have. */
@@ -32,11 +34,20 @@ final class WarmupTreeWalker {
   /** The heap for a directory that was entered through a symbolic link. */
   private static final int LINKED_BYTES = 80;
 
+  /** The upcoming pages that are listed ahead. */
+  private static final int LOOKAHEAD_PAGES = 8;
+
+  /** More, because the pages of upper levels wait while the walk descends. */
+  private static final int PREFETCHED_PAGES_MAX = 16;
+
   private final WarmupNamespace tree;
   private final WarmupPathResolver paths;
   private final WalkVisitor visitor;
   private final Set<InodeId> linked = new HashSet<>();
   private final MemoryAllowance linkedMemory;
+  private final JobReservation reservation;
+  private final Map<Cursor<InodeId>, MetadataPrefetch<PageWithAttributes>> prefetched =
+      new HashMap<>();
 
   /** Receives the entries of a walk. By default, everything except files is ignored. */
   @FunctionalInterface
@@ -74,6 +85,7 @@ final class WarmupTreeWalker {
       JobReservation reservation,
       WalkVisitor visitor) {
     this.linkedMemory = reservation.allowance(WarmupJob.SET_BYTES);
+    this.reservation = reservation;
     this.tree = tree;
     this.paths = paths;
     this.visitor = visitor;
@@ -106,6 +118,23 @@ final class WarmupTreeWalker {
         new PagedTreeWalker<>(new Directory(path, directory, null, 1), after);
     while (walker.hasNext()) {
       list(walker, walker.next());
+      for (Cursor<Directory> next : walker.upcoming(LOOKAHEAD_PAGES)) {
+        prefetch(next.directory(), next.after());
+      }
+    }
+  }
+
+  /** Invariant: {@link #list} later takes each prefetched page. */
+  private void prefetch(Directory directory, ByteString after) {
+    Cursor<InodeId> page = new Cursor<>(directory.id, after);
+    if (prefetched.size() < PREFETCHED_PAGES_MAX
+        && directory.depth <= DEPTH_MAX
+        && !prefetched.containsKey(page)) {
+      MetadataPrefetch<PageWithAttributes> request =
+          new MetadataPrefetch<>(reservation, () -> tree.list(page.directory(), after));
+      if (request.tryStart()) {
+        prefetched.put(page, request);
+      }
     }
   }
 
@@ -119,7 +148,9 @@ final class WarmupTreeWalker {
     }
     PageWithAttributes page;
     try {
-      page = tree.list(directory.id, cursor.after());
+      MetadataPrefetch<PageWithAttributes> early =
+          prefetched.remove(new Cursor<>(directory.id, cursor.after()));
+      page = early != null ? early.get() : tree.list(directory.id, cursor.after());
     } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.ENOENT) {
         visitor.skipped(directory.path, WarmupFailureReasons.VANISHED);
@@ -127,6 +158,10 @@ final class WarmupTreeWalker {
         visitor.unlisted(directory.path, cursor.after(), WarmupFailureReasons.of(e));
       }
       return;
+    }
+    ByteString resumeAfter = page.resumeAfter();
+    if (resumeAfter != null) {
+      prefetch(directory, resumeAfter);
     }
     List<Directory> subdirectories = new ArrayList<>();
     for (EntryWithAttributes child : page.entries()) {
@@ -146,7 +181,7 @@ final class WarmupTreeWalker {
         leaf(path, attributes);
       }
     }
-    walker.listed(cursor, page.resumeAfter(), subdirectories);
+    walker.listed(cursor, resumeAfter, subdirectories);
   }
 
   private boolean isWalked(ByteString path, ByteString name, InodeId subdirectory) {

@@ -36,6 +36,10 @@ final class FakeTree implements WarmupNamespace {
   private final Map<Long, Integer> madeUp = new HashMap<>();
 
   final AtomicLong filesListed = new AtomicLong();
+
+  /** The thread of each request for a page or for first parts. */
+  final List<Thread> requestThreads = new ArrayList<>();
+
   final AtomicInteger lookups = new AtomicInteger();
   final AtomicInteger partRequests = new AtomicInteger();
 
@@ -202,6 +206,7 @@ final class FakeTree implements WarmupNamespace {
   @Override
   public synchronized PageWithAttributes list(InodeId directory, ByteString after)
       throws ErrorCodeException {
+    requestThreads.add(Thread.currentThread());
     AtomicInteger failures = unlistable.get(directory);
     if (failures != null && !after.isEmpty() && failures.getAndDecrement() > 0) {
       throw new ErrorCodeException(ErrorCode.TIMED_OUT);
@@ -236,6 +241,7 @@ final class FakeTree implements WarmupNamespace {
 
   @Override
   public synchronized List<FilePart> firstParts(Collection<InodeId> files, WarmupShare share) {
+    requestThreads.add(Thread.currentThread());
     partRequests.incrementAndGet();
     List<FilePart> parts = new ArrayList<>();
     for (InodeId file : files) {

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.client.job.JobBudget;
 import io.curvefs.client.job.JobReservation;
+import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -28,7 +29,9 @@ class WarmupBudgetTest extends JobsInMemory {
     while (tiers.allowed.getQueueLength() < threads) {
       pause();
     }
-    assertThat(budget.threadsUsed()).isEqualTo(1 + 128);
+    while (budget.threadsUsed() != 1 + 128) { // a worker that has listed a page may be ending
+      pause();
+    }
     tiers.allowed.release(200);
     assertThat(end(jobs, id).filesCached()).isEqualTo(200);
   }
@@ -61,6 +64,30 @@ class WarmupBudgetTest extends JobsInMemory {
     }
     tiers.allowed.release(1100);
     assertThat(end(jobs, id).filesCached()).isEqualTo(1100);
+  }
+
+  @Test
+  void workers_fetch_each_listing_and_block_list_once_and_return_their_memory() throws IOException {
+    InodeId top = tree.directory(root, "top");
+    for (int i = 0; i < 20; i++) {
+      InodeId directory = tree.directory(top, "d" + i);
+      for (int file = 0; file < 128; file++) {
+        tree.file(directory, "f" + file, 10);
+      }
+    }
+
+    assertThat(run(add(), "/top").filesCached()).isEqualTo(2560);
+
+    int pages = 1 + 20 * 2;
+    assertThat(tree.requestThreads).hasSize(2 * pages + 2560 / 256);
+    Thread jobThread = tree.requestThreads.get(0);
+    assertThat(tree.requestThreads)
+        .as("the top directory in both passes")
+        .filteredOn(jobThread::equals)
+        .hasSize(2);
+    while (budget.bytesUsed() + budget.threadsUsed() > 0) {
+      pause();
+    }
   }
 
   @Test

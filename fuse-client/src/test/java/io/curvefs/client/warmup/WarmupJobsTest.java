@@ -408,7 +408,9 @@ class WarmupJobsTest extends JobsInMemory {
       while (tiers.askedFor() < allowed + 10_000) {
         pause();
       }
-      assertThat(tree.filesListed.get() - counted - tiers.askedFor()).isLessThan(1000);
+      // the queued transfers, five batches of block lists, and two pages
+      assertThat(tree.filesListed.get() - counted - tiers.askedFor())
+          .isLessThanOrEqualTo(4L * WarmupJobRequest.THREADS_DEFAULT + 5 * 256 + 2 * FakeTree.PAGE);
     }
 
     WarmupJobStatus job = end(jobs, id);

@@ -32,6 +32,11 @@ public final class PagedTreeWalker<D> {
     return waiting.pop();
   }
 
+  /** Returns up to this many of the cursors that are known to come next. */
+  public List<Cursor<D>> upcoming(int countMax) {
+    return waiting.stream().limit(countMax).toList();
+  }
+
   /**
    * @param resumeAfter the page's last name, or null if the directory has no more pages
    * @param subdirectories are walked next, in this order
