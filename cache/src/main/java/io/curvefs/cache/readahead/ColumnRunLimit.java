@@ -1,6 +1,6 @@
 package io.curvefs.cache.readahead;
 
-import java.util.List;
+import java.util.Collection;
 import java.util.function.Predicate;
 
 /**
@@ -60,13 +60,13 @@ final class ColumnRunLimit {
    */
   long aheadBytesMax(
       SequentialReadRun run,
-      List<SequentialReadRun> streams,
+      Collection<SequentialReadRun> streams,
       Predicate<SequentialReadRun> isActive,
       long fileLength) {
     long expected = 0;
-    for (SequentialReadRun other :
-        streams.subList(Math.max(0, streams.size() - RECENT_RUNS), streams.size())) {
-      if (other != run && other.end < fileLength) {
+    int left = streams.size();
+    for (SequentialReadRun other : streams) {
+      if (left-- <= RECENT_RUNS && other != run && other.end < fileLength) {
         expected = Math.max(expected, other.covered);
       }
     }

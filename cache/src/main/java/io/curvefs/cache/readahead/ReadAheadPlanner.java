@@ -48,10 +48,9 @@ public final class ReadAheadPlanner {
 
   private static final long ACTIVE_NANOS = 1_000_000_000;
 
-  /** Least recently read first. */
-  private final List<SequentialReadRun> streams = new ArrayList<>();
-
-  private final List<SequentialReadRun> candidates = new ArrayList<>();
+  private final RecentReadRuns streams =
+      new RecentReadRuns(STREAMS_MAX, SequentialReadRun.NEAR_BYTES);
+  private final RecentReadRuns candidates = new RecentReadRuns(CANDIDATES_MAX, 0);
   private long window = WINDOW_INITIAL;
   private long reads;
   private long nowNanos;
@@ -134,12 +133,12 @@ public final class ReadAheadPlanner {
       columns.onRead(run, readBytes, fileLength);
     }
     if (!run.isSequential()) {
-      track(candidates, run, CANDIDATES_MAX);
+      candidates.add(run);
       return mayFetchAll(fileLength, limits)
           ? onJump(offset, end, fileLength, limits)
           : ReadAheadAdvice.NONE;
     }
-    track(streams, run, STREAMS_MAX);
+    streams.add(run);
     if (columns != null && columns.isTooShortToStream(run)) {
       return ReadAheadAdvice.NONE;
     }
@@ -162,10 +161,10 @@ public final class ReadAheadPlanner {
 
   /** Expects a run like the latest one, which saves the round trips of recognizing it. */
   private ReadAheadAdvice onJump(long offset, long end, long fileLength, ReadAheadLimits limits) {
-    if (streams.isEmpty()) {
+    SequentialReadRun latest = streams.latest();
+    if (latest == null) {
       return ReadAheadAdvice.NONE;
     }
-    SequentialReadRun latest = streams.get(streams.size() - 1);
     long bytes = Math.min(Math.min(latest.covered, GUESS_BYTES_MAX), limits.windowBytes);
     long from = latest.backward ? Math.max(0, offset - bytes) : offset;
     long to = latest.backward ? end : Math.min(fileLength, end + bytes);
@@ -186,9 +185,8 @@ public final class ReadAheadPlanner {
   public List<FileRange> onStall(long fileLength, ReadAheadLimits limits, long grownBytesMax) {
     long grown = Math.max(window, Math.min(window * GROWTH, grownBytesMax));
     window = Math.max(WINDOW_INITIAL, Math.min(grown, limits.windowBytes));
-    return streams.isEmpty()
-        ? List.of()
-        : ahead(streams.get(streams.size() - 1), fileLength, limits);
+    SequentialReadRun latest = streams.latest();
+    return latest == null ? List.of() : ahead(latest, fileLength, limits);
   }
 
   /**
@@ -199,18 +197,11 @@ public final class ReadAheadPlanner {
     if (isShuffled) {
       return (from, to) -> true;
     }
-    List<SequentialReadRun> active = streams.stream().filter(this::isActive).toList();
+    List<SequentialReadRun> active = streams.all().stream().filter(this::isActive).toList();
     FileRange expected = guess;
     return (from, to) ->
         (expected != null && from < expected.end() && to > expected.offset())
             || active.stream().anyMatch(run -> run.needs(from, to));
-  }
-
-  private static void track(List<SequentialReadRun> runs, SequentialReadRun run, int max) {
-    runs.add(run);
-    if (runs.size() > max) {
-      runs.remove(0);
-    }
   }
 
   /**
@@ -218,25 +209,16 @@ public final class ReadAheadPlanner {
    * list.
    */
   private SequentialReadRun joinNeighbour(SequentialReadRun run, long from, long to) {
-    SequentialReadRun nearest = null;
-    for (boolean sequential : new boolean[] {true, false}) {
-      List<SequentialReadRun> some = sequential ? streams : candidates;
-      for (int i = some.size() - 1; i >= 0; i--) {
-        SequentialReadRun other = some.get(i);
-        long distance = other.distance(from, to);
-        boolean toleratesGaps = sequential || reads - other.lastRead <= RECENT_READS;
-        if (distance <= (toleratesGaps ? SequentialReadRun.NEAR_BYTES : 0)
-            && (nearest == null || distance < nearest.distance(from, to))) {
-          nearest = other;
-        }
-      }
-    }
+    SequentialReadRun stream = streams.nearest(from, to, Long.MAX_VALUE);
+    SequentialReadRun candidate = candidates.nearest(from, to, reads - RECENT_READS);
+    boolean joinsStream =
+        stream != null
+            && (candidate == null || stream.distance(from, to) <= candidate.distance(from, to));
+    SequentialReadRun nearest = joinsStream ? stream : candidate;
     if (nearest == null) {
       return run;
     }
-    if (!streams.remove(nearest)) {
-      candidates.remove(nearest);
-    }
+    (joinsStream ? streams : candidates).remove(nearest);
     if (run.lastRead == 0 && (nearest.isSequential() || nearest.distance(from, to) == 0)) {
       longestPause = Math.max(longestPause, Math.min(reads - nearest.lastRead, 4L * STREAMS_MAX));
     }
@@ -260,7 +242,7 @@ public final class ReadAheadPlanner {
     long ceiling = fileLength;
     int active = 0;
     long covered = 0;
-    for (SequentialReadRun other : streams) {
+    for (SequentialReadRun other : streams.all()) {
       covered += other.covered;
       active += isActive(other) ? 1 : 0;
       if (other.start >= run.end) {
@@ -273,12 +255,13 @@ public final class ReadAheadPlanner {
     long earned =
         run.covered * (run.covered > BLOCK_BYTES ? LENGTHS_AHEAD_MAX : SHORT_LENGTHS_AHEAD_MAX);
     // A run is likely to be as long as the others, as tensors and column chunks are.
-    long average = (covered - run.covered) / Math.max(1, streams.size() - 1);
+    long average = (covered - run.covered) / Math.max(1, streams.all().size() - 1);
     long expected = run.isLong() ? average - run.covered : 0;
     long bytes =
         Math.min(Math.min(window, limits.windowBytes), Math.min(share, Math.max(earned, expected)));
     if (columns != null) {
-      bytes = Math.min(bytes, columns.aheadBytesMax(run, streams, this::isActive, fileLength));
+      bytes =
+          Math.min(bytes, columns.aheadBytesMax(run, streams.all(), this::isActive, fileLength));
     }
     if (bytes <= 0 || run.covered <= SequentialReadRun.FROM_START_BYTES) {
       return List.of();

@@ -1,5 +1,7 @@
 package io.curvefs.cache.readahead;
 
+import org.jspecify.annotations.Nullable;
+
 /**
  * A range of a file that was read without large gaps, and that grows at either end. Not
  * thread-safe.
@@ -40,6 +42,12 @@ final class SequentialReadRun {
   long lastRead;
 
   long lastNanos;
+
+  /** The hash chains of {@link RecentReadRuns}. */
+  @Nullable SequentialReadRun nextByStart;
+
+  @Nullable SequentialReadRun nextByEnd;
+
   private int reads = 1;
 
   SequentialReadRun(long start, long end) {
