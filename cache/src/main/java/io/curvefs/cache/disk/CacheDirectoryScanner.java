@@ -7,6 +7,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.DiskCacheEntryId;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.disk.ParallelAgeMerge.DatedEntry;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.file.DirectoryIteratorException;
@@ -20,23 +21,26 @@ import java.time.Duration;
 import java.time.Instant;
 import java.time.InstantSource;
 import java.util.ArrayList;
-import java.util.Comparator;
-import java.util.HashMap;
+import java.util.Collections;
 import java.util.HashSet;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Scans a cache directory for files that other processes added or removed. No content is read, and
- * the index is locked for one file at a time. Thread-safe.
+ * the index is locked for a few files at a time. Thread-safe.
  *
  * <p>The first scan lists all names, which give the directory's size. It then stats every file for
- * its pin and age, and deletes partial files left by a crash. Later scans list only changed
- * subdirectories and stat only new files.
+ * its pin and age, and deletes partial files left by a crash. Both steps use several threads. Later
+ * scans list only changed subdirectories and stat only new files.
  */
 final class CacheDirectoryScanner {
   /** Younger temporary files may belong to another process that is writing them. */
@@ -50,6 +54,10 @@ final class CacheDirectoryScanner {
   /** Names that are read as one disk operation. A whole listing may take longer than a hang. */
   private static final int NAMES_PER_OPERATION = 256;
 
+  /** Leaves half of the cores to the readers that the mount already serves. */
+  private static final int THREADS_MAX =
+      Math.max(1, Math.min(64, Runtime.getRuntime().availableProcessors() / 2));
+
   private final CacheDirectory directory;
   private final DiskCacheIndex index;
   private final DiskHangDetector hangDetector;
@@ -58,8 +66,7 @@ final class CacheDirectoryScanner {
   private final long startMillis;
 
   /** The last known mtime of each subdirectory. */
-  @GuardedBy("this")
-  private final Map<Integer, FileTime> shardMtimes = new HashMap<>();
+  private final Map<Integer, FileTime> shardMtimes = new ConcurrentHashMap<>();
 
   @GuardedBy("this")
   private boolean complete;
@@ -72,7 +79,7 @@ final class CacheDirectoryScanner {
   @GuardedBy("this")
   private long excessNames;
 
-  private record ScannedFile(DiskCacheEntryId id, boolean pinned, long modifiedMillis) {}
+  private record ScannedFile(boolean pinned, long modifiedMillis) {}
 
   CacheDirectoryScanner(
       CacheDirectory directory,
@@ -118,46 +125,70 @@ final class CacheDirectoryScanner {
   @GuardedBy("this")
   private void scanFirst(long nowMillis) throws IOException {
     long lastUseMillis = hangDetector.call(() -> directory.lastUseMillis(startMillis));
-    List<DiskCacheEntryId> ids = new ArrayList<>();
-    List<Path> temporaries = new ArrayList<>();
-    Consumer<DiskCacheEntryId> add =
-        id -> {
-          index.addPreexisting(id, ids.size(), lastUseMillis);
-          ids.add(id);
-          listing.recordProgress(ids.size());
+    List<Path> temporaries = Collections.synchronizedList(new ArrayList<>());
+    Map<Integer, List<DiskIndexEntry>> listed = new ConcurrentHashMap<>();
+    Function<List<DiskCacheEntryId>, List<DiskIndexEntry>> add =
+        ids -> {
+          listing.recordListed(ids.size());
+          return index.addPreexisting(ids, lastUseMillis);
         };
+    // Copies come first, because readers cannot find the blocks of an unlisted copy.
+    List<DiskIndexEntry> copies = new ArrayList<>();
     try {
-      // Copies come first, because readers cannot find the blocks of an unlisted copy.
-      listCopies(add, temporaries);
-      for (int shard = 0; shard < SHARDS; shard++) {
-        FileTime changed = changedAt(directory.pathOf(shard));
-        listBlocks(shard, add, temporaries);
-        recordListed(shard, changed, nowMillis);
-      }
-      index.assumeReuseOf(ids.size());
+      listCopies(id -> copies.addAll(add.apply(List.of(id))), temporaries);
+      ParallelShardPass.run(
+          THREADS_MAX,
+          shard -> {
+            FileTime changed = changedAt(directory.pathOf(shard));
+            List<DiskCacheEntryId> ids = new ArrayList<>();
+            listBlocks(shard, ids::add, temporaries);
+            List<DiskIndexEntry> entries = new ArrayList<>(ids.size());
+            DiskCacheIndex.inBatches(ids, batch -> entries.addAll(add.apply(batch)));
+            listed.put(shard, entries);
+            recordListed(shard, changed, nowMillis);
+            return entries.size();
+          });
+      index.assumeReuseOf(copies.size() + listed.values().stream().mapToInt(List::size).sum());
     } finally {
       listing.end();
     }
     deleteAbandoned(temporaries);
-    readPinsAndAges(ids);
+    Map<Integer, List<DatedEntry>> evictable = new ConcurrentSkipListMap<>();
+    evictable.put(CacheDirectory.COPIES_SHARD, readPinsAndAges(copies));
+    ParallelShardPass.run(
+        THREADS_MAX,
+        shard -> {
+          List<DiskIndexEntry> entries = Objects.requireNonNull(listed.remove(shard));
+          evictable.put(shard, readPinsAndAges(entries));
+          return entries.size();
+        });
+    orderByAge(List.copyOf(evictable.values()));
+  }
+
+  /** Returns the evictable entries, newest first. */
+  private List<DatedEntry> readPinsAndAges(List<DiskIndexEntry> entries) throws IOException {
+    List<DatedEntry> evictable = new ArrayList<>(entries.size());
+    for (DiskIndexEntry entry : entries) {
+      ScannedFile file = inspect(entry.id());
+      if (file == null) {
+        index.remove(entry.id());
+      } else if (file.pinned()) {
+        index.markPinned(entry.id());
+      } else {
+        evictable.add(new DatedEntry(entry, file.modifiedMillis()));
+      }
+    }
+    evictable.sort(ParallelAgeMerge.NEWEST_FIRST);
+    return evictable;
   }
 
   /** Orders the files by mtime, which approximates the unknown access time. */
-  private void readPinsAndAges(List<DiskCacheEntryId> ids) throws IOException {
-    List<ScannedFile> evictable = new ArrayList<>(ids.size());
-    for (DiskCacheEntryId id : ids) {
-      ScannedFile file = inspect(id);
-      if (file == null) {
-        index.remove(id);
-      } else if (file.pinned()) {
-        index.markPinned(id);
-      } else {
-        evictable.add(file);
-      }
-    }
-    evictable.sort(Comparator.comparingLong(ScannedFile::modifiedMillis).reversed());
-    for (int age = 0; age < evictable.size(); age++) {
-      index.reorderPreexisting(evictable.get(age).id(), age);
+  private void orderByAge(List<List<DatedEntry>> shards) throws IOException {
+    int age = 0;
+    for (List<DiskIndexEntry> batch : ParallelAgeMerge.batches(shards, THREADS_MAX)) {
+      requireNotCancelled();
+      index.reorderPreexisting(batch, age);
+      age += batch.size();
     }
   }
 
@@ -195,7 +226,6 @@ final class CacheDirectoryScanner {
     index.removeUnseen(shard);
   }
 
-  @GuardedBy("this")
   private void recordListed(int shard, FileTime changed, long nowMillis) {
     if (changed.toMillis() < nowMillis - SETTLED_MILLIS) {
       shardMtimes.put(shard, changed);
@@ -275,7 +305,7 @@ final class CacheDirectoryScanner {
       return copy == null
           ? null
           : new ScannedFile(
-              unit, hangDetector.call(copy::isPinned), changedAt(copy.directory()).toMillis());
+              hangDetector.call(copy::isPinned), changedAt(copy.directory()).toMillis());
     }
     Path file = directory.pathOf(id);
     try {
@@ -283,7 +313,7 @@ final class CacheDirectoryScanner {
           hangDetector.call(
               () -> Files.readAttributes(file, PosixFileAttributes.class, NOFOLLOW_LINKS));
       if (CachedBlockFileFormat.isValidFileLength(id, is.size())) {
-        return new ScannedFile(id, CacheDirectory.isPinned(is), is.lastModifiedTime().toMillis());
+        return new ScannedFile(CacheDirectory.isPinned(is), is.lastModifiedTime().toMillis());
       }
       hangDetector.call(() -> Files.deleteIfExists(file));
     } catch (NoSuchFileException e) {

@@ -23,8 +23,8 @@ import org.slf4j.LoggerFactory;
  * thus indexes and can evict all blocks, so nothing needs to be taken over when one dies.
  * Thread-safe.
  *
- * <p>With a million blocks, the initial scan takes 11 to 16 s ({@code MillionBlocksTest}), and the
- * statistics of an idle process can lag by three minutes.
+ * <p>With a million blocks, one thread's initial scan takes 11 to 16 s ({@code MillionBlocksTest}),
+ * and the statistics of an idle process can lag by three minutes.
  */
 final class CacheIndexRefresher implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(CacheIndexRefresher.class);

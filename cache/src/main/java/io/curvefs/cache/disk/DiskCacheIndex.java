@@ -21,6 +21,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -29,7 +30,7 @@ import org.jspecify.annotations.Nullable;
  * copies ({@link WholeFileCopy}) count as blocks here. The index may be stale, because other
  * processes add and remove files, so only eviction and accounting rely on it. Thread-safe.
  * Operations take constant time (amortized for holds), except for {@link #release}, {@link
- * #releaseHold} and {@link #removeUnseen}.
+ * #releaseHold}, {@link #removeUnseen} and those on lists.
  *
  * <p>Evictable blocks are queued in the {@link DiskEvictionPolicy}; held and pinned blocks are not.
  *
@@ -45,6 +46,9 @@ import org.jspecify.annotations.Nullable;
  */
 final class DiskCacheIndex {
   private static final int DISK_BLOCK_BYTES = 4096;
+
+  /** Bulk operations release the lock after this many entries. */
+  static final int BATCH_ENTRIES = 256;
 
   /** The outcome of a request for space to write a block. */
   enum SpaceClaimResult {
@@ -576,11 +580,24 @@ final class DiskCacheIndex {
    * Releases all holds of a job, but not its pins. Linear in the number of blocks that the job
    * holds.
    */
-  synchronized void release(int job) {
-    applyAccesses();
-    WarmupHeldBlockList held = heldByJob.remove(job);
+  void release(int job) {
+    WarmupHeldBlockList held;
+    synchronized (this) {
+      held = heldByJob.remove(job);
+    }
     if (held != null) {
-      held.entries.forEach(this::endHold);
+      inBatches(held.entries, this::endHolds);
+    }
+  }
+
+  private synchronized void endHolds(List<DiskIndexEntry> entries) {
+    applyAccesses();
+    entries.forEach(this::endHold);
+  }
+
+  static <T> void inBatches(List<T> all, Consumer<List<T>> action) {
+    for (int from = 0; from < all.size(); from += BATCH_ENTRIES) {
+      action.accept(all.subList(from, Math.min(all.size(), from + BATCH_ENTRIES)));
     }
   }
 
@@ -647,22 +664,33 @@ final class DiskCacheIndex {
     return known != null;
   }
 
-  /**
-   * Adds a file left by an earlier process as the least recently used.
-   *
-   * @param age how many such files count as more recent
-   */
-  synchronized void addPreexisting(DiskCacheEntryId id, int age, long lastUseMillis) {
-    if (find(id) == null) {
-      policy.makeOldest(add(id, minuteOf(lastUseMillis)), -age);
+  /** Adds files left by an earlier process as the least recently used; returns their entries. */
+  synchronized List<DiskIndexEntry> addPreexisting(List<DiskCacheEntryId> ids, long lastUseMillis) {
+    int minute = minuteOf(lastUseMillis);
+    List<DiskIndexEntry> entries = new ArrayList<>(ids.size());
+    for (DiskCacheEntryId id : ids) {
+      DiskIndexEntry entry = find(id);
+      if (entry == null) {
+        int age = blocks;
+        entry = add(id, minute);
+        policy.makeOldest(entry, -age);
+      }
+      entries.add(entry);
     }
+    return entries;
   }
 
-  /** Moves such a file to the end of the queue, unless it has been used or removed since. */
-  synchronized void reorderPreexisting(DiskCacheEntryId id, int age) {
-    DiskIndexEntry known = find(id);
-    if (known != null && known.lastUse <= 0 && known.isInQueue()) {
-      policy.makeOldest(known, -age);
+  /**
+   * Moves such files to the end of the queue in turn, unless they have been used or removed since.
+   *
+   * @param firstAge how many such files are more recent than the first
+   */
+  synchronized void reorderPreexisting(List<DiskIndexEntry> entries, int firstAge) {
+    for (int i = 0; i < entries.size(); i++) {
+      DiskIndexEntry entry = entries.get(i);
+      if (!entry.removed && entry.lastUse <= 0 && entry.isInQueue()) {
+        policy.makeOldest(entry, -(firstAge + i));
+      }
     }
   }
 

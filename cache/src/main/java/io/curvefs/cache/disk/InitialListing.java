@@ -4,6 +4,7 @@ import java.io.InterruptedIOException;
 import java.time.Duration;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * The progress of a cache directory's first listing. Until it ends, the directory's size is
@@ -17,9 +18,10 @@ final class InitialListing {
 
   private final CountDownLatch ended = new CountDownLatch(1);
   private final CountDownLatch endedOrLong = new CountDownLatch(1);
+  private final AtomicLong files = new AtomicLong();
 
-  void recordProgress(int filesSoFar) {
-    if (filesSoFar > SHORT_FILES_MAX) {
+  void recordListed(int moreFiles) {
+    if (files.addAndGet(moreFiles) > SHORT_FILES_MAX) {
       endedOrLong.countDown();
     }
   }

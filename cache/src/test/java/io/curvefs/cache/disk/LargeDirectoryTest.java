@@ -6,12 +6,17 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.Threads;
 import io.curvefs.cache.WarmupHold;
+import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.FileTime;
 import java.time.Instant;
 import java.time.InstantSource;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
+import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.function.LongSupplier;
@@ -28,6 +33,8 @@ class LargeDirectoryTest {
   private final TierFixture fixture = new TierFixture();
   private final CountDownLatch paused = new CountDownLatch(1);
   private final CountDownLatch resume = new CountDownLatch(1);
+  private final DiskCacheIndex index =
+      new DiskCacheIndex(1000, Runnable::run, new MovableClock(), RemovedFiles.NONE);
 
   @AfterEach
   void close() {
@@ -45,6 +52,12 @@ class LargeDirectoryTest {
     for (int i = first; i < first + count; i++) {
       Files.createLink(directory.pathOf(small(i)), content);
     }
+  }
+
+  private CacheDirectoryScanner scanner(CacheDirectory directory) {
+    DiskHangDetector detector = new DiskHangDetector("disk", TierFixture.RETRY, () -> 0, () -> {});
+    return new CacheDirectoryScanner(
+        directory, index, detector, new InitialListing(), fixture.clock);
   }
 
   private static boolean isScanThread() {
@@ -133,13 +146,29 @@ class LargeDirectoryTest {
   }
 
   @Test
+  void the_files_of_all_subdirectories_are_evicted_in_the_order_of_their_age() throws Exception {
+    CacheDirectory directory = CacheDirectory.open(cache, TierFixture.NAMESPACE);
+    List<SliceBlockId> oldestFirst = new ArrayList<>();
+    for (int i = 0; i < 2 * DiskCacheIndex.BATCH_ENTRIES + 1; i++) {
+      oldestFirst.add(small(i / 3 * CacheDirectoryScanner.SHARDS + i % 3));
+    }
+    Collections.shuffle(oldestFirst, new Random(TestSeed.get()));
+    long millis = 0;
+    for (SliceBlockId id : oldestFirst) {
+      Files.createDirectories(directory.pathOf(id).getParent());
+      Files.write(directory.pathOf(id), new byte[id.length()]);
+      Files.setLastModifiedTime(directory.pathOf(id), FileTime.fromMillis(++millis));
+    }
+    scanner(directory).scan(0, 1);
+    for (SliceBlockId id : oldestFirst) {
+      assertThat(index.takeVictim()).isEqualTo(id);
+    }
+  }
+
+  @Test
   void limited_rescans_list_their_share_and_cover_the_directory_in_turn() throws Exception {
     CacheDirectory directory = CacheDirectory.open(cache, TierFixture.NAMESPACE);
-    DiskCacheIndex index =
-        new DiskCacheIndex(1000, Runnable::run, new MovableClock(), RemovedFiles.NONE);
-    DiskHangDetector detector = new DiskHangDetector("disk", TierFixture.RETRY, () -> 0, () -> {});
-    CacheDirectoryScanner scanner =
-        new CacheDirectoryScanner(directory, index, detector, new InitialListing(), fixture.clock);
+    CacheDirectoryScanner scanner = scanner(directory);
     assertThat(scanner.scan(0, 1)).as("the first scan has no limit").isTrue();
     addFiles(0, 1024);
     for (int i = 0; i < 256; i++) { // a subdirectory takes the share of four scans
