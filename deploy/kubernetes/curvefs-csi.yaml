@@ -136,7 +136,7 @@ spec:
             - {name: CURVEFS_META, value: "METASERVERS"}
           # A rollout deletes an old pod at once if it is not ready, so a slow probe must not change that state.
           readinessProbe: {exec: {command: [test, -e, /tmp/ready]}, periodSeconds: 5, timeoutSeconds: 30, failureThreshold: 1000}
-          resources: {"requests":{"cpu":"100m","memory":"4Gi"}}
+          resources: {"requests":{"cpu":"1000m","memory":"4Gi"}}
           securityContext: {privileged: true}
           volumeMounts:
             - {name: sockets, mountPath: /csi}

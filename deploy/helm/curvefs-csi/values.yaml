@@ -139,8 +139,9 @@ mounter:
   # Divides the memory request among the node's mounts. If false, each sizes itself from the memory of the node.
   fitMountsToRequest: true
   # Covers all mounts on the node. With a memory limit, the kernel may kill all of them at once.
+  # On a busy node the mounts get only the CPU that is requested here. Request 2 cores for each GB/s, and set no CPU limit.
   resources:
-    requests: {cpu: 100m, memory: 4Gi}
+    requests: {cpu: 1000m, memory: 4Gi}
 
 # Servers of the shared cache on the nodes' SSDs; see docs/operating/shared-cache.md.
 memcached:

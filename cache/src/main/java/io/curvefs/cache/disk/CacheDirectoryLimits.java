@@ -116,6 +116,12 @@ final class CacheDirectoryLimits {
     return Math.max(0, Math.min(share(), lastRoomBytes));
   }
 
+  /** Returns the size that the free space allowed at the last {@link #limit}; 0 before that. */
+  long lastKnownRoom() {
+    long room = lastRoomBytes;
+    return room == Long.MAX_VALUE ? 0 : Math.max(0, room);
+  }
+
   private long spareBytes() throws IOException {
     return hangDetector.call(freeSpace::spareBytes);
   }

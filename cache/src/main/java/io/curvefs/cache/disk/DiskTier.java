@@ -530,6 +530,11 @@ public final class DiskTier implements AutoCloseable {
     return sum(store -> store.isWritable() ? store.limits.lastKnownLimit() : 0);
   }
 
+  /** Like {@link #lastKnownBytesMax}, if only the disks' free space limited the size. */
+  public long lastKnownRoomBytes() {
+    return sum(store -> store.isWritable() ? store.limits.lastKnownRoom() : 0);
+  }
+
   /** Returns the bytes on a device that are neither held nor pinned, without any I/O. */
   public long evictableBytesOn(long device) {
     return sum(store -> store.evictableBytesOn(device));

@@ -28,6 +28,11 @@ final class Diagnosis {
   /** Any loader is slow for a moment, while it fills its queue. */
   private static final double LOST_SECONDS_MIN = 2;
 
+  private static final double DEFAULT_CACHE_BYTES = 10L << 30;
+
+  /** What a disk of one terabyte offers if it is a third full. */
+  private static final double LARGE_DISK_BYTES = 500L << 30;
+
   private Diagnosis() {}
 
   static DoctorReport of(Observation run, String path, Instant started, List<String> warnings) {
@@ -185,6 +190,12 @@ final class Diagnosis {
     if (run.peak("curvefs.writeback.journal.volatile") > 0) {
       notes.add(
           "The write-back journal is on a tmpfs or ramfs, so it takes memory, and a reboot loses fsynced data that is not uploaded yet. Set the mount option writeback_dir to a disk.");
+    }
+    double room = run.peak("curvefs.cache.disk.room.bytes");
+    if (run.setting("cache_size") == DEFAULT_CACHE_BYTES && room >= LARGE_DISK_BYTES) {
+      notes.add(
+          "The disk cache has its default size of %s, although its disks have room for %s. Raise the mount option cache_size."
+              .formatted(ByteSize.text(DEFAULT_CACHE_BYTES), ByteSize.text(room)));
     }
     if (run.restarts > 0) {
       notes.add("The mount's process restarted. The requests just before a restart are missing.");

@@ -16,6 +16,12 @@ record Phase(MountTotals mount, JobTotals job) {
   /** A job that waits less than this is not slowed by a mount that is short of CPU. */
   private static final double NEGLIGIBLE_WAITING_SHARE = 0.05;
 
+  /** With more of the cores, a mount's threads mainly wait for each other. */
+  private static final double STARVED_CORE_SHARE_MAX = 0.25;
+
+  /** The threads of a starved mount wait for a core this many times as long as they run. */
+  private static final double STARVED_WAIT_FACTOR_MIN = 6;
+
   Verdict verdict() {
     double waiting = waitSeconds() / mount.seconds();
     if (!Diagnosis.hasThreadTimes(job.key)) {
@@ -53,7 +59,26 @@ record Phase(MountTotals mount, JobTotals job) {
     return mount.increase("process.cpu.seconds") / mount.seconds();
   }
 
+  /** Returns how long the mount's threads together waited for a core. */
+  double mountRunQueueSeconds() {
+    return mount.increase("process.cpu.wait.seconds");
+  }
+
   boolean isMountOutOfCpu() {
+    return isMountAtCpuLimit() || isMountStarved();
+  }
+
+  /** Whether other processes take the cores that the mount needs and may use. */
+  boolean isMountStarved() {
+    double waiting = mountRunQueueSeconds();
+    return !Rules.exhaustsQuota(mount.cpu())
+        && mountCores() < STARVED_CORE_SHARE_MAX * mount.cpu().allowedCores()
+        && waiting > STARVED_WAIT_FACTOR_MIN * mount.increase("process.cpu.seconds")
+        && Rules.reaches(waiting, mount.seconds())
+        && waiting > job.total().waitSeconds() / 2;
+  }
+
+  boolean isMountAtCpuLimit() {
     CpuLimit cpu = mount.cpu();
     // In a shared cgroup, it may be the job that uses up the quota.
     boolean isShared = cpu.cgroup().equals(job.cpu.cgroup());

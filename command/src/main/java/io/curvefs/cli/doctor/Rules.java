@@ -60,7 +60,8 @@ final class Rules {
    */
   List<Finding> findings() {
     boolean store = waitsFor(ServiceTier.STORE);
-    boolean mountCpu = waitsForMount() && phase.isMountOutOfCpu();
+    boolean mountCpu = waitsForMount() && phase.isMountAtCpuLimit();
+    boolean starved = waitsForMount() && phase.isMountStarved();
     boolean slowDisk = waitsFor(ServiceTier.DISK) && isDiskSlow();
     List<Rule> causes =
         List.of(
@@ -71,9 +72,10 @@ final class Rules {
             new Rule(!run.memcachedDown.isEmpty(), this::memcachedDown),
             new Rule(waitsForQuarantine(), this::quarantine),
             new Rule(mountCpu, this::mountCpuLimit),
+            new Rule(starved, this::mountStarved),
             new Rule(!mountCpu && isJobOutOfCpu(), this::jobCpuLimit),
             new Rule(store && isCacheFull(), this::cacheTooSmall),
-            new Rule(slowDisk && !mountCpu, this::slowCacheDisk));
+            new Rule(slowDisk && !mountCpu && !starved, this::slowCacheDisk));
     List<Rule> symptoms =
         List.of(
             new Rule(store, hasFewReaders() ? this::fewReaders : this::coldReads),
@@ -307,6 +309,18 @@ final class Rules {
         "The mount is at its CPU limit",
         "It used %.2f cores. %s".formatted(phase.mountCores(), describe(mount.cpu())),
         "Give the mount's process more CPU: CPUQuota of its systemd unit, resources.limits.cpu of the mounter pod, or --cpus-per-task if a Slurm job mounts it.");
+  }
+
+  private Finding mountStarved() {
+    return new Finding(
+        "mount_starved",
+        "Other processes leave the mount too little CPU",
+        "It got %.2f of %d cores, while on average %.1f of its threads waited for one."
+            .formatted(
+                phase.mountCores(),
+                mount.cpu().allowedCores(),
+                phase.mountRunQueueSeconds() / mount.seconds()),
+        "Raise its CPU weight: mounter.resources.requests.cpu in the Helm chart, or CPUWeight of its systemd unit and slice. Or leave some cores idle. It needs about 2 cores for each GB/s.");
   }
 
   private boolean isJobOutOfCpu() {

@@ -304,6 +304,39 @@ class DiagnosisTest {
   }
 
   @Test
+  void a_mount_is_starved_if_waiting_for_a_core_explains_the_delay() {
+    JobActivity job = job(COMMAND, ServiceTier.DISK, 8, 3, 1);
+    metrics.put("curvefs.cache.disk.read.seconds", 20.0);
+    metrics.put("process.cpu.seconds", 1.0);
+    metrics.put("process.cpu.wait.seconds", 40.0);
+    assertThat(findings(job)).containsExactly("mount_starved");
+    assertThat(diagnose(job).verdict()).isEqualTo(Verdict.STORAGE_BOUND);
+    assertThat(diagnose(job).findings().get(0).toString())
+        .contains("0.10 of 64 cores", "4.0 of its threads", "requests.cpu", "CPUWeight");
+
+    assertThat(findings(job(COMMAND, ServiceTier.STORE, 64, 9, 0))).containsExactly("cold_reads");
+    metrics.put("process.cpu.seconds", 20.0);
+    assertThat(findings(job)).as("it mostly runs").containsExactly("slow_cache_disk");
+    metrics.put("process.cpu.seconds", 300.0);
+    metrics.put("process.cpu.wait.seconds", 4000.0);
+    assertThat(findings(job)).as("it has half of the host").containsExactly("slow_cache_disk");
+  }
+
+  @Test
+  void the_default_cache_size_is_noted_only_on_a_large_disk() {
+    String note = "default size of 10.0 GiB, although its disks have room for 3.0 TiB";
+    settings.put("cache_size", Long.toString(10L << 30));
+    metrics.put("curvefs.cache.disk.room.bytes", (double) (3L << 40));
+    assertThat(diagnose().toString()).contains(note);
+
+    metrics.put("curvefs.cache.disk.room.bytes", 100e9);
+    assertThat(diagnose().toString()).doesNotContain("default size");
+    metrics.put("curvefs.cache.disk.room.bytes", 3e12);
+    settings.put("cache_size", Long.toString(20L << 30));
+    assertThat(diagnose().toString()).doesNotContain("default size");
+  }
+
+  @Test
   void idle_workers_do_not_hide_a_checkpoint_unless_they_continue_to_read() {
     Map<ServiceTier, TierUsage> tiers = new HashMap<>(waitingFor(ServiceTier.WRITES).tiers());
     ThreadTimes times = new ThreadTimes(9, 1, 0);

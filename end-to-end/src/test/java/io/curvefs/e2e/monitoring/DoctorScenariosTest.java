@@ -339,6 +339,26 @@ class DoctorScenariosTest {
 
   @Test
   @Tag("long")
+  void a_low_cpu_weight_of_the_mount_is_recognized_on_a_busy_host() throws IOException {
+    warmUp(shared);
+    try (Cgroup mounter = Cgroup.requestingCpu(0.1);
+        Cgroup pod = Cgroup.requestingCpu(Runtime.getRuntime().availableProcessors())) {
+      mounter.add(shared.pid());
+      String script =
+          """
+          echo $$ > %s
+          for core in $(seq $((2 * $(nproc)))); do yes > /dev/null & done
+          trap 'kill $(jobs -p); wait' EXIT
+          %s doctor images -- %s
+          """
+              .formatted(pod.processes(), Checkout.CURVEFS, train("--workers 8 --epochs 1000"));
+      Report.printed(Shell.tryBash(shared.root(), script))
+          .assertStorageBound("Other processes leave the mount too little CPU", "requests.cpu");
+    }
+  }
+
+  @Test
+  @Tag("long")
   void a_cpu_limit_of_the_job_is_not_blamed_on_storage() throws IOException {
     warmUp(shared);
     String job = train("--workers 4 --cpu 0.02");

@@ -82,6 +82,7 @@ class JobCountersTest {
     control.dropMemory();
     assertServedBy(ServiceTier.DISK, watch(READ));
     assertThat(mount.counted("curvefs.cache.disk.read.seconds")).isPositive();
+    assertThat(mount.counted("curvefs.cache.disk.room.bytes")).isGreaterThan(BYTES);
     assertThat(mount.counted("curvefs.cache.disk.bytes.max")).isGreaterThan(BYTES);
 
     try (Memcached server = Memcached.start()) {

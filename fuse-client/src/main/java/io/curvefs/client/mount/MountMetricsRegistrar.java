@@ -156,6 +156,7 @@ final class MountMetricsRegistrar {
   void register(@Nullable DiskTier disk) {
     counter("curvefs.cache.disk.read.seconds", () -> disk == null ? 0 : disk.readSeconds());
     gauge("curvefs.cache.disk.bytes.max", () -> disk == null ? 0 : disk.lastKnownBytesMax());
+    gauge("curvefs.cache.disk.room.bytes", () -> disk == null ? 0 : disk.lastKnownRoomBytes());
   }
 
   /** The memcached servers, and the capacity of those in service. */

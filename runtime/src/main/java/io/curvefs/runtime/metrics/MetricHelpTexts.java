@@ -16,6 +16,7 @@ final class MetricHelpTexts {
       curvefs.info Always 1; its labels say which process this is.
       curvefs.metrics.port Port on which these metrics are served.
       process.cpu.seconds CPU time of the process, user and system.
+      process.cpu.wait.seconds Time that the threads of the process waited for a core.
       process.resident.memory.bytes Resident memory, Java heap and direct memory included.
       process.heap.bytes Java heap in use, garbage that is not collected yet included.
       process.open.fds Open file descriptors.
@@ -54,6 +55,7 @@ final class MetricHelpTexts {
       curvefs.cache.bytes.stored Bytes of blocks written to the disk cache or to memcached.
       curvefs.cache.disk.read.seconds Total duration of the disk cache's hits.
       curvefs.cache.disk.bytes.max Size limit of the disk cache, given the free space of its disks.
+      curvefs.cache.disk.room.bytes Size that the disk cache could have without cache_size, summed over its directories.
       curvefs.memcached.servers Memcached servers that the mount knows.
       curvefs.memcached.servers.down Memcached servers that are out of service.
       curvefs.memcached.memory.bytes.max Memory of the memcached servers in service.

@@ -27,6 +27,10 @@ public final class ProcessMeters {
     MemoryMXBean memory = ManagementFactory.getMemoryMXBean();
     FunctionCounter.builder("process.cpu.seconds", system, bean -> cpuNanos() / 1e9)
         .register(registry);
+    RunQueueTime runQueue = new RunQueueTime(Path.of("/proc/self/task"));
+    // The registry refers only weakly to a counter's object, so the function holds this one.
+    FunctionCounter.builder("process.cpu.wait.seconds", system, bean -> runQueue.seconds())
+        .register(registry);
     double started = ManagementFactory.getRuntimeMXBean().getStartTime() / 1e3;
     Gauge.builder("process.start.time.seconds", () -> started).register(registry);
     Gauge.builder("process.resident.memory.bytes", () -> residentBytes()).register(registry);

@@ -314,8 +314,9 @@ final class MountOptionCatalog {
           "priority_boost",
           OptionSyntax.COUNT,
           "19",
-          "levels, 0 to 20, by which root's mount lowers the nice value of its request threads;"
-              + " a mount that is started with another nice value or scheduling policy keeps that");
+          "levels, 0 to 20, by which root's mount lowers the nice value of its request threads,"
+              + " unless it was started with another nice value or policy; has no effect against"
+              + " jobs in other cgroups or sessions");
 
   static final MountOptionDefinition<Boolean> NO_RESTART =
       RUNNING.toggle(
