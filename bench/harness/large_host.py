@@ -24,6 +24,13 @@ MANIFEST = "Premain-Class: agent.CpuTimeAgent\nCan-Retransform-Classes: true\n"
 JAVA_FLAGS = f"-XX:ActiveProcessorCount={CORES} -Xshare:off -XX:ThreadPriorityPolicy=1 -XX:CompilerThreadPriority=-20"
 
 
+def compiler_flags(cluster: Cluster) -> str:
+    """Returns the build's flags for this machine's cores. With few, full profiling and C2 would not finish in a short run."""
+    script = '. "$0" && choose_compiler "$(nproc)" && echo "${compiler[*]}"'
+    functions = cluster.program.parents[1] / "libexec/java-env.sh"
+    return cluster.host.run("bash", "-c", script, functions, env=cluster.env).output.strip()
+
+
 def simulate_memory(host: Host) -> None:
     """Moves this thread to a mount namespace in which new processes see the memory of a large host, and no cgroup limit."""
     require(not ctypes.CDLL(None).unshare(CLONE_NEWNS), "cannot create a mount namespace: run as root, with CAP_SYS_ADMIN")
@@ -50,7 +57,7 @@ def build_agent(host: Host) -> Path:
 class LargeMount(Mount):
     def __init__(self, cluster: Cluster, agent: Path, disks: list[Path], options: str) -> None:
         self.disks, self.agent_port = disks, cluster.host.ports()
-        flags = f"{JAVA_FLAGS} -Xbootclasspath/a:{agent} -javaagent:{agent}/agent.jar={self.agent_port}"
+        flags = f"{JAVA_FLAGS} {compiler_flags(cluster)} -Xbootclasspath/a:{agent} -javaagent:{agent}/agent.jar={self.agent_port}"
         launcher = "env", f"CURVEFS_JAVA_FLAGS={flags} {cluster.env.get('CURVEFS_JAVA_FLAGS', '')}"
         super().__init__(cluster, f"norestart,cache_dir={':'.join(map(str, disks))},cache_size=30T,{options}", launcher)
 

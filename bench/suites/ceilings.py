@@ -12,7 +12,8 @@ Window  The store is slowed to 2 s, and the peak of its requests is divided by a
 
 The bounds omit the kernel's and the JDK's locks, garbage collection, waits for disks, contention between
 cores, and the metaservers. A window that grows with the link reaches only the size that the dataset and
-this machine allow. The JSON key 'bounds' has the next busiest threads and locks too. It needs a JDK.
+this machine allow. With under 8 cores most code is compiled only by C1, unless CURVEFS_JAVA_FLAGS has
+-XX:+TieredCompilation. The JSON key 'bounds' has the next busiest threads and locks too. It needs a JDK.
 """
 
 import contextlib
@@ -110,9 +111,8 @@ class Workloads:
     @contextlib.contextmanager
     def mount(self, options: str = "nomemcached", disks: list[Path] | None = None) -> Iterator[LargeMount]:
         with contextlib.nullcontext(disks) if disks else self.disks() as directories:
-            progress("mounting")
             mount = LargeMount(self.cluster, self.agent, directories, options)
-            progress("warming up")
+            progress(f"mounted {mount.name} as on a large host")
             yield mount
             mount.unmount()
 
@@ -133,8 +133,8 @@ class Workloads:
                 progress(f"  {kind}: " + "; ".join(f"{name}: {number(bound)}" for name, bound in bounds.items()))
 
     def end_warm_up(self, mount: LargeMount) -> None:
-        progress("waiting for the compilers")
         mount.await_idle()
+        progress("the warm-up has ended")
         mount.serial_seconds()
 
     @contextlib.contextmanager
@@ -170,15 +170,15 @@ class Workloads:
     def warmup(self, name: str, unit: str, dataset: str, files: Load) -> None:
         request_bytes = min(BLOCK_BYTES, files.bytes // files.count)
         with self.mount() as mount:
-            for i in range(min(files.count, DIRECTORIES) // 4):
-                mount.cache("warm", mount.root / dataset / str(i))
-            mount.cache("evict", mount.root / dataset)
+            part = [mount.root / dataset / str(i) for i in range(1 + min(files.count, DIRECTORIES) // 8)]
+            self.cluster.curvefs("warmup", "add", *part)
             mount.drop_caches()
             self.end_warm_up(mount)
             with self.row(mount, name, unit) as run:
                 run |= {"bytes": files.bytes, "operations": files.count}
                 with self.store_window(run, request_bytes, request_bytes / GIB if unit == "GiB/s" else 1):
                     mount.cache("warm", mount.root / dataset)
+                require(self.bench.store.control(keep=1)["sent"] >= files.bytes, "the warmup found data in a cache")
 
     def small_warmup(self) -> None:
         self.warmup("warmup of small files", "files/s", self.small_dataset(), Load(self.host, self.files, 1))
