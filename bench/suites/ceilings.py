@@ -39,7 +39,7 @@ from harness.workloads import Item, Load, dataset_file_name, make_parents
 SMOKE = "--files=32 --reads=64 --threads=4 --mib=32 --save-mib=32 --shards=4 --blocks=2048"
 GIB = 1 << 30
 BLOCK_BYTES = 4 * MIB
-FILE_BYTES = 32 << 10
+FILE_BYTES = 80 << 10  # up to 64 KiB, a mount also asks the metaservers for a block whose GET is slow
 RECORD_BYTES = 4096
 DIRECTORIES = 16
 STREAMS = 8
