@@ -50,6 +50,7 @@ public final class LockTimes {
     int weight;
     int waits;
     long nanos;
+    long wallNanos;
   }
 
   private LockTimes() {}
@@ -72,6 +73,7 @@ public final class LockTimes {
       sample.weight = weight;
       held.samples[held.depth] = sample;
       sample.nanos = -held.clock.now();
+      sample.wallNanos = -held.clock.wallNanos();
     }
     held.locks[held.depth++] = lock;
   }
@@ -91,7 +93,9 @@ public final class LockTimes {
     }
     Sample sample = held.samples[index];
     if (sample != null) {
-      sample.nanos += held.clock.now();
+      // Unless the thread was descheduled, the wall clock is more precise: it needs no system call.
+      sample.wallNanos += held.clock.wallNanos();
+      sample.nanos = Math.min(sample.wallNanos, sample.nanos + held.clock.now());
       SAMPLES.add(sample);
     }
     for (held.depth--; index < held.depth; index++) {
@@ -127,7 +131,7 @@ public final class LockTimes {
   static Map<String, Long> drain(Predicate<Thread> selected) {
     Map<Object, Map<Integer, Long>> sitesByLock = new IdentityHashMap<>();
     for (Sample sample = SAMPLES.poll(); sample != null; sample = SAMPLES.poll()) {
-      // A wait that ended with an exception has left the clock's reading in the sample.
+      // After a wait that ended with an exception, the sample is invalid.
       if (selected.test(sample.thread) && sample.waits == 0) {
         sitesByLock
             .computeIfAbsent(sample.lock, lock -> new HashMap<>())

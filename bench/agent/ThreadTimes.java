@@ -65,6 +65,11 @@ public final class ThreadTimes {
     return second - overheadNanos;
   }
 
+  /** The wall clock, less the same overhead as {@link #now}. */
+  long wallNanos() {
+    return System.nanoTime() - overheadNanos;
+  }
+
   public static void taskStarting(ThreadPoolExecutor executor) {
     int size =
         executor instanceof ScheduledThreadPoolExecutor

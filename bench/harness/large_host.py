@@ -16,6 +16,8 @@ from harness.host import HOME, Host, require
 
 CORES = 128
 MEMORY_KIB = 1 << 30
+# The budget is the default for that memory. It must be given, because only the launcher reads /proc/meminfo.
+MOUNT_OPTIONS = f"norestart,cache_size=30T,memory_budget={MEMORY_KIB // 8}K"
 CLONE_NEWNS = 0x20000
 IDLE_SECONDS = 0.25
 IDLE_WAIT_SECONDS_MAX = 120
@@ -32,7 +34,7 @@ def compiler_flags(cluster: Cluster) -> str:
 
 
 def simulate_memory(host: Host) -> None:
-    """Moves this thread to a mount namespace in which new processes see the memory of a large host, and no cgroup limit."""
+    """Moves this thread to a mount namespace in which the launcher sees the memory of a large host, and no cgroup limit."""
     require(not ctypes.CDLL(None).unshare(CLONE_NEWNS), "cannot create a mount namespace: run as root, with CAP_SYS_ADMIN")
     meminfo = host.directory("proc") / "meminfo"
     meminfo.write_text(re.sub(r"(Mem\w+:) +\d+", rf"\1 {MEMORY_KIB}", Path("/proc/meminfo").read_text()))
@@ -59,7 +61,7 @@ class LargeMount(Mount):
         self.disks, self.agent_port = disks, cluster.host.ports()
         flags = f"{JAVA_FLAGS} {compiler_flags(cluster)} -Xbootclasspath/a:{agent} -javaagent:{agent}/agent.jar={self.agent_port}"
         launcher = "env", f"CURVEFS_JAVA_FLAGS={flags} {cluster.env.get('CURVEFS_JAVA_FLAGS', '')}"
-        super().__init__(cluster, f"norestart,cache_dir={':'.join(map(str, disks))},cache_size=30T,{options}", launcher)
+        super().__init__(cluster, f"{MOUNT_OPTIONS},cache_dir={':'.join(map(str, disks))},{options}", launcher)
 
     def serial_seconds(self, threads: str = "") -> dict[str, dict[str, float]]:
         """Returns the times since the previous call by 'thread' and 'lock', the longest first. 'threads' matches names."""
