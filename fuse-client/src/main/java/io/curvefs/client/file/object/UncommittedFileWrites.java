@@ -154,6 +154,9 @@ public final class UncommittedFileWrites {
   @GuardedBy("this")
   private long failures;
 
+  /** Set before any data is accepted or recovered. Until then, readers need not take the lock. */
+  private volatile boolean hasHadData;
+
   /** Whether appended data was ever accepted or recovered. Other files' reads skip its checks. */
   private volatile boolean hasAppended;
 
@@ -282,6 +285,7 @@ public final class UncommittedFileWrites {
     if (isAppend) {
       hasAppended = true;
     }
+    hasHadData = true;
     writes++;
     durability.onWritten();
     if (!hasUndurable()) {
@@ -384,24 +388,42 @@ public final class UncommittedFileWrites {
     return Math.max(pending.endWithoutAppends(), active.areAppends() ? 0 : active.end());
   }
 
-  synchronized List<DirtyBlocks.DirtyDataCopy> copyDirty(
-      long offset, int length, boolean withAppends) {
-    return withAppends || !active.areAppends() ? active.copy(offset, length) : List.of();
-  }
-
-  synchronized void overlayDirty(
-      long offset, ByteBuffer dst, int dstFrom, int length, boolean withAppends) {
-    if (withAppends || !active.areAppends()) {
-      active.overlay(offset, dst, dstFrom, length);
+  List<DirtyBlocks.DirtyDataCopy> copyDirty(long offset, int length, boolean withAppends) {
+    if (!hasHadData) {
+      return List.of();
+    }
+    synchronized (this) {
+      return withAppends || !active.areAppends() ? active.copy(offset, length) : List.of();
     }
   }
 
-  synchronized PendingExtents pendingExtents(int chunk, boolean withAppends) {
-    return new PendingExtents(pending.extents(chunk, withAppends), generation);
+  void overlayDirty(long offset, ByteBuffer dst, int dstFrom, int length, boolean withAppends) {
+    if (!hasHadData) {
+      return;
+    }
+    synchronized (this) {
+      if (withAppends || !active.areAppends()) {
+        active.overlay(offset, dst, dstFrom, length);
+      }
+    }
   }
 
-  synchronized boolean isCurrent(PendingExtents extents) {
-    return extents.generation == generation;
+  PendingExtents pendingExtents(int chunk, boolean withAppends) {
+    if (!hasHadData) {
+      return new PendingExtents(List.of(), 0);
+    }
+    synchronized (this) {
+      return new PendingExtents(pending.extents(chunk, withAppends), generation);
+    }
+  }
+
+  boolean isCurrent(PendingExtents extents) {
+    if (!hasHadData) {
+      return true;
+    }
+    synchronized (this) {
+      return extents.generation == generation;
+    }
   }
 
   /** Returns whether a block with this id still needs to be committed. */
@@ -414,9 +436,14 @@ public final class UncommittedFileWrites {
   }
 
   /** Fills dst from a pending block. Returns false if the block is not in memory. */
-  synchronized boolean readPending(SliceBlockId id, int offset, ByteBuffer dst) {
-    PendingBlock block = pending.find(id);
-    return block != null && block.read(offset, dst);
+  boolean readPending(SliceBlockId id, int offset, ByteBuffer dst) {
+    if (!hasHadData) {
+      return false;
+    }
+    synchronized (this) {
+      PendingBlock block = pending.find(id);
+      return block != null && block.read(offset, dst);
+    }
   }
 
   /** Returns whether there is dirty data or a sealed but uncommitted block. */
@@ -428,10 +455,15 @@ public final class UncommittedFileWrites {
    * Returns the end offset and times of the writes since the last commit; null if nothing is
    * uncommitted.
    */
-  public synchronized @Nullable UncommittedChanges uncommitted() {
-    return writtenEnd == 0
-        ? null
-        : new UncommittedChanges(writtenEnd, mtime, changed, attributes.get());
+  public @Nullable UncommittedChanges uncommitted() {
+    if (!hasHadData) {
+      return null;
+    }
+    synchronized (this) {
+      return writtenEnd == 0
+          ? null
+          : new UncommittedChanges(writtenEnd, mtime, changed, attributes.get());
+    }
   }
 
   /**
@@ -1011,6 +1043,7 @@ public final class UncommittedFileWrites {
 
   /** Adopts the blocks that an earlier mount left in the journal, until they are reconciled. */
   public synchronized void recover(List<PendingBlock> blocks) {
+    hasHadData = true;
     for (PendingBlock block : blocks) {
       pending.add(block);
       changed = block.changed();
@@ -1026,10 +1059,15 @@ public final class UncommittedFileWrites {
   }
 
   /** Waits until it is known which of the blocks that an earlier mount left are committed. */
-  synchronized void awaitRecovered() throws ErrorCodeException {
-    long deadline = recovering ? stallDeadline() : 0;
-    while (recovering) {
-      awaitChange(deadline);
+  void awaitRecovered() throws ErrorCodeException {
+    if (!hasHadData) {
+      return;
+    }
+    synchronized (this) {
+      long deadline = recovering ? stallDeadline() : 0;
+      while (recovering) {
+        awaitChange(deadline);
+      }
     }
   }
 
