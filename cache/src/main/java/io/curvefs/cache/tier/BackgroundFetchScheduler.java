@@ -60,6 +60,9 @@ final class BackgroundFetchScheduler {
 
     /** Small loads give one sample for each block's worth, so that the limit grows no faster. */
     void completed(SliceBlockId id, long beganNanos, long endedNanos, boolean limited) {
+      if (!isLarge(id.length()) && !limited && blocks.limit() <= AdaptiveConcurrencyLimit.INITIAL) {
+        return; // a quick small load on an idle link says nothing about its bandwidth
+      }
       unsampledBytes += weight(id);
       if (isLarge(id.length()) || unsampledBytes >= SliceBlockId.BYTES_MAX) {
         unsampledBytes = 0;

@@ -74,6 +74,15 @@ class BackgroundFetchSchedulerTest {
   }
 
   @Test
+  void quick_reads_of_tiny_files_do_not_widen_the_window_of_a_later_warmup() {
+    for (int i = 0; i < 100; i++) {
+      scheduler.recordDownload(new SliceBlockId(1, i, 100), 0, 30 * MILLI);
+    }
+    submit(1000, 1 << 20);
+    assertThat(inFlight).hasSize(32);
+  }
+
+  @Test
   void small_blocks_do_not_flood_a_link_that_they_fill() {
     submit(100_000, 100 << 10);
     for (int i = 0; i < 50_000; i++) {
