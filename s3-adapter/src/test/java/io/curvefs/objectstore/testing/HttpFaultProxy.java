@@ -92,6 +92,8 @@ public final class HttpFaultProxy implements AutoCloseable {
   private Fault fault;
   private int times;
   private int forwarded;
+  private int delayed;
+  private int peakDelayed;
   private long uplinkBytesPerSecond = Long.MAX_VALUE;
   private long uplinkFreeNanos = System.nanoTime();
   private long downlinkBytesPerSecond;
@@ -145,6 +147,18 @@ public final class HttpFaultProxy implements AutoCloseable {
   /** Delays every response, as the distance to a store does. */
   public void delay(Duration newLatency) {
     latency = newLatency;
+  }
+
+  /** Returns the most requests that were in the {@link #delay} at once, since the last call. */
+  public synchronized int takePeakDelayed() {
+    int peak = peakDelayed;
+    peakDelayed = 0;
+    return peak;
+  }
+
+  private synchronized void addDelayed(int change) {
+    delayed += change;
+    peakDelayed = Math.max(peakDelayed, delayed);
   }
 
   /** Lets everything pass again. */
@@ -216,9 +230,11 @@ public final class HttpFaultProxy implements AutoCloseable {
     Head request = Head.read(in);
     Fault hit = next();
     long due = System.nanoTime() + latency.toNanos();
+    addDelayed(1);
     while (due - System.nanoTime() > 0) {
       LockSupport.parkNanos(due - System.nanoTime());
     }
+    addDelayed(-1);
     if (hit == Fault.HANG) {
       awaitClose();
     } else if (hit != null && !hit.status.isEmpty()) {
