@@ -54,7 +54,7 @@ final class CacheDirectoryScanner {
   /** Names that are read as one disk operation. A whole listing may take longer than a hang. */
   private static final int NAMES_PER_OPERATION = 256;
 
-  /** Leaves half of the cores to the readers that the mount already serves. */
+  /** For each directory, because a cold scan mostly waits for its disk. */
   private static final int THREADS_MAX =
       Math.max(1, Math.min(64, Runtime.getRuntime().availableProcessors() / 2));
 
