@@ -378,7 +378,7 @@ class WritebackTest {
   @Test
   void the_next_mount_has_all_that_was_acknowledged_and_uploads_it_wherever_its_cache_is()
       throws Exception {
-    String cache = "cache_dir=" + cluster.directory().resolve("cache-before");
+    String cache = "cache_dir=%1$s/a:%1$s/b".formatted(cluster.directory().resolve("cache-before"));
     Mount mount = mount(cache);
     cluster.s3().kill();
     Map<String, byte[]> written;
@@ -417,7 +417,7 @@ class WritebackTest {
   @Test
   @Tag("long")
   void a_mount_without_the_option_uploads_what_one_with_it_has_left() throws Exception {
-    String cache = "cache_dir=" + cluster.directory().resolve("cache-left");
+    String cache = "cache_dir=%1$s/a:%1$s/b".formatted(cluster.directory().resolve("cache-left"));
     Mount mount = mount(cache);
     cluster.s3().kill();
     Map<String, byte[]> written;
@@ -425,7 +425,7 @@ class WritebackTest {
       written = writeFiles(in(mount), 10);
       ProcessHandle process = ProcessHandle.of(mount.pid()).orElseThrow();
       Shell.Result left = InProcessCommand.curvefs("umount", "--no-wait", mount.root()).ok();
-      assertThat(left.err()).contains("bytes remain in");
+      assertThat(left.err()).contains("bytes remain in", "/a/writeback/", "/b/writeback/");
       assertThat(process.isAlive()).isFalse();
       assertThat(mount.log()).contains("the next mount of this file system on this host");
     } finally {
