@@ -6,7 +6,7 @@ After a warm-up, it runs once. A row's figure is the lowest of three bounds:
 Thread  The work divided by the CPU time of the busiest thread. A pool counts with its time divided by its
         size, and with its longest task.
 Lock    The work divided by the CPU time for which the busiest lock of CurveFS or Caffeine was held.
-Window  The store is slowed to 2 s, and the peak of its requests is divided by a request's time at
+Window  The store is slowed down, and the peak of its requests is divided by a request's time at
         --latency-millis and --mbps. Each memcached connection that has a block in flight at the peak
         counts as 5 Gbit/s, and each disk of the journal as 3 GiB/s. Cached reads have no window.
 
@@ -46,7 +46,6 @@ STREAMS = 8
 MEMCACHED_SERVERS = 8
 FLOW_GIB_PER_SECOND = 5e9 / 8 / GIB  # the limit of one TCP connection in EC2
 DISK_GIB_PER_SECOND = 3
-SLOW_STORE = "2s"
 SLOW_MEMCACHED = "500ms"  # a mount gives up on a server after 1 s
 LINKS_PER_FILE = 50_000
 SCANNERS = "scan|cache-(?!open)"  # omits the threads that load the classes
@@ -65,6 +64,7 @@ def add_options(parser: Parser) -> None:
     parser.count("--shards", 32, "number of files in a save")
     parser.count("--blocks", 400_000, "blocks in the cache at a start")
     parser.count("--disks", 8, "number of cache directories")
+    parser.count("--slow-millis", 2000, "latency of the slowed store; from 5000 on, mounts narrow their windows")
     parser.count("--slow-seconds", 20, "for how long the store or memcached is slowed")
 
 
@@ -155,7 +155,7 @@ class Workloads:
             timer.join()
 
     def slow_down_store(self) -> None:
-        self.bench.store.control("set", latency=SLOW_STORE, keep=1)
+        self.bench.store.control("set", latency=f"{self.options.slow_millis}ms", keep=1)
 
     @contextlib.contextmanager
     def store_window(self, run: Json, request_bytes: int, work_per_request: float, earlier_peak: float = 0) -> Iterator[None]:
