@@ -111,7 +111,8 @@ final class JournalOpener {
 
   private void openAll(List<Path> own, List<Path> registered) throws IOException {
     List<Path> elsewhere = registered.stream().filter(path -> !own.contains(path)).toList();
-    if (writeback.enabled() && own.size() > 1) {
+    boolean hasRetiredDisks = !elsewhere.isEmpty() && registered.containsAll(own);
+    if (writeback.enabled() && (own.size() > 1 || hasRetiredDisks)) {
       openUsable(own, registered);
       elsewhere.forEach(directory -> openLeftoverElsewhere(directory, false));
       return;
@@ -156,7 +157,10 @@ final class JournalOpener {
         }
         failure = failure == null ? e : failure;
         lacksJournal |= wasUsed;
-        warnings.add("write-back uses the other disks until the next mount: " + e.getMessage());
+        String loss = wasUsed ? ", and files that are pending on this one count as lost," : "";
+        warnings.add(
+            "write-back uses the other disks%s until the next mount or 'curvefs upgrade': %s"
+                .formatted(loss, e.getMessage()));
       }
     }
     if (failure != null && opened.isEmpty()) {

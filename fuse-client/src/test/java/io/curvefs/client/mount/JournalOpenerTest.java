@@ -111,6 +111,19 @@ class JournalOpenerTest {
   }
 
   @Test
+  void a_disk_that_is_no_longer_listed_only_drains() throws IOException {
+    try (JournalSet journals = opener("writeback,cache_dir=~/a:~/b").open()) {
+      appendBlock(journals.all().get(1));
+    }
+    try (JournalSet journals = opener("writeback,cache_dir=~/a").open()) {
+      assertThat(journals.names()).isEqualTo(journalsIn("a", "b"));
+      assertThat(journals.all())
+          .map(journal -> journal.held().getAcceptsWrites())
+          .containsExactly(true, false);
+    }
+  }
+
+  @Test
   void a_mount_starts_without_a_disk_that_has_failed() throws IOException {
     String options = "writeback,cache_dir=~/a:~/b:~/c";
     opener(options).open().close();
@@ -121,7 +134,11 @@ class JournalOpenerTest {
     try (JournalSet journals = opener.open()) {
       assertThat(journals.names()).isEqualTo(journalsIn("b", "c"));
       assertThat(journals.lacksJournal()).isTrue();
-      assertThat(opener.warnings()).singleElement().asString().contains(journalsIn("a"));
+      assertThat(opener.warnings())
+          .last()
+          .asString()
+          .contains(journalsIn("a"))
+          .contains("count as lost");
     }
   }
 

@@ -308,6 +308,16 @@ public final class Journal implements Closeable {
     return limit.followsDisk();
   }
 
+  /** Returns the space left at the last measurement; 0 if all journals share a fixed limit. */
+  long roomBytes() {
+    return followsDisk() ? Math.max(0, limit.bytes() - segments.storedBytes() - queuedBytes()) : 0;
+  }
+
+  /** Measures the disk again, on the journal's thread. */
+  void measureLater() {
+    appender.requestBatch();
+  }
+
   boolean accepts(NewBlock block) {
     return acceptsBlocks && !lost && appender.admits(block, otherJournals.get());
   }

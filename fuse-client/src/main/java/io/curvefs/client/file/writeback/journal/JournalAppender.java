@@ -115,6 +115,9 @@ final class JournalAppender {
   private boolean started;
 
   @GuardedBy("state")
+  private boolean isEmptyBatchDue;
+
+  @GuardedBy("state")
   private boolean closed;
 
   /** Accessed only by the writer thread. */
@@ -230,12 +233,25 @@ final class JournalAppender {
     synchronized (state) {
       queue.add(entry);
       count(entry, 1);
-      if (!started && !closed) {
-        started = true;
-        thread.start(this::run);
-      }
-      scheduler.signalAll(state);
+      wakeThread();
     }
+  }
+
+  /** Makes the thread run what follows a batch, even without records. */
+  void requestBatch() {
+    synchronized (state) {
+      isEmptyBatchDue = true;
+      wakeThread();
+    }
+  }
+
+  @GuardedBy("state")
+  private void wakeThread() {
+    if (!started && !closed) {
+      started = true;
+      thread.start(this::run);
+    }
+    scheduler.signalAll(state);
   }
 
   /** Updates the queue counters when an entry is added (1) or removed (-1). */
@@ -252,8 +268,8 @@ final class JournalAppender {
 
   private void run() {
     try {
-      for (List<QueuedRecord> batch = take(); !batch.isEmpty(); batch = take()) {
-        IOException failure = write(batch);
+      for (List<QueuedRecord> batch = take(); batch != null; batch = take()) {
+        IOException failure = batch.isEmpty() ? null : write(batch);
         if (failure != null) {
           failed(batch, failure);
         }
@@ -264,13 +280,17 @@ final class JournalAppender {
     }
   }
 
-  /** Waits for the next batch. Returns an empty list once the appender is closed and drained. */
-  private List<QueuedRecord> take() throws InterruptedException {
+  /** Waits for the next batch. Returns null once the appender is closed and drained. */
+  private @Nullable List<QueuedRecord> take() throws InterruptedException {
     synchronized (state) {
       writing = false;
-      while (queue.isEmpty() && !closed) {
+      while (queue.isEmpty() && !closed && !isEmptyBatchDue) {
         scheduler.waitOn(state, Long.MAX_VALUE);
       }
+      if (queue.isEmpty() && closed) {
+        return null;
+      }
+      isEmptyBatchDue = false;
       List<QueuedRecord> batch = new ArrayList<>();
       long bytes = 0;
       while (!queue.isEmpty() && bytes < BATCH_BYTES) {
@@ -278,7 +298,7 @@ final class JournalAppender {
         bytes += entry.bytes();
         batch.add(entry);
       }
-      writing = !batch.isEmpty();
+      writing = true;
       writingSince = nanoTime.getAsLong();
       return batch;
     }

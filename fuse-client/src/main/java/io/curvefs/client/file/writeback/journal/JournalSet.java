@@ -27,6 +27,9 @@ public final class JournalSet implements AutoCloseable {
   /** A colon that follows the UUID in which the name of a journal's directory ends. */
   private static final Pattern SEPARATOR = Pattern.compile("(?<=/[0-9a-f-]{36}):");
 
+  /** A journal gets no new files while another has this many times its room. */
+  private static final int ROOM_RATIO_MAX = 4;
+
   private final List<Journal> journals;
   private final boolean lacksJournal;
 
@@ -75,26 +78,45 @@ public final class JournalSet implements AutoCloseable {
    * @return null if all refuse it
    */
   public @Nullable Journal choose(Journal.NewBlock first, boolean spreads) {
+    List<Journal> candidates = journals.stream().filter(journal -> journal.accepts(first)).toList();
+    if (spreads) {
+      candidates = withMostRoom(candidates);
+    }
     if (spreads && first.id().length() == SliceBlockId.BYTES_MAX) {
-      return leastBusy(first);
+      return leastBusy(candidates);
     }
     long start = spreads ? first.inode().value() : 0;
     for (int i = 0; i < journals.size(); i++) {
       Journal journal = journals.get(Math.floorMod(start + i, journals.size()));
-      if (journal.accepts(first)) {
+      if (candidates.contains(journal)) {
         return journal;
       }
     }
     return null;
   }
 
-  private synchronized @Nullable Journal leastBusy(Journal.NewBlock first) {
+  /** A file cannot move, so it would wait for the object store once a small journal is full. */
+  private static List<Journal> withMostRoom(List<Journal> accepting) {
+    long[] rooms = accepting.stream().mapToLong(Journal::roomBytes).toArray();
+    long roomMin = Arrays.stream(rooms).max().orElse(0) / ROOM_RATIO_MAX;
+    List<Journal> roomy = new ArrayList<>();
+    for (int i = 0; i < rooms.length; i++) {
+      if (rooms[i] >= roomMin) {
+        roomy.add(accepting.get(i));
+      } else {
+        accepting.get(i).measureLater(); // an idle journal would never notice freed space
+      }
+    }
+    return roomy;
+  }
+
+  private synchronized @Nullable Journal leastBusy(List<Journal> candidates) {
     Journal best = null;
     long blocksMin = Long.MAX_VALUE;
     for (int i = 0; i < journals.size(); i++) {
       Journal journal = journals.get((next + i) % journals.size());
       long blocks = journal.queuedBytes() / SliceBlockId.BYTES_MAX;
-      if (blocks < blocksMin && journal.accepts(first)) {
+      if (blocks < blocksMin && candidates.contains(journal)) {
         best = journal;
         blocksMin = blocks;
       }

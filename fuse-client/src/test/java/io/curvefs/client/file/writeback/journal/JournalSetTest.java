@@ -64,6 +64,26 @@ class JournalSetTest extends JournalFixture {
   }
 
   @Test
+  void files_avoid_a_nearly_full_disk_until_it_has_room_again() throws IOException {
+    LossySegments roomy = new LossySegments();
+    LossySegments full = new LossySegments();
+    roomy.setAvailableBytes(1L << 40);
+    full.setAvailableBytes(0);
+    Journal avoided = open(full, Journal.FOLLOW_DISK);
+    journals.close();
+    journals = new JournalSet(List.of(open(roomy, Journal.FOLLOW_DISK), avoided), false);
+    for (int inode = 1; inode <= 2; inode++) {
+      assertThat(choose(inode, LARGE, true)).isNotNull().isNotSameAs(avoided);
+      assertThat(choose(inode, 100, true)).isNotNull().isNotSameAs(avoided);
+    }
+
+    full.setAvailableBytes(1L << 40);
+    while (choose(1, LARGE, true) != avoided) {
+      Thread.onSpinWait(); // its own thread measures the disk
+    }
+  }
+
+  @Test
   void a_fixed_size_limits_all_disks_together_and_one_file_may_use_all_of_it() throws Exception {
     disks.get(2).hang(true);
     assertThat(put(all.get(2), 1, new byte[LARGE])).isNotNull();
