@@ -329,6 +329,7 @@ final class WarmupJob {
             context.tree,
             resolver,
             reservation,
+            request.share(),
             (path, file) -> {
               cancellation.throwIfCancelled();
               count(file, room);
@@ -583,7 +584,11 @@ final class WarmupJob {
       throws IOException, InterruptedException {
     WarmupTreeWalker walk =
         new WarmupTreeWalker(
-            context.tree, resolver, reservation, new ProcessingVisitor(parts, into));
+            context.tree,
+            resolver,
+            reservation,
+            request.share(),
+            new ProcessingVisitor(parts, into));
     WarmupEntryFile.forEach(
         part(JobFileKind.LOOKED_AT),
         entry -> {
@@ -622,7 +627,11 @@ final class WarmupJob {
     outcomes.beginRetry(unnamed);
     WarmupTreeWalker walk =
         new WarmupTreeWalker(
-            context.tree, resolver, reservation, new ProcessingVisitor(parts, outcomes));
+            context.tree,
+            resolver,
+            reservation,
+            request.share(),
+            new ProcessingVisitor(parts, outcomes));
     WarmupEntryFile.forEach(
         part(JobFileKind.RETRY),
         entry -> {

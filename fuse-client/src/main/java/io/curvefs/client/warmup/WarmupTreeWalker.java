@@ -40,7 +40,11 @@ final class WarmupTreeWalker {
   /** More, because the pages of upper levels wait while the walk descends. */
   private static final int PREFETCHED_PAGES_MAX = 16;
 
+  /** All hosts of a distributed warmup list the same pages, so they share this many. */
+  private static final int PREFETCHED_PAGES_OF_ALL_HOSTS_MAX = 256;
+
   private final WarmupNamespace tree;
+  private final int prefetchedPagesMax;
   private final WarmupPathResolver paths;
   private final WalkVisitor visitor;
   private final Set<InodeId> linked = new HashSet<>();
@@ -83,7 +87,10 @@ final class WarmupTreeWalker {
       WarmupNamespace tree,
       WarmupPathResolver paths,
       JobReservation reservation,
+      WarmupShare share,
       WalkVisitor visitor) {
+    this.prefetchedPagesMax =
+        Math.min(PREFETCHED_PAGES_MAX, PREFETCHED_PAGES_OF_ALL_HOSTS_MAX / share.hosts());
     this.linkedMemory = reservation.allowance(WarmupJob.SET_BYTES);
     this.reservation = reservation;
     this.tree = tree;
@@ -127,7 +134,7 @@ final class WarmupTreeWalker {
   /** Invariant: {@link #list} later takes each prefetched page. */
   private void prefetch(Directory directory, ByteString after) {
     Cursor<InodeId> page = new Cursor<>(directory.id, after);
-    if (prefetched.size() < PREFETCHED_PAGES_MAX
+    if (prefetched.size() < prefetchedPagesMax
         && directory.depth <= DEPTH_MAX
         && !prefetched.containsKey(page)) {
       MetadataPrefetch<PageWithAttributes> request =

@@ -67,6 +67,18 @@ class WarmupBudgetTest extends JobsInMemory {
   }
 
   @Test
+  void one_of_a_thousand_hosts_lists_one_page_at_a_time() throws IOException {
+    InodeId top = tree.directory(root, "top");
+    for (int i = 0; i < 20; i++) {
+      tree.directory(top, "d" + i);
+    }
+
+    run(with(false, false, new WarmupShare(1, 1000), 0), "/top");
+
+    assertThat(tree.requestThreads).hasSize(2 * 21).containsOnly(tree.requestThreads.get(0));
+  }
+
+  @Test
   void workers_fetch_each_listing_and_block_list_once_and_return_their_memory() throws IOException {
     InodeId top = tree.directory(root, "top");
     for (int i = 0; i < 20; i++) {
