@@ -166,7 +166,7 @@ class LargeHostTest {
 
     for (String shard : shards) {
       save(shard, saved);
-      disks.stream().filter(disk -> hasFile(disk, "*/writeback/*", "+4M")).forEach(used::add);
+      disks.stream().filter(disk -> hasFile(disk, "*/writeback*/*", "+4M")).forEach(used::add);
     }
 
     assertThat(used).hasSize(DISKS);

@@ -111,7 +111,7 @@ final class JournalOpener {
 
   private void openAll(List<Path> own, List<Path> registered) throws IOException {
     List<Path> elsewhere = registered.stream().filter(path -> !own.contains(path)).toList();
-    boolean hasRetiredDisks = !elsewhere.isEmpty() && registered.containsAll(own);
+    boolean hasRetiredDisks = !elsewhere.isEmpty() && registered.size() > 1;
     if (writeback.enabled() && (own.size() > 1 || hasRetiredDisks)) {
       openUsable(own, registered);
       elsewhere.forEach(directory -> openLeftoverElsewhere(directory, false));

@@ -23,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.UUID;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -70,8 +71,9 @@ class JournalOpenerTest {
   }
 
   private List<String> journalsIn(String... caches) {
-    return List.of(caches).stream()
-        .map(cache -> directory(cache + "/writeback").toString())
+    return IntStream.range(0, caches.length)
+        .mapToObj(i -> directory(caches[i] + (i == 0 ? "/writeback" : "/writeback-secondary")))
+        .map(Path::toString)
         .toList();
   }
 
@@ -132,7 +134,7 @@ class JournalOpenerTest {
 
     JournalOpener opener = opener(options);
     try (JournalSet journals = opener.open()) {
-      assertThat(journals.names()).isEqualTo(journalsIn("b", "c"));
+      assertThat(journals.names()).isEqualTo(journalsIn("a", "b", "c").subList(1, 3));
       assertThat(journals.lacksJournal()).isTrue();
       assertThat(opener.warnings())
           .last()
@@ -156,12 +158,21 @@ class JournalOpenerTest {
   }
 
   @Test
+  void two_mounts_can_list_the_same_disks_in_another_order() throws IOException {
+    try (JournalSet first = opener("writeback,cache_dir=~/a:~/b").open();
+        JournalSet second = opener("writeback,cache_dir=~/b:~/a").open()) {
+      assertThat(first.names()).isEqualTo(journalsIn("a", "b"));
+      assertThat(second.names()).isEqualTo(journalsIn("b", "a"));
+    }
+  }
+
+  @Test
   void a_tmpfs_and_a_second_path_to_a_disk_get_no_journal() throws IOException {
-    Files.createSymbolicLink(home.resolve("link"), Files.createDirectory(home.resolve("a")));
+    Files.createSymbolicLink(home.resolve("link"), Files.createDirectory(home.resolve("b")));
     String memory = LocalFiles.isInMemory(home) ? "" : ":/dev/shm/curvefs-never-created";
-    JournalOpener opener = opener("writeback,cache_dir=~/a:~/link" + memory);
+    JournalOpener opener = opener("writeback,cache_dir=~/a:~/b:~/link" + memory);
     try (JournalSet journals = opener.open()) {
-      assertThat(journals.names()).isEqualTo(journalsIn("a"));
+      assertThat(journals.names()).isEqualTo(journalsIn("a", "b"));
       assertThat(opener.warnings()).isEmpty();
     }
   }

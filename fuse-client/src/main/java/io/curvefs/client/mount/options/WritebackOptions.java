@@ -5,6 +5,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.IntStream;
 
 /**
  * The options for write-back, which keeps written data on this host until it is uploaded.
@@ -40,12 +41,19 @@ public record WritebackOptions(
         modeIn(given),
         MountOptionCatalog.WRITEBACK_DIR.isSetIn(given)
             ? List.of(MountOptionCatalog.WRITEBACK_DIR.valueIn(given))
-            : cacheDirectories.stream().map(cache -> cache.resolve("writeback")).toList(),
+            : defaultDirectories(cacheDirectories),
         MountOptionCatalog.WRITEBACK_SIZE.isSetIn(given)
             ? MountOptionCatalog.WRITEBACK_SIZE.valueIn(given)
             : MountOptions.AUTO,
         MountOptionCatalog.WRITEBACK_DEADLINE.valueIn(given),
         state.resolve("journals"));
+  }
+
+  /** Only the first has the plain name, so that another mount can have a later one as its first. */
+  private static List<Path> defaultDirectories(List<Path> caches) {
+    return IntStream.range(0, caches.size())
+        .mapToObj(i -> caches.get(i).resolve(i == 0 ? "writeback" : "writeback-secondary"))
+        .toList();
   }
 
   /** Whether no size is given, so that the limit follows the free space of the disk. */
