@@ -48,7 +48,7 @@ final class FrequencySketch {
   private final ReuseTimes reuseTimes;
   private final byte[] counts;
   private long now;
-  private long usesUntilHalved = (long) USES_PER_BLOCK * BLOCKS_MIN;
+  private long usesUntilHalved;
 
   /** Longest reuse distance in the current window of hits, and in the previous window. */
   private long maxReuseDistance;
@@ -72,6 +72,7 @@ final class FrequencySketch {
     this.reuseTimes = reuseTimes;
     int sketched = Math.max(BLOCKS_MIN, Math.min(blocksMax, 1 << 24));
     counts = new byte[Integer.highestOneBit(sketched * ROWS - 1) << 1];
+    usesUntilHalved = Math.max(counts.length / HALVINGS_PER_USE_MAX, USES_PER_BLOCK * BLOCKS_MIN);
   }
 
   /** Returns the logical time: the number of accesses so far. */
