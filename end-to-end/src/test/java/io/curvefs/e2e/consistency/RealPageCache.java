@@ -66,6 +66,10 @@ abstract class RealPageCache extends PageCacheContract {
           lines = os.getxattr('.', 'curvefs.stats').decode().splitlines()
           return int(float(dict(line.rsplit(maxsplit=1) for line in lines)['curvefs.fuse.operations{operation=%s}' % opcode]))
 
+      def reserve_dirty_pages():
+          device = os.stat('.').st_dev
+          if os.access(path := f'/sys/class/bdi/{os.major(device)}:{os.minor(device)}/min_ratio', os.W_OK):
+              with open(path, 'w') as percent: percent.write('1')
       def reclaimed():
           with open('/proc/vmstat') as lines: return sum(int(line.split()[1]) for line in lines if line.startswith('pgsteal_'))
       """;
@@ -103,6 +107,8 @@ abstract class RealPageCache extends PageCacheContract {
   @Override
   protected void run(Steps scenario) throws IOException {
     assumeThat(here.number("mmap.PAGESIZE")).isEqualTo(4096);
+    // An idle FUSE mount has no share of the dirty limit, so the flusher may take its first pages.
+    here.python.run("reserve_dirty_pages()");
     for (int attempt = 1; ; attempt++) {
       file = UUID.randomUUID().toString();
       there.python.run("os.mknod('" + file + "')");
