@@ -30,6 +30,9 @@ public final class JournalSet implements AutoCloseable {
   /** A journal gets no new files while another has this many times its room. */
   private static final int ROOM_RATIO_MAX = 4;
 
+  /** A journal with this much room takes files, however large the others are. */
+  private static final long AMPLE_ROOM_BYTES = 64L << 30;
+
   private final List<Journal> journals;
   private final boolean lacksJournal;
 
@@ -98,7 +101,8 @@ public final class JournalSet implements AutoCloseable {
   /** A file cannot move, so it would wait for the object store once a small journal is full. */
   private static List<Journal> withMostRoom(List<Journal> accepting) {
     long[] rooms = accepting.stream().mapToLong(Journal::roomBytes).toArray();
-    long roomMin = Arrays.stream(rooms).max().orElse(0) / ROOM_RATIO_MAX;
+    long roomMin =
+        Math.min(AMPLE_ROOM_BYTES, Arrays.stream(rooms).max().orElse(0) / ROOM_RATIO_MAX);
     List<Journal> roomy = new ArrayList<>();
     for (int i = 0; i < rooms.length; i++) {
       if (rooms[i] >= roomMin) {

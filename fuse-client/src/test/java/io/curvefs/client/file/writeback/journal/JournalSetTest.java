@@ -84,6 +84,20 @@ class JournalSetTest extends JournalFixture {
   }
 
   @Test
+  void a_much_larger_disk_does_not_take_all_shards() throws IOException {
+    journals.close();
+    all.clear();
+    for (long terabytes : new long[] {8, 1}) {
+      LossySegments disk = new LossySegments();
+      disk.setAvailableBytes(terabytes << 40);
+      all.add(open(disk, Journal.FOLLOW_DISK));
+    }
+    journals = new JournalSet(all, false);
+
+    assertThat(List.of(choose(1, LARGE, true), choose(2, LARGE, true))).isEqualTo(all);
+  }
+
+  @Test
   void a_fixed_size_limits_all_disks_together_and_one_file_may_use_all_of_it() throws Exception {
     disks.get(2).hang(true);
     assertThat(put(all.get(2), 1, new byte[LARGE])).isNotNull();
