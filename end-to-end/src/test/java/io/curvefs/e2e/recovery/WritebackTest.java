@@ -425,7 +425,7 @@ class WritebackTest {
       written = writeFiles(in(mount), 10);
       ProcessHandle process = ProcessHandle.of(mount.pid()).orElseThrow();
       Shell.Result left = InProcessCommand.curvefs("umount", "--no-wait", mount.root()).ok();
-      assertThat(left.err()).contains("bytes remain in", "/a/writeback/", "/b/writeback/");
+      assertThat(left.err()).contains("bytes remain in", "/a/writeback/", "/b/writeback-");
       assertThat(process.isAlive()).isFalse();
       assertThat(mount.log()).contains("the next mount of this file system on this host");
     } finally {

@@ -71,8 +71,9 @@ class JournalOpenerTest {
   }
 
   private List<String> journalsIn(String... caches) {
+    String later = "/writeback-%08x".formatted(home.resolve(caches[0]).toString().hashCode());
     return IntStream.range(0, caches.length)
-        .mapToObj(i -> directory(caches[i] + (i == 0 ? "/writeback" : "/writeback-secondary")))
+        .mapToObj(i -> directory(caches[i] + (i == 0 ? "/writeback" : later)))
         .map(Path::toString)
         .toList();
   }
@@ -145,13 +146,13 @@ class JournalOpenerTest {
   }
 
   @Test
-  void a_second_mount_needs_its_first_directory_and_does_without_the_others() throws IOException {
+  void two_mounts_can_share_all_directories_but_the_first() throws IOException {
     try (JournalSet first = opener("writeback,cache_dir=~/a:~/b").open()) {
       assertThatThrownBy(() -> opener("writeback,cache_dir=~/a:~/c").open())
           .isInstanceOf(JournalSegmentDirectory.InUseException.class);
       try (JournalSet second = opener("writeback,cache_dir=~/c:~/b").open()) {
         assertThat(second.names())
-            .isEqualTo(journalsIn("c"))
+            .isEqualTo(journalsIn("c", "b"))
             .doesNotContainAnyElementsOf(first.names());
       }
     }

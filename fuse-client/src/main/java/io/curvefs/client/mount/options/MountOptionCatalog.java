@@ -252,7 +252,7 @@ final class MountOptionCatalog {
       WRITING.add(
           "writeback_dir",
           OptionSyntax.DIRECTORY,
-          "writeback in each cache_dir",
+          "writeback in the first cache_dir, writeback-HASH in the others",
           "directory of the write-back journal");
   static final MountOptionDefinition<Long> WRITEBACK_SIZE =
       WRITING.add(

@@ -3,6 +3,7 @@ package io.curvefs.client.mount.options;
 import io.curvefs.proto.WritebackMode;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
@@ -49,10 +50,11 @@ public record WritebackOptions(
         state.resolve("journals"));
   }
 
-  /** Only the first has the plain name, so that another mount can have a later one as its first. */
+  /** The later ones are named after the first, because mounts may share all but the first. */
   private static List<Path> defaultDirectories(List<Path> caches) {
+    String later = "writeback-" + HexFormat.of().toHexDigits(caches.get(0).toString().hashCode());
     return IntStream.range(0, caches.size())
-        .mapToObj(i -> caches.get(i).resolve(i == 0 ? "writeback" : "writeback-secondary"))
+        .mapToObj(i -> caches.get(i).resolve(i == 0 ? "writeback" : later))
         .toList();
   }
 

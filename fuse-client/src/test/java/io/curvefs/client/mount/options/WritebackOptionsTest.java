@@ -31,7 +31,7 @@ class WritebackOptionsTest {
   @Test
   void each_cache_directory_has_a_journal_unless_told_otherwise() {
     assertThat(parse("writeback,cache_dir=/a:/b").directories())
-        .containsExactly(Path.of("/a/writeback"), Path.of("/b/writeback-secondary"));
+        .containsExactly(Path.of("/a/writeback"), Path.of("/b/writeback-00000612"));
     assertThat(parse("writeback,cache_dir=/a:/b,writeback_dir=/c"))
         .isEqualTo(
             new WritebackOptions(
