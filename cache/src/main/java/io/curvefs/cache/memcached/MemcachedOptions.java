@@ -37,7 +37,7 @@ public record MemcachedOptions(
     Duration readWaitMax) {
   private static final int SSD_TIMEOUT_FACTOR = 3;
 
-  /** What any link carries within the timeouts. */
+  /** The smallest window, which any link transfers within the timeouts. */
   static final int WINDOW_BYTES_MIN = 16 << 20;
 
   /**

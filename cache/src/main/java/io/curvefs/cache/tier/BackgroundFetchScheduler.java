@@ -85,7 +85,7 @@ final class BackgroundFetchScheduler {
 
     long bytesInFlight;
 
-    /** What the hits since the last download may add to the window. */
+    /** The bytes by which the hits since the last download may widen the window. */
     long hitBytes;
 
     volatile long bytes;

@@ -30,7 +30,7 @@ final class Diagnosis {
 
   private static final double DEFAULT_CACHE_BYTES = 10L << 30;
 
-  /** What a disk of one terabyte offers if it is a third full. */
+  /** The usable space of a disk of one terabyte that is a third full. */
   private static final double LARGE_DISK_BYTES = 500L << 30;
 
   private Diagnosis() {}

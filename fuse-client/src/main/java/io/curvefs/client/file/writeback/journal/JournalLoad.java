@@ -1,7 +1,7 @@
 package io.curvefs.client.file.writeback.journal;
 
 /**
- * What journals hold or have queued, for the limits that those of one mount share.
+ * The stored and queued data of journals, which counts against the shared limits of a mount.
  *
  * @param bytes the space on disk; 0 for a journal whose limit follows its own disk
  */
