@@ -109,6 +109,11 @@ public interface BlockCache extends AutoCloseable {
    */
   CompletableFuture<@Nullable Void> share(SliceBlockId id, List<ByteBuffer> content);
 
+  /** Returns the shared cache, or null if this cache can never have one. */
+  default @Nullable SharedCacheAccess shared() {
+    return null;
+  }
+
   /**
    * Drops all blocks from memory and disk. Memcached is not cleared, because other hosts share it,
    * so reads are cold only without memcached.

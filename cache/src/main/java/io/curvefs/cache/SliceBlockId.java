@@ -28,6 +28,12 @@ public record SliceBlockId(long slice, int index, int length, @Nullable Origin o
   /** A write on this host. */
   public record Written(long inode) implements Origin {}
 
+  /**
+   * Another host's write-back journal. A miss in all caches is a {@link NotUploadedException}, and
+   * never reaches the bucket.
+   */
+  public record InRemoteJournal(long inode) implements Origin {}
+
   /** The object of an imported slice. */
   public record Imported(long inode, ImportedObject object) implements Origin {}
 

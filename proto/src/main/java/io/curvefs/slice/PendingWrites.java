@@ -9,6 +9,7 @@ import io.curvefs.proto.PendingWriteOrBuilder;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Pure functions on the pending marks of a file. A mark says that a write-back journal has
@@ -103,6 +104,23 @@ public final class PendingWrites {
       }
     }
     return 0;
+  }
+
+  /**
+   * Returns a file's only mark if nothing but its own commits has changed the file's data since it
+   * was set; otherwise null. The commit will then add its blocks uncut; see {@link WriteOrder}.
+   */
+  public static @Nullable JournalMark uncontested(List<PendingWrite> marks, long dataVersion) {
+    if (marks.size() != 1) {
+      return null;
+    }
+    PendingWrite mark = marks.get(0);
+    return mark.getStepsCount() == 1 && mark.getSteps(0).getVersion() == dataVersion
+        ? JournalMark.newBuilder()
+            .setWriter(mark.getWriter())
+            .setSequence(mark.getSequence())
+            .build()
+        : null;
   }
 
   /** Returns the oldest mark of a file that has one. */

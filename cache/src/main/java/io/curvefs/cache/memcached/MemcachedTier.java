@@ -3,6 +3,7 @@ package io.curvefs.cache.memcached;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheTierCounters;
+import io.curvefs.cache.SharedCacheAccess;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.TierStatistics;
@@ -41,7 +42,7 @@ import org.jspecify.annotations.Nullable;
  * the {@linkplain HashRing ring} until it recovers. Blocks are immutable, so the data it still has
  * then is valid.
  */
-public final class MemcachedTier implements AutoCloseable {
+public final class MemcachedTier implements SharedCacheAccess, AutoCloseable {
   /**
    * The smallest usable item size limit ({@code -I}) of a server, which also covers a part's key
    * and headers.
@@ -68,6 +69,7 @@ public final class MemcachedTier implements AutoCloseable {
   private final MemcachedStoreWindow storeWindow;
 
   private volatile MemcachedPartFormat format;
+  private volatile long clusterId;
 
   private final MemcachedWarmupUsage warmupUsage = new MemcachedWarmupUsage();
   private final CacheTierCounters counters = new CacheTierCounters();
@@ -111,6 +113,8 @@ public final class MemcachedTier implements AutoCloseable {
    */
   public void setServers(Collection<WeightedMemcachedAddress> wanted) {
     servers.setServers(Set.copyOf(wanted));
+    List<String> names = servers.all().stream().map(MemcachedNode::toString).sorted().toList();
+    clusterId = (long) names.size() << 32 | Integer.toUnsignedLong(names.hashCode());
     admission.retain(servers.all());
     int threads = options.storeThreads(serverCount());
     storeQueue.setThreadsMax(threads);
@@ -144,6 +148,36 @@ public final class MemcachedTier implements AutoCloseable {
 
   public DownloadLeases leases() {
     return leases;
+  }
+
+  @Override
+  public long clusterId() {
+    return isEnabled() ? clusterId : 0;
+  }
+
+  @Override
+  public long capacityBytes() {
+    return capacities().stream().mapToLong(MemcachedServerCapacity::usableBytes).sum();
+  }
+
+  @Override
+  public void put(SliceBlockId id, List<ByteBuffer> content) throws IOException {
+    store(serverOf(id), id, content);
+  }
+
+  @Override
+  public @Nullable ByteBuffer get(SliceBlockId id) throws IOException {
+    PagedBytes content = load(id, 0, MemcachedPartLayout.count(id) - 1);
+    if (content == null) {
+      return null;
+    }
+    try {
+      ByteBuffer copy = ByteBuffer.allocate(id.length());
+      content.copyTo(0, copy, id.length());
+      return copy.flip();
+    } finally {
+      content.release();
+    }
   }
 
   /** Returns whether any servers are configured, in service or not. */
@@ -489,6 +523,7 @@ public final class MemcachedTier implements AutoCloseable {
    *
    * @throws IOException if a server does not respond
    */
+  @Override
   public Set<SliceBlockId> present(Collection<SliceBlockId> ids) throws IOException {
     if (!isEnabled()) {
       return Set.of();

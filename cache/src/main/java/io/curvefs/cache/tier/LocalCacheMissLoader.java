@@ -1,6 +1,7 @@
 package io.curvefs.cache.tier;
 
 import io.curvefs.cache.CacheMissBlockLoader;
+import io.curvefs.cache.NotUploadedException;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.memcached.DownloadLeases.NoLease;
 import io.curvefs.cache.memcached.MemcachedAdmission.Source;
@@ -72,6 +73,7 @@ final class LocalCacheMissLoader {
     if (readRangeFromMemcached(id, offset, dst)) {
       return;
     }
+    requireUploaded(id);
     if (sharesWholeBlock(id, offset, dst.remaining()) && acquireWidenedBytes(id)) {
       try {
         PagedBytes content = wholeBlock.load();
@@ -85,6 +87,12 @@ final class LocalCacheMissLoader {
       }
     } else if (!awaitOtherHost(id) || !readRangeFromMemcached(id, offset, dst)) {
       loadRangeFromSource(id, offset, dst);
+    }
+  }
+
+  private static void requireUploaded(SliceBlockId id) throws NotUploadedException {
+    if (id.origin() instanceof SliceBlockId.InRemoteJournal) {
+      throw new NotUploadedException(id);
     }
   }
 
@@ -141,6 +149,7 @@ final class LocalCacheMissLoader {
       scheduler.recordHit(id, began, System.nanoTime(), memcached.readBytesMax());
       return content;
     }
+    requireUploaded(id);
     try (CrossHostDownload download = new CrossHostDownload(id, memcached, scheduler, options)) {
       content = download.awaitOtherHosts(options.loadedToMemcached());
       if (content == null) {

@@ -1,5 +1,6 @@
 package io.curvefs.cache.tier;
 
+import io.curvefs.cache.NotUploadedException;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
@@ -30,7 +31,7 @@ final class SingleFlight {
   private static final class InFlightLoad {
     final Thread loadingThread = Thread.currentThread();
 
-    /** Completes with null if the load was cancelled or its thread was interrupted. */
+    /** Completes with null if a waiter must take over the load. */
     final CompletableFuture<@Nullable PagedBytes> outcome = new CompletableFuture<>();
 
     /**
@@ -89,7 +90,9 @@ final class SingleFlight {
       content = loader.load();
     } catch (Throwable e) {
       flights.remove(id, flight);
-      if (Thread.currentThread().isInterrupted() || e instanceof CancellationException) {
+      if (Thread.currentThread().isInterrupted()
+          || e instanceof CancellationException
+          || e instanceof NotUploadedException) { // a waiter may know of the upload
         flight.outcome.complete(null);
       } else {
         flight.outcome.completeExceptionally(e);

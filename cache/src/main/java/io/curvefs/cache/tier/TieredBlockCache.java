@@ -10,6 +10,7 @@ import io.curvefs.cache.DownloadLeaseStatistics;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.RunningPrefetch;
+import io.curvefs.cache.SharedCacheAccess;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.WarmupCacheAccess;
@@ -352,6 +353,11 @@ public final class TieredBlockCache implements BlockCache {
     return options.writtenToMemcached() && memcached != null
         ? memcached.writeThrough(id, content)
         : CompletableFuture.completedFuture(null);
+  }
+
+  @Override
+  public @Nullable SharedCacheAccess shared() {
+    return memcached;
   }
 
   @Override

@@ -42,6 +42,15 @@ public interface FileIo extends FileAttributeView {
       throws IOException;
 
   /**
+   * Like {@link #read}, for a file with data in another mount's journal. Returns false, with the
+   * position of dst unchanged, if a block is not cached or the file has changed.
+   */
+  default boolean tryReadPending(
+      ReadPatternTracker stream, long offset, ByteBuffer dst, PendingContent content) {
+    return false;
+  }
+
+  /**
    * Like {@link #read}, but without a copy. Returns null unless the whole range is cached in memory
    * in one piece; the caller then reads it.
    */

@@ -41,6 +41,11 @@ public interface FileIoProvider extends AutoCloseable {
     return null;
   }
 
+  /** Returns null if this mount can never have a shared cache. */
+  default @Nullable PendingManifests manifests() {
+    return null;
+  }
+
   default UploadBacklog backlog() {
     return UploadBacklog.NONE;
   }

@@ -82,6 +82,11 @@ public record Attributes(
         inode.getPendingList());
   }
 
+  /** Returns the length once the data of all marks is committed. */
+  public long lengthWithPending() {
+    return pending.stream().mapToLong(PendingWrite::getLength).reduce(length, Math::max);
+  }
+
   /** Returns the bytes charged against quotas. */
   public long quotaBytes() {
     return UsageAccounting.bytes(type, length, extras);

@@ -1,6 +1,7 @@
 package io.curvefs.client.vfs;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -16,6 +17,7 @@ import io.curvefs.proto.FileType;
 import java.io.IOException;
 import java.util.List;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -64,9 +66,9 @@ public final class HandleOperations {
 
   /**
    * Opens a file. Data that other mounts wrote and closed earlier is visible from now on
-   * (close-to-open). An open for reading or appending waits for data in their write-back journals.
-   * Any other may be followed by a truncation, because the kernel does not pass O_TRUNC, so its
-   * reads and writes wait instead.
+   * (close-to-open). An open for reading or appending waits for data in their write-back journals,
+   * the former only until it is in the shared cache. Any other may be followed by a truncation,
+   * because the kernel does not pass O_TRUNC, so its reads and writes wait instead.
    *
    * @throws ErrorCodeException ESTALE if the kernel would append at a stale length, or may have
    *     cached a stale name; it then looks the path up again and retries
@@ -96,8 +98,11 @@ public final class HandleOperations {
       namespace.close(inode);
       throw new ErrorCodeException(ErrorCode.EROFS);
     }
-    if (access != OpenMode.WRITE) {
-      opened = awaitUploads(opened, access);
+    PendingContent content = null;
+    if (access != OpenMode.WRITE && pending.isPending(opened.attributes())) {
+      AwaitedOpen awaited = awaitUploads(opened, access);
+      opened = awaited.opened;
+      content = awaited.content;
     }
     if (access == OpenMode.APPEND && !pageCache.hasLength(opened.attributes())) {
       namespace.close(inode);
@@ -109,26 +114,37 @@ public final class HandleOperations {
             opened, reported, access == OpenMode.READ ? HandleOwner.READER : HandleOwner.WRITER);
     if (access != OpenMode.READ) {
       files.get(handle).setBypassesJournal(bypassesJournal);
+    } else if (content != null) {
+      files.get(handle).setPendingContent(content);
     }
     PageCache.CacheValidity caches = pageCache.recordOpen(reported);
     return new OpenResult(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
   }
 
+  /**
+   * @param content null if the data is committed
+   */
+  private record AwaitedOpen(OpenedInode opened, @Nullable PendingContent content) {}
+
   /** The file stays open meanwhile, so it may be removed or replaced. Closes it on failure. */
-  private OpenedInode awaitUploads(OpenedInode opened, OpenMode access) throws ErrorCodeException {
+  private AwaitedOpen awaitUploads(OpenedInode opened, OpenMode access) throws ErrorCodeException {
     InodeId inode = opened.attributes().id();
     try {
-      boolean hasWaited =
-          access == OpenMode.READ
-              ? pending.awaitComplete(opened.attributes())
-              : pending.awaitAll(opened.attributes());
-      return hasWaited
-          ? new OpenedInode(
+      PendingContent content = null;
+      if (access == OpenMode.READ) {
+        content = pending.awaitComplete(opened.attributes());
+      } else {
+        pending.awaitAll(opened.attributes());
+      }
+      // Content is used only after a response, and its reader must follow the coming commits.
+      boolean isVerified = opened.isVerified() || content != null;
+      return new AwaitedOpen(
+          new OpenedInode(
               namespace.lastKnown(inode),
               FileChunks.getDefaultInstance(),
               opened.requestedAt(),
-              opened.isVerified())
-          : opened;
+              isVerified),
+          content);
     } catch (ErrorCodeException | RuntimeException e) {
       namespace.close(inode);
       throw e;

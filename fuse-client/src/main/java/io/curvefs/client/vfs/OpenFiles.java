@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.IoAction;
+import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.meta.Attributes;
@@ -81,6 +82,9 @@ final class OpenFiles {
     /** See {@link ControlXattrs#SHARE_IMPORTED}. A new worker forgets it, and copies the data. */
     volatile boolean sharesImportedData;
 
+    /** What readers last got from the shared cache in place of an upload, if it may still apply. */
+    volatile @Nullable PendingContent pendingContent;
+
     final ReadProgressTracker.FileProgress progress;
 
     SharedFileState(FileIo data, ReadProgressTracker.FileProgress progress) {
@@ -145,6 +149,19 @@ final class OpenFiles {
     /** Whether a program has opened the handle for writing. */
     boolean isWritable() {
       return saved != null && saved.isWritable();
+    }
+
+    /** Whether a program has opened the handle, only for reading. */
+    boolean isReadOnly() {
+      return saved != null && !saved.isWritable();
+    }
+
+    @Nullable PendingContent pendingContent() {
+      return file.pendingContent;
+    }
+
+    void setPendingContent(@Nullable PendingContent content) {
+      file.pendingContent = content;
     }
 
     /** Whether some of the written data may be neither committed nor marked after the release. */
@@ -257,7 +274,7 @@ final class OpenFiles {
 
     /** Flushes for close(2), including the close of a duplicate descriptor in another process. */
     void flushOnClose() throws IOException {
-      if (saved != null && !saved.isWritable()) {
+      if (isReadOnly()) {
         return; // a reader neither waits for the data of writers nor gets their errors
       }
       TierTrace.current().served(ServiceTier.WRITES, 0);
@@ -445,7 +462,8 @@ final class OpenFiles {
           ErrorCode.ESTALE,
           "inode "
               + found.data.inode()
-              + " is a different file since the metadata was restored from a backup: open it again");
+              + " is a different file since the metadata was restored from a backup: open it"
+              + " again");
     }
     return found;
   }

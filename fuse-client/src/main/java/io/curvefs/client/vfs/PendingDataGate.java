@@ -3,16 +3,21 @@ package io.curvefs.client.vfs;
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.file.PendingContent;
+import io.curvefs.client.file.PendingManifests;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.namespace.UploadWaiter;
 import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.JournalMark;
 import io.curvefs.proto.PendingWrite;
+import java.io.IOException;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -23,12 +28,15 @@ import org.jspecify.annotations.Nullable;
  * the mark, the mark is <i>required</i>, and no handle reads or writes the file before it has
  * ended. Marks that only a wait has discovered are not required, so a writer that keeps calling
  * fsync cannot starve a reader. Without a record of a file, all its known marks are required.
- * Thread-safe.
+ *
+ * <p>The only exception is a reader that gets the mark's {@link PendingContent} from the shared
+ * cache. Thread-safe.
  */
 public final class PendingDataGate implements StaleReadGuard.PendingUploads {
   private static final int FILES_MAX = 10_000;
 
   private final NamespaceClient namespace;
+  private final @Nullable PendingManifests manifests;
   private final PendingDataLog log;
   private final AtomicInteger waiting = new AtomicInteger();
   private final Cache<InodeId, Required> required =
@@ -63,7 +71,38 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
     void check() throws ErrorCodeException;
   }
 
-  PendingDataGate(NamespaceClient namespace, InodeId root) {
+  /** One wait's attempts to use a mark's content. */
+  private static final class ContentReader implements UploadWaiter.CacheReader {
+    private final PendingManifests manifests;
+    private final InodeId inode;
+    private final Predicate<PendingContent> use;
+    private @Nullable PendingContent used;
+
+    ContentReader(PendingManifests manifests, InodeId inode, Predicate<PendingContent> use) {
+      this.manifests = manifests;
+      this.inode = inode;
+      this.use = use;
+    }
+
+    @Override
+    public long clusterId() {
+      return manifests.cache().clusterId();
+    }
+
+    @Override
+    public boolean tryRead(JournalMark mark) {
+      try {
+        PendingContent content = manifests.find(inode, mark);
+        used = content != null && use.test(content) ? content : null;
+      } catch (IOException e) {
+        used = null; // as after a miss
+      }
+      return used != null;
+    }
+  }
+
+  PendingDataGate(NamespaceClient namespace, @Nullable PendingManifests manifests, InodeId root) {
+    this.manifests = manifests;
     this.namespace = namespace;
     this.log = new PendingDataLog(namespace, root);
   }
@@ -148,25 +187,43 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
    */
   @CanIgnoreReturnValue
   boolean awaitRequired(Attributes known) throws ErrorCodeException {
-    return awaitRequired(known, false);
-  }
-
-  private boolean awaitRequired(Attributes known, boolean followsRewrites)
-      throws ErrorCodeException {
     if (!isPending(known)) {
       return false;
     }
-    Required awaited = Objects.requireNonNull(required.get(known.id(), id -> requirementOf(known)));
-    if (!awaited.marks.isEmpty()) {
-      await(known.id(), awaited.marks, followsRewrites);
-      required
-          .asMap()
-          .replace(
-              known.id(),
-              awaited,
-              new Required(awaited.version, awaited.dataVersion, awaited.length, List.of()));
-    }
+    awaitRequired(known, false, null);
     return true; // also if another thread has waited since the caller read the attributes
+  }
+
+  /**
+   * Waits for the required marks of a file that {@link #isPending}, but only until the caller has
+   * made use of their content in the shared cache.
+   *
+   * @param use null if the caller needs the commit
+   * @return the content that was used; null if the marks have ended
+   */
+  @CanIgnoreReturnValue
+  @Nullable PendingContent awaitRequired(
+      Attributes known, boolean followsRewrites, @Nullable Predicate<PendingContent> use)
+      throws ErrorCodeException {
+    Required awaited = Objects.requireNonNull(required.get(known.id(), id -> requirementOf(known)));
+    if (awaited.marks.isEmpty()) {
+      return null;
+    }
+    ContentReader reader =
+        use == null || manifests == null || manifests.cache().clusterId() == 0
+            ? null
+            : new ContentReader(manifests, known.id(), use);
+    await(known.id(), awaited.marks, followsRewrites, reader);
+    if (reader != null && reader.used != null) {
+      return reader.used;
+    }
+    required
+        .asMap()
+        .replace(
+            known.id(),
+            awaited,
+            new Required(awaited.version, awaited.dataVersion, awaited.length, List.of()));
+    return null;
   }
 
   /** Like {@link #awaitRequired(Attributes)}. Costs no request in a file system without marks. */
@@ -187,12 +244,15 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
   }
 
   /**
-   * Like {@link #awaitAll}, and waits for the next content if the file is overwritten meanwhile.
-   * Only for an open: other requests hold kernel locks that a writer on this host would need.
+   * Like {@link #awaitAll} for a file that {@link #isPending}, but waits for the next content if
+   * the file is overwritten meanwhile. Only for an open for reading: other requests hold kernel
+   * locks that a writer on this host would need.
+   *
+   * @return the content if it is in the shared cache; null if it is committed
    */
-  boolean awaitComplete(Attributes file) throws ErrorCodeException {
+  @Nullable PendingContent awaitComplete(Attributes file) throws ErrorCodeException {
     show(file);
-    return awaitRequired(file, true);
+    return awaitRequired(file, true, content -> true);
   }
 
   /** Waits for the marks that a file has now, before a change that must follow their data. */
@@ -205,7 +265,11 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
     }
   }
 
-  private void await(InodeId inode, List<PendingWrite> marks, boolean followsRewrites)
+  private void await(
+      InodeId inode,
+      List<PendingWrite> marks,
+      boolean followsRewrites,
+      @Nullable ContentReader reader)
       throws ErrorCodeException {
     waiting.incrementAndGet();
     try {
@@ -218,6 +282,7 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
                         inode,
                         marks,
                         followsRewrites,
+                        reader,
                         upload -> {
                           cancellation.check();
                           log.onWaiting(inode, upload);

@@ -1,8 +1,10 @@
 package io.curvefs.client.vfs;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.CachedPlainFile;
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -12,6 +14,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -58,7 +61,11 @@ public final class ReadOperations {
     }
     int start = dst.position();
     Attributes before = lastKnown(open);
-    if (awaitUploads(before)) {
+    if (pending.isPending(before)) {
+      if (readCachedOrAwait(open, offset, dst, before)) {
+        open.progress().onRead(offset, dst.position() - start, before.lengthWithPending());
+        return dst.position() - start;
+      }
       before = lastKnown(open);
     }
     int count;
@@ -74,6 +81,30 @@ public final class ReadOperations {
     return count;
   }
 
+  /** Returns true after a read from the shared cache, and false after a wait for the upload. */
+  private boolean readCachedOrAwait(
+      OpenFiles.FileHandle open, long offset, ByteBuffer dst, Attributes known)
+      throws ErrorCodeException {
+    if (!open.isReadOnly()) {
+      awaitUploads(known);
+      return false;
+    }
+    Predicate<PendingContent> read =
+        content -> open.data.tryReadPending(open.stream, offset, dst, content);
+    PendingContent content = open.pendingContent();
+    if (content != null && read.test(content)) {
+      return true;
+    }
+    try {
+      content = pending.awaitRequired(known, false, read);
+    } catch (ErrorCodeException e) {
+      throw staleReads.onReadFailed(known.id(), e);
+    }
+    open.setPendingContent(content);
+    return content != null;
+  }
+
+  @CanIgnoreReturnValue
   private boolean awaitUploads(Attributes known) throws ErrorCodeException {
     try {
       return pending.awaitRequired(known);

@@ -54,7 +54,7 @@ public final class Vfs {
       VfsOptions options) {
     this.namespace = namespace;
     Scheduler scheduler = namespace.meta().scheduler();
-    PendingDataGate pending = new PendingDataGate(namespace, options.root());
+    PendingDataGate pending = new PendingDataGate(namespace, data.manifests(), options.root());
     this.files = new OpenFiles(namespace, data, pageCache, pending, options.readAheadBytesMax());
     SiblingReadAhead siblings = data.siblings();
     this.pageCache = pageCache;

@@ -84,7 +84,7 @@ public record RequestAuthorizer(
   private static boolean needsWriteAccess(ReadRequest.KindCase kind) {
     return switch (kind) {
       case GET_DISCARDS -> true; // takes freed blocks, and releases them for reuse
-      case AWAIT_MAPPED_RECALL -> true; // only writers have recalls
+      case AWAIT_MAPPED_RECALL, AWAIT_UPLOAD_REQUESTS -> true; // only writers have recalls or marks
       case VIEW -> true; // can release the view of a running snapshot
       case LOOKUP,
           GET_INODES,

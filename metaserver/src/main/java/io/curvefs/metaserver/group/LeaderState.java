@@ -60,6 +60,7 @@ public final class LeaderState {
   private final InodeLeaseTable leases;
   private final MappedFileRecalls mappedFiles;
   private final UploadWaiters uploadWaiters = new UploadWaiters();
+  private final UploadRequests uploadRequests;
   private final InodeVersionReader versions;
   private final KernelNameDeadlines kernelNames;
   private final RemovedNameDeadlines removedNames;
@@ -112,6 +113,7 @@ public final class LeaderState {
     this.clock = scheduler;
     this.kernelNames = new KernelNameDeadlines(scheduler::nanoTime, delayingSessions::add);
     this.removedNames = new RemovedNameDeadlines(scheduler::nanoTime, delayingSessions::add);
+    this.uploadRequests = new UploadRequests(scheduler::nanoTime);
     this.discards = new BlockDiscardDispatcher(scheduler::nanoTime);
     this.inodes = new InodeAllocator(rows, hasEarlierHistory, scheduler);
     this.locks =
@@ -212,6 +214,10 @@ public final class LeaderState {
 
   public UploadWaiters uploadWaiters() {
     return uploadWaiters;
+  }
+
+  public UploadRequests uploadRequests() {
+    return uploadRequests;
   }
 
   public KernelNameDeadlines kernelNames() {

@@ -100,7 +100,8 @@ public final class ServerMetrics implements AutoCloseable {
     if (request instanceof ReadRequest read
         && (read.getGetLocks().hasWanted()
             || read.hasDrainInlineBlocks()
-            || read.hasAwaitUploads())) {
+            || read.hasAwaitUploads()
+            || read.hasAwaitUploadRequests())) {
       return;
     }
     requests

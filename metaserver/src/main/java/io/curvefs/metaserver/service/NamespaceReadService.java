@@ -97,7 +97,7 @@ record NamespaceReadService(
       group.foreground().record();
       return open(group, leadership, request, deadline);
     }
-    if (request.hasAwaitUploads() || request.hasListPending()) {
+    if (request.hasAwaitUploads() || request.hasAwaitUploadRequests() || request.hasListPending()) {
       return pendingWrites.handle(group, leadership, request);
     }
     if (request.hasGetSpace() || request.hasCheckSpace() || request.hasGetDiscards()) {
@@ -265,6 +265,7 @@ record NamespaceReadService(
           GET_LOST_REPLY,
           AWAIT_MAPPED_RECALL,
           AWAIT_UPLOADS,
+          AWAIT_UPLOAD_REQUESTS,
           LIST_PENDING,
           DRAIN_INLINE_BLOCKS,
           VIEW,
@@ -306,6 +307,7 @@ record NamespaceReadService(
           GET_LOST_REPLY,
           AWAIT_MAPPED_RECALL,
           AWAIT_UPLOADS,
+          AWAIT_UPLOAD_REQUESTS,
           LIST_PENDING,
           LIST_TRASH,
           SCAN_CHUNKS,

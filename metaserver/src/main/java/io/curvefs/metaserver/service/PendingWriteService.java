@@ -6,6 +6,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.group.UploadRequests;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.PendingWriteRows;
@@ -33,8 +34,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 
 /**
- * Serves the requests that wait for pending marks or list them, and keeps marked files from mounts
- * that do not know marks. A waiting request occupies no thread. Thread-safe.
+ * Serves the requests that wait for pending marks or list them, tells writers which marks are
+ * awaited, and keeps marked files from mounts that do not know marks. A waiting request occupies no
+ * thread. Thread-safe.
  *
  * <p>A mark is reported as lost only if it existed both before and after a moment at which no
  * session held its journal. A mount stops reporting a journal's writer after its last commit.
@@ -57,12 +59,15 @@ public record PendingWriteService(SessionLivenessQuery sessions, Executor reader
           .barrier(leadership)
           .thenComposeAsync(passed -> list(query, request.getListPending()), readers);
     }
+    if (request.hasAwaitUploadRequests()) {
+      return awaitRequests(query, request.getAwaitUploadRequests().getWritersList());
+    }
     AwaitUploads await = request.getAwaitUploads();
-    Map<Long, List<JournalMark>> files = new LinkedHashMap<>();
-    await.getFilesList().forEach(file -> files.put(file.getInode(), file.getMarksList()));
+    Map<Long, AwaitUploads.File> files = new LinkedHashMap<>();
+    await.getFilesList().forEach(file -> files.put(file.getInode(), file));
     if (files.size() > FILES_MAX
         || files.keySet().stream().anyMatch(id -> id <= 0)
-        || files.values().stream().anyMatch(marks -> marks.size() > PendingWrites.MAX)) {
+        || files.values().stream().anyMatch(file -> file.getMarksCount() > PendingWrites.MAX)) {
       return RpcErrors.failedWith(
           ErrorCode.BAD_REQUEST, "expected at most " + FILES_MAX + " files with their marks");
     }
@@ -71,6 +76,25 @@ public record PendingWriteService(SessionLivenessQuery sessions, Executor reader
         .barrier(leadership)
         .thenComposeAsync(
             passed -> await(query, files, Duration.ofMillis(millis)), executorFor(files.size()));
+  }
+
+  /** Needs no barrier, because the reply is only a hint. */
+  private static CompletableFuture<ReadReply> awaitRequests(Query query, List<Long> writers) {
+    if (writers.size() > PendingWrites.MAX) {
+      return RpcErrors.failedWith(
+          ErrorCode.BAD_REQUEST, "expected at most " + PendingWrites.MAX + " writers");
+    }
+    UploadRequests requests = query.leadership.uploadRequests();
+    CompletableFuture<Boolean> poll = requests.await(query.fileSystem, writers);
+    return query
+        .group
+        .scheduler()
+        .completeOnTimeout(poll, false, WAIT_MAX)
+        .thenApply(
+            ended ->
+                ReadReply.newBuilder()
+                    .addAllUploadRequests(requests.take(query.fileSystem, writers, poll))
+                    .build());
   }
 
   private record Query(MetadataRaftGroup group, LeaderState leadership, int fileSystem) {
@@ -140,7 +164,7 @@ public record PendingWriteService(SessionLivenessQuery sessions, Executor reader
   }
 
   private CompletableFuture<ReadReply> await(
-      Query query, Map<Long, List<JournalMark>> files, Duration wait) {
+      Query query, Map<Long, AwaitUploads.File> files, Duration wait) {
     return status(query, files.keySet())
         .thenCompose(
             status -> {
@@ -157,11 +181,12 @@ public record PendingWriteService(SessionLivenessQuery sessions, Executor reader
   }
 
   private static List<PendingWrite> outstanding(
-      ReadReply status, Map<Long, List<JournalMark>> files) {
+      ReadReply status, Map<Long, AwaitUploads.File> files) {
     return status.getInodesList().stream()
         .flatMap(
             inode ->
-                PendingWrites.outstanding(inode, files.getOrDefault(inode.getId(), List.of()))
+                PendingWrites.outstanding(
+                    inode, Objects.requireNonNull(files.get(inode.getId())).getMarksList())
                     .stream())
         .toList();
   }
@@ -170,19 +195,31 @@ public record PendingWriteService(SessionLivenessQuery sessions, Executor reader
     return marks.stream().anyMatch(mark -> status.getLostWritersList().contains(mark.getWriter()));
   }
 
+  private static void notifyWriters(Query query, AwaitUploads.File file) {
+    for (JournalMark mark : file.getMarksList()) {
+      query
+          .leadership
+          .uploadRequests()
+          .add(query.fileSystem, file.toBuilder().clearMarks().addMarks(mark).build());
+    }
+  }
+
   /** Completes when the marks are settled, or after the wait. */
   private static CompletableFuture<?> settled(
-      Query query, Map<Long, List<JournalMark>> files, Duration wait) {
+      Query query, Map<Long, AwaitUploads.File> files, Duration wait) {
     NamespaceRows namespace = new NamespaceRows(query.group.rows(), query.fileSystem);
     List<CompletableFuture<Boolean>> waiters = new ArrayList<>();
     files.forEach(
-        (id, marks) -> {
+        (id, awaited) -> {
+          List<JournalMark> marks = awaited.getMarksList();
           FileKey file = new FileKey(query.fileSystem, new InodeId(id));
           CompletableFuture<Boolean> waiter = query.leadership.uploadWaiters().add(file, marks);
           waiters.add(waiter);
           Inode now = namespace.inode(file.inode()); // after adding, so that no commit is missed
           if (now == null || PendingWrites.outstanding(now, marks).isEmpty()) {
             waiter.complete(true);
+          } else {
+            notifyWriters(query, awaited);
           }
         });
     CompletableFuture<Boolean> all =
@@ -208,7 +245,13 @@ public record PendingWriteService(SessionLivenessQuery sessions, Executor reader
     if (found.isEmpty() || found.get(0).getPendingCount() == 0) {
       return CompletableFuture.completedFuture(true);
     }
-    Map<Long, List<JournalMark>> file = Map.of(id, PendingWrites.marks(found.get(0)));
+    Map<Long, AwaitUploads.File> file =
+        Map.of(
+            id,
+            AwaitUploads.File.newBuilder()
+                .setInode(id)
+                .addAllMarks(PendingWrites.marks(found.get(0)))
+                .build());
     return await(query, file, WAIT_MAX)
         .thenCompose(
             status -> {

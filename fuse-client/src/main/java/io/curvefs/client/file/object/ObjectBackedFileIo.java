@@ -8,6 +8,7 @@ import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.PageChanges;
+import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
@@ -73,7 +74,7 @@ public final class ObjectBackedFileIo implements FileIo {
     this.written = new UncommittedFileWrites(store, inode, chunks);
     this.uploader = sinks.of(inode, chunks, written);
     this.writer = new ObjectFileWriter(store, inode, written, uploader, chunks);
-    this.reader = new ObjectFileReader(store, inode, written, chunks, readAhead);
+    this.reader = new ObjectFileReader(store, inode, written, chunks, readAhead, null);
   }
 
   @Override
@@ -145,6 +146,30 @@ public final class ObjectBackedFileIo implements FileIo {
     Attributes committed = store.namespace().lastKnown(inode);
     chunks.requireVersion(committed.dataVersion());
     return reader.read(stream, offset, dst, Math.max(committed.length(), uncommittedEnd), false);
+  }
+
+  @Override
+  public boolean tryReadPending(
+      ReadPatternTracker stream, long offset, ByteBuffer dst, PendingContent content) {
+    try {
+      Attributes before = store.namespace().lastKnown(inode);
+      if (!content.completes(before) || isDirty()) {
+        return false;
+      }
+      chunks.requireVersion(content.dataVersion());
+      long length = before.lengthWithPending();
+      int count = reader.with(content).read(stream, offset, dst.duplicate(), length, true);
+      long extentsVersion = chunks.knownVersion();
+      Attributes after = store.namespace().lastKnown(inode);
+      if (!content.completes(after) || after.dataVersion() < extentsVersion) {
+        return false;
+      }
+      dst.position(dst.position() + count);
+      return true;
+    } catch (IOException e) {
+      log.debug("a read of inode {} waits for the upload: {}", inode, e.getMessage());
+      return false;
+    }
   }
 
   @Override

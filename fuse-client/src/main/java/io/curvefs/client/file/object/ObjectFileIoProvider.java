@@ -1,11 +1,13 @@
 package io.curvefs.client.file.object;
 
 import io.curvefs.cache.BlockCache;
+import io.curvefs.cache.SharedCacheAccess;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.FileIoRegistry;
+import io.curvefs.client.file.PendingManifests;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
@@ -161,6 +163,12 @@ public final class ObjectFileIoProvider implements FileIoProvider {
   @Override
   public SliceUploader sliceUploader() {
     return new ObjectSliceUploader(store);
+  }
+
+  @Override
+  public @Nullable PendingManifests manifests() {
+    SharedCacheAccess shared = store.cache().shared();
+    return shared == null ? null : new PendingManifests(shared);
   }
 
   @Override

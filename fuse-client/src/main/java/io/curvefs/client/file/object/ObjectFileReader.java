@@ -6,6 +6,7 @@ import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.cache.readahead.ReadAheadPlanner;
 import io.curvefs.cache.readahead.ReadPattern;
+import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -27,7 +28,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Reads one file by overlaying three layers: committed extents, then blocks being uploaded, then
- * dirty data. Thread-safe.
+ * dirty data. Another mount's {@link PendingContent} may take the place of the last two.
+ * Thread-safe.
  */
 final class ObjectFileReader {
   private static final Logger log = LoggerFactory.getLogger(ObjectFileReader.class);
@@ -48,6 +50,7 @@ final class ObjectFileReader {
   private final UncommittedFileWrites state;
   private final FileExtentCache chunks;
   private final FileReadAhead readAhead;
+  private final @Nullable PendingContent remote;
 
   /** The kernel repeats a failed read and splits a large one, so the cause is logged once. */
   private final AtomicBoolean hasLoggedStale = new AtomicBoolean();
@@ -61,12 +64,22 @@ final class ObjectFileReader {
       InodeId inode,
       UncommittedFileWrites state,
       FileExtentCache chunks,
-      FileReadAhead readAhead) {
+      FileReadAhead readAhead,
+      @Nullable PendingContent remote) {
+    this.remote = remote;
     this.readAhead = readAhead;
     this.store = store;
     this.inode = inode;
     this.state = state;
     this.chunks = chunks;
+  }
+
+  ObjectFileReader with(PendingContent content) {
+    return new ObjectFileReader(store, inode, state, chunks, readAhead, content);
+  }
+
+  private SliceBlockId locate(SliceBlockId id) {
+    return remote == null ? id : remote.locate(id);
   }
 
   /**
@@ -214,7 +227,7 @@ final class ObjectFileReader {
 
   /** Starts loading a piece's first block, if the read would load all of it anyway. */
   private void prefetchIfSmall(Extent piece) {
-    SliceBlockId id = ExtentBlocks.at(inode, piece, piece.getSliceOffset());
+    SliceBlockId id = locate(ExtentBlocks.at(inode, piece, piece.getSliceOffset()));
     if (store.cache().modeFor(id, ReadPattern.RANDOM) == ReadMode.WHOLE
         && !store.cache().isInMemory(id)
         && !state.isPending(id)) {
@@ -234,7 +247,7 @@ final class ObjectFileReader {
       if (!state.isCurrent(pending)) {
         continue; // a block has moved from pending to committed
       }
-      List<Extent> sent = pending.extents();
+      List<Extent> sent = remote == null ? pending.extents() : remote.extents(chunk);
       if (sent.isEmpty()) {
         return committed;
       }
@@ -258,7 +271,7 @@ final class ObjectFileReader {
     int done = 0;
     while (done < piece.getLength()) {
       int at = piece.getSliceOffset() + done;
-      SliceBlockId id = ExtentBlocks.at(inode, piece, at);
+      SliceBlockId id = locate(ExtentBlocks.at(inode, piece, at));
       int within = at % ChunkLayout.BLOCK_BYTES;
       int count = Math.min(piece.getLength() - done, id.length() - within);
       ByteBuffer part = dst.duplicate().limit(dst.position() + count);
@@ -318,7 +331,7 @@ final class ObjectFileReader {
             (piece, id) -> {
               if (store.cache().isWorthStreaming(id, pattern)) {
                 readAhead.hold(id, ExtentBlocks.rangeOf(chunkStart, piece, id), stream);
-                store.cache().prefetch(id);
+                store.cache().prefetch(locate(id));
               }
             });
         at += to - from;

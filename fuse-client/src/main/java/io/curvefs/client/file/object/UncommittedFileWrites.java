@@ -853,6 +853,16 @@ public final class UncommittedFileWrites {
     return !marks.due(pending.journaledPrefix()).isEmpty();
   }
 
+  public synchronized boolean hasMarkedBlocks() {
+    PendingBlock first = pending.first();
+    return first != null && marks.cover(first);
+  }
+
+  /** Returns the blocks that are durable in the journal, oldest first; none while in doubt. */
+  public synchronized List<PendingBlock> journaledBlocks() {
+    return journalInDoubt ? List.of() : pending.journaledPrefix();
+  }
+
   /**
    * Returns the blocks whose marks would cover all that is durable in the journal. Unless there are
    * none, the caller sends the marks and then calls {@link #endMarking}.

@@ -30,8 +30,8 @@ final class DiskUploadQueue {
               .thenComparingLong(UploadTask::sequence)
               .thenComparingLong(UploadTask::arrival));
 
-  /** The waiting tasks of each file that are not prioritized. */
-  private final Map<BlockOwner, Set<UploadTask>> ordinary = new HashMap<>();
+  /** The waiting tasks of each file. */
+  private final Map<BlockOwner, Set<UploadTask>> byFile = new HashMap<>();
 
   /**
    * Blocks that are queued, in flight or awaiting a retry, by sequence number. Excludes blocks that
@@ -56,16 +56,13 @@ final class DiskUploadQueue {
 
   void add(UploadTask task) {
     waiting.add(task);
-    if (!task.first()) {
-      ordinary.computeIfAbsent(task.owner(), owner -> new HashSet<>()).add(task);
-    }
+    byFile.computeIfAbsent(task.owner(), owner -> new HashSet<>()).add(task);
   }
 
-  void prioritize(BlockOwner owner) {
-    for (UploadTask task :
-        Objects.requireNonNullElse(ordinary.remove(owner), Set.<UploadTask>of())) {
+  void setFirst(BlockOwner owner, boolean first) {
+    for (UploadTask task : Objects.requireNonNullElse(byFile.remove(owner), Set.<UploadTask>of())) {
       waiting.remove(task);
-      waiting.add(task.asFirst());
+      add(task.withFirst(first));
     }
   }
 
@@ -77,9 +74,9 @@ final class DiskUploadQueue {
 
   void beginRead(UploadTask task, long nowNanos) {
     waiting.remove(task);
-    Set<UploadTask> ofFile = ordinary.get(task.owner());
+    Set<UploadTask> ofFile = byFile.get(task.owner());
     if (ofFile != null && ofFile.remove(task) && ofFile.isEmpty()) {
-      ordinary.remove(task.owner());
+      byFile.remove(task.owner());
     }
     if (!isReading()) {
       lastReadNanos = nowNanos;

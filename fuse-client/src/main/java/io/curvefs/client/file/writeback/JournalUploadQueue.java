@@ -39,9 +39,10 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Uploads blocks from the journals to the object store with bounded concurrency: first those that a
- * caller is waiting for, then the oldest. A failed upload is retried for the lifetime of the mount.
- * Only a block that can no longer be read from any source is given up: it is set aside and its file
- * is committed without the object, so that readers get an error instead of zeros. Thread-safe.
+ * caller or another mount is waiting for, then the oldest. A failed upload is retried for the
+ * lifetime of the mount. Only a block that can no longer be read from any source is given up: it is
+ * set aside and its file is committed without the object, so that readers get an error instead of
+ * zeros. Thread-safe.
  *
  * <p>One thread chooses the blocks, and others read and checksum them. Each disk has a share of
  * those threads and of the bytes in flight, so one that hangs does not stop the others.
@@ -84,6 +85,9 @@ final class JournalUploadQueue implements AutoCloseable {
 
   /** Maximum delay of one close or fsync when uploads lag. */
   private static final Duration THROTTLE = Duration.ofSeconds(1);
+
+  /** A mount that still waits repeats its request within two seconds. */
+  private static final Duration REMOTE_PRIORITY = Duration.ofSeconds(4);
 
   private final JournalSet journals;
   private final Map<Journal, DiskUploadQueue> disks = new LinkedHashMap<>();
@@ -272,18 +276,27 @@ final class JournalUploadQueue implements AutoCloseable {
    * waiting for them, possibly with a directory locked.
    */
   synchronized void prioritize(BlockOwner owner) {
-    awaited.merge(owner, 1, Integer::sum);
-    diskOf(owner.journal()).prioritize(owner);
-    scheduler.signalAll(this);
+    if (awaited.merge(owner, 1, Integer::sum) == 1) {
+      diskOf(owner.journal()).setFirst(owner, true);
+      scheduler.signalAll(this);
+    }
+  }
+
+  /** Like {@link #prioritize}, for another mount's wait, whose end is not reported. */
+  void prioritizeBriefly(BlockOwner owner) {
+    prioritize(owner);
+    schedule(() -> deprioritize(owner), REMOTE_PRIORITY.toMillis());
   }
 
   /** Undoes one call of {@link #prioritize}. */
   synchronized void deprioritize(BlockOwner owner) {
-    awaited.computeIfPresent(owner, (same, count) -> count == 1 ? null : count - 1);
+    if (awaited.computeIfPresent(owner, (same, count) -> count == 1 ? null : count - 1) == null) {
+      diskOf(owner.journal()).setFirst(owner, false);
+    }
   }
 
   private synchronized void add(UploadTask item) {
-    diskOf(item).add(awaited.containsKey(item.owner()) ? item.asFirst() : item);
+    diskOf(item).add(item.withFirst(awaited.containsKey(item.owner())));
     scheduler.signalAll(this);
   }
 

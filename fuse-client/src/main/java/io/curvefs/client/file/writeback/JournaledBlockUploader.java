@@ -24,6 +24,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SliceId;
+import io.curvefs.proto.AwaitUploads;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.SetAttributes;
@@ -55,7 +56,11 @@ import org.slf4j.LoggerFactory;
  * precedes the journaling, it reaches the metaserver before close or fsync returns.
  */
 final class JournaledBlockUploader
-    implements BlockSink, FileJournal, JournalCommitListener, JournalUploadQueue.BlockOwner {
+    implements BlockSink,
+        FileJournal,
+        JournalCommitListener,
+        JournalUploadQueue.BlockOwner,
+        UploadRequestPoller.MarkedFile {
   private static final Logger log = LoggerFactory.getLogger(JournaledBlockUploader.class);
 
   private final ObjectIoContext store;
@@ -64,6 +69,8 @@ final class JournaledBlockUploader
   private final BlockUploader bucket;
   private final FileExtentCache chunks;
   private final JournalUploadQueue uploads;
+  private final UploadRequestPoller requests;
+  private final SharedCacheCopier copier;
   private final JournaledSetattr changes;
   private final Consumer<InodeId> drained;
 
@@ -90,6 +97,8 @@ final class JournaledBlockUploader
       FileExtentCache chunks,
       UncommittedFileWrites state,
       JournalUploadQueue uploads,
+      UploadRequestPoller requests,
+      SharedCacheCopier copier,
       Consumer<InodeId> drained) {
     this.store = store;
     this.inode = inode;
@@ -97,6 +106,8 @@ final class JournaledBlockUploader
     this.state = state;
     this.bucket = new BlockUploader(store, inode, chunks, state, this);
     this.uploads = uploads;
+    this.requests = requests;
+    this.copier = copier;
     this.journal = uploads.journals().all().get(0);
     this.drained = drained;
     this.changes = new JournaledSetattr(store, inode, state, this);
@@ -244,16 +255,34 @@ final class JournaledBlockUploader
 
   @Override
   public void announce() throws IOException {
-    if ((isLost() && state.hasUnmarkedBlocks()) || !marks().tryMark()) {
+    if ((isLost() && state.hasUnmarkedBlocks()) || !tryMark()) {
       awaitCommitted();
     }
   }
 
   @Override
   public void tryAnnounce() throws IOException {
-    if (!marks().tryMark()) {
+    if (!tryMark()) {
       requireNotLost(); // nothing would tell the next worker of the loss
     }
+  }
+
+  private boolean tryMark() throws ErrorCodeException {
+    boolean isMarked = marks().tryMark();
+    requests.watch(inode, this);
+    return isMarked;
+  }
+
+  @Override
+  public boolean hasMarkedBlocks() {
+    return state.hasMarkedBlocks();
+  }
+
+  @Override
+  public void onAwaited(AwaitUploads.File request) {
+    copier.start(request, journal, state::journaledBlocks);
+    uploads.prioritizeBriefly(this);
+    bucket.scheduleCommitIfDue(1); // later blocks must not delay the commit of the awaited ones
   }
 
   private void requireNotLost() throws ErrorCodeException {
@@ -530,6 +559,7 @@ final class JournaledBlockUploader
       for (PendingBlock block : outcome.inDoubt()) {
         replacements.put(block, block.renamed(store.sliceIds().next().value()));
       }
+      requests.watch(inode, this);
       applyReconciliation(blocks.subList(0, outcome.committed()), replacements);
     } catch (ErrorCodeException e) {
       onInDoubt(e);

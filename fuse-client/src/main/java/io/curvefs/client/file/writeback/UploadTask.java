@@ -23,8 +23,8 @@ record UploadTask(
   /** Minimum bytes charged per block, which limits the number of small blocks in flight. */
   private static final long CHARGE_BYTES_MIN = JournalUploadQueue.BYTES_MIN / 64;
 
-  UploadTask asFirst() {
-    return new UploadTask(owner, block, arrival, attempts, unread, goodReads, true);
+  UploadTask withFirst(boolean isFirst) {
+    return new UploadTask(owner, block, arrival, attempts, unread, goodReads, isFirst);
   }
 
   UploadTask retry(int unreadNow, long goodReadsNow) {

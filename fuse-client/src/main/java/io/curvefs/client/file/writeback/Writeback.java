@@ -44,6 +44,8 @@ public final class Writeback implements BlockSinkProvider {
   private final ObjectIoContext store;
   private final Consumer<InodeId> drained;
   private final JournalUploadQueue uploads;
+  private final UploadRequestPoller requests;
+  private final SharedCacheCopier copier;
 
   /** Blocks left by an earlier mount, until their file adopts them. */
   private final Map<InodeId, List<Leftover>> recovered = new ConcurrentSkipListMap<>();
@@ -67,6 +69,8 @@ public final class Writeback implements BlockSinkProvider {
       Consumer<InodeId> drained) {
     this.store = store;
     this.drained = drained;
+    this.requests = new UploadRequestPoller(store.namespace().meta());
+    this.copier = new SharedCacheCopier(store);
     this.uploads =
         new JournalUploadQueue(
             journals,
@@ -74,7 +78,7 @@ public final class Writeback implements BlockSinkProvider {
             store.buffer().pool(),
             uploadBytesMax,
             store.cache()::read,
-            store::upload,
+            copier::upload,
             store.clock(),
             store.scheduler(),
             cpuPressure,
@@ -92,8 +96,9 @@ public final class Writeback implements BlockSinkProvider {
               ? format.explain(
                   PendingWrites.FORMAT_VERSION,
                   "close and fsync wait for the upload, because write-back works")
-              : "write-back: close and fsync wait for the upload until all metaservers run release 0.6 or"
-                  + " later and have enabled write-back, because other hosts would read incomplete files");
+              : "write-back: close and fsync wait for the upload until all metaservers run release"
+                  + " 0.6 or later and have enabled write-back, because other hosts would read"
+                  + " incomplete files");
     }
     for (Journal journal : journals.all()) {
       journal.recovered().stream()
@@ -164,7 +169,7 @@ public final class Writeback implements BlockSinkProvider {
   @Override
   public BlockSink of(InodeId inode, FileExtentCache chunks, UncommittedFileWrites state) {
     JournaledBlockUploader commits =
-        new JournaledBlockUploader(store, inode, chunks, state, uploads, drained);
+        new JournaledBlockUploader(store, inode, chunks, state, uploads, requests, copier, drained);
     List<Leftover> parts = recovered.remove(inode);
     if (parts != null) {
       parts.sort(Comparator.comparing(Leftover::staged));
@@ -190,7 +195,8 @@ public final class Writeback implements BlockSinkProvider {
         new FileExtentCache(store.namespace(), store.scheduler(), inode, FileDataListener.IGNORING);
     UncommittedFileWrites state = new UncommittedFileWrites(store, inode, chunks);
     JournaledBlockUploader commits =
-        new JournaledBlockUploader(store, inode, chunks, state, uploads, same -> {});
+        new JournaledBlockUploader(
+            store, inode, chunks, state, uploads, requests, copier, same -> {});
     commits.recover(part.journal, part.blocks);
     try {
       commits.reconcile();
@@ -230,6 +236,8 @@ public final class Writeback implements BlockSinkProvider {
 
   @Override
   public void close() {
+    requests.close();
+    copier.close();
     uploads.close();
   }
 }

@@ -14,6 +14,7 @@ import io.curvefs.proto.JournalMark;
 import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.PendingWrites;
 import java.time.Duration;
 import java.util.Comparator;
@@ -33,6 +34,11 @@ public final class UploadWaiter {
 
   /** How long the next content may take to be written. Its writer may have died. */
   private static final Duration REWRITE_MAX = Duration.ofMinutes(5);
+
+  /** The shared cache is asked again after an eighth of the wait so far, and at least this. */
+  private static final Duration CACHE_PAUSE_MIN = Duration.ofMillis(5);
+
+  private static final int CACHE_PAUSE_DIVISOR = 8;
 
   private final MetaClient meta;
   private final FileAttributeCache cache;
@@ -68,6 +74,15 @@ public final class UploadWaiter {
     void onWaiting(Upload upload) throws ErrorCodeException;
   }
 
+  /** Ends a wait before the upload, by taking the data from a shared cache. */
+  public interface CacheReader {
+    /** Identifies that cache to the writer, which then copies the data there. Not 0. */
+    long clusterId();
+
+    /** Returns whether the caller has what it needs of an uncontested mark that is not lost. */
+    boolean tryRead(JournalMark mark);
+  }
+
   UploadWaiter(MetaClient meta, FileAttributeCache cache) {
     this.meta = meta;
     this.cache = cache;
@@ -81,7 +96,7 @@ public final class UploadWaiter {
    */
   public void await(InodeId file, List<PendingWrite> marks, Listener listener)
       throws ErrorCodeException {
-    Upload lost = awaitUnlessLost(file, marks, true, listener);
+    Upload lost = awaitUnlessLost(file, marks, true, null, listener);
     if (lost != null) {
       throw lost.error("it", "DIR");
     }
@@ -91,14 +106,28 @@ public final class UploadWaiter {
    * Like {@link #await}, but returns a lost upload, and otherwise null.
    *
    * @param followsRewrites if false, a truncation to zero ends the wait
+   * @param reader null to wait for the commit in any case
    */
   public @Nullable Upload awaitUnlessLost(
-      InodeId file, List<PendingWrite> marks, boolean followsRewrites, Listener listener)
+      InodeId file,
+      List<PendingWrite> marks,
+      boolean followsRewrites,
+      @Nullable CacheReader reader,
+      Listener listener)
       throws ErrorCodeException {
     List<PendingWrite> awaited = marks;
     long seenIndex = marks.stream().mapToLong(mark -> mark.getAge().getIndex()).min().orElse(0);
+    long began = meta.scheduler().nanoTime();
+    JournalMark readable = null;
     for (Duration wait = Duration.ZERO; !awaited.isEmpty(); wait = POLL) {
-      ReadReply reply = poll(file, awaited, wait);
+      ReadReply reply =
+          reader == null || readable == null
+              ? poll(file, awaited, wait)
+              : pollOrRead(file, readable, reader, began);
+      if (reply == null) {
+        return null;
+      }
+      readable = null;
       Upload upload = outstanding(reply, awaited);
       if (upload == null) {
         Inode inode = reply.getInodes(0);
@@ -113,10 +142,47 @@ public final class UploadWaiter {
       } else if (upload.isLost()) {
         return upload;
       } else {
+        readable = reader == null ? null : readableMark(reply.getInodes(0), awaited);
+        if (reader != null && readable != null && reader.tryRead(readable)) {
+          return null;
+        }
         listener.onWaiting(upload);
       }
     }
     return null;
+  }
+
+  /** Returns the awaited mark if it is uncontested, and then caches the attributes that show it. */
+  private @Nullable JournalMark readableMark(Inode file, List<PendingWrite> awaited) {
+    JournalMark mark = PendingWrites.uncontested(file.getPendingList(), file.getDataVersion());
+    if (mark == null || !positions(awaited).contains(mark)) {
+      return null;
+    }
+    cache.cacheIfNewer(Attributes.of(file));
+    return mark;
+  }
+
+  /** Polls once, and tries the shared cache meanwhile. Returns null if that has succeeded. */
+  private @Nullable ReadReply pollOrRead(
+      InodeId file, JournalMark mark, CacheReader reader, long beganNanos)
+      throws ErrorCodeException {
+    Scheduler scheduler = meta.scheduler();
+    CompletableFuture<ReadReply> reply =
+        send(file, request(file, List.of(mark)).setSharedCache(reader.clusterId()).build(), POLL);
+    while (true) {
+      Duration pause =
+          Duration.ofNanos(
+              Math.max(
+                  CACHE_PAUSE_MIN.toNanos(),
+                  (scheduler.nanoTime() - beganNanos) / CACHE_PAUSE_DIVISOR));
+      CompletableFuture<Boolean> ended = reply.handle((found, failure) -> true);
+      if (RpcFutures.await(scheduler, scheduler.completeOnTimeout(ended, false, pause))) {
+        return awaitReply(reply);
+      }
+      if (reader.tryRead(mark)) {
+        return null;
+      }
+    }
   }
 
   /** Returns a truncated file once its writer has marked or closed it. */
@@ -144,9 +210,15 @@ public final class UploadWaiter {
 
   private ReadReply poll(InodeId file, List<PendingWrite> marks, Duration wait)
       throws ErrorCodeException {
-    AwaitUploads.File request =
-        AwaitUploads.File.newBuilder().setInode(file.value()).addAllMarks(positions(marks)).build();
-    ReadReply reply = RpcFutures.await(meta.scheduler(), send(file, request, wait));
+    return awaitReply(send(file, request(file, positions(marks)).build(), wait));
+  }
+
+  private static AwaitUploads.File.Builder request(InodeId file, List<JournalMark> marks) {
+    return AwaitUploads.File.newBuilder().setInode(file.value()).addAllMarks(marks);
+  }
+
+  private ReadReply awaitReply(CompletableFuture<ReadReply> sent) throws ErrorCodeException {
+    ReadReply reply = RpcFutures.await(meta.scheduler(), sent);
     if (reply.getInodesCount() == 0) {
       throw new ErrorCodeException(ErrorCode.ENOENT);
     }

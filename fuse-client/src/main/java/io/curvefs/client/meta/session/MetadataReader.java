@@ -8,6 +8,8 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.AwaitMappedRecall;
+import io.curvefs.proto.AwaitUploadRequests;
+import io.curvefs.proto.AwaitUploads;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileLock;
 import io.curvefs.proto.GetChunks;
@@ -341,6 +343,19 @@ public final class MetadataReader {
     return RpcFutures.await(
             scheduler, leaders.call(group, RpcMethod.READ, request, ReadReply.class, deadline()))
         .getMappedRecall();
+  }
+
+  /** See {@link AwaitUploadRequests}. Not counted, because no program waits for it. */
+  List<AwaitUploads.File> awaitUploadRequests(RaftGroupId group, List<Long> writers)
+      throws ErrorCodeException {
+    ReadRequest request =
+        ReadRequest.newBuilder()
+            .setTarget(routes.target(group, 0))
+            .setAwaitUploadRequests(AwaitUploadRequests.newBuilder().addAllWriters(writers))
+            .build();
+    return RpcFutures.await(
+            scheduler, leaders.call(group, RpcMethod.READ, request, ReadReply.class, deadline()))
+        .getUploadRequestsList();
   }
 
   public List<FileLock> locksOf(InodeId file) throws ErrorCodeException {

@@ -126,6 +126,13 @@ public final class PendingWriteClient {
     return meta.reads().send(group, ReadRequest.newBuilder().setAwaitUploads(await), 0);
   }
 
+  /**
+   * Waits briefly for other mounts to wait for marks of this mount's journals, and returns those.
+   */
+  public List<AwaitUploads.File> awaitRequests(RaftGroupId group) throws ErrorCodeException {
+    return meta.reads().awaitUploadRequests(group, rpc.journal().getWritersList());
+  }
+
   /** See {@link ListPending}. The next page starts after the reply's {@code scan_after}. */
   public ReadReply list(RaftGroupId group, ByteString after) throws ErrorCodeException {
     ListPending.Builder list = ListPending.newBuilder().setAfter(after);

@@ -67,7 +67,8 @@ public final class SimulatedReader {
               inode,
               new UncommittedFileWrites(context, inode, extents),
               extents,
-              readAhead);
+              readAhead,
+              null);
     }
 
     public void read(long offset, long bytes) throws IOException {

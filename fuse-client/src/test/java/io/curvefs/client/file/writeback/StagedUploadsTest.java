@@ -163,7 +163,8 @@ class StagedUploadsTest {
     state =
         new UncommittedFileWrites(
             store, INODE, new FileExtentCache(null, Scheduler.SYSTEM, INODE, null));
-    commits = new JournaledBlockUploader(store, INODE, null, state, uploads, inode -> {});
+    commits =
+        new JournaledBlockUploader(store, INODE, null, state, uploads, null, null, inode -> {});
   }
 
   private JournalUploadQueue newQueue(Scheduler scheduler, Journal... journals) {
@@ -461,18 +462,21 @@ class StagedUploadsTest {
         new UncommittedFileWrites(
             store, INODE, new FileExtentCache(null, Scheduler.SYSTEM, INODE, null));
     JournaledBlockUploader other =
-        new JournaledBlockUploader(store, INODE, null, otherState, uploads, inode -> {});
+        new JournaledBlockUploader(
+            store, INODE, null, otherState, uploads, null, null, inode -> {});
     uploads.add(commits, staged(101));
     List<PendingBlock> awaited = List.of(journaled(102), journaled(103), journaled(104));
     adopt(otherState, awaited);
     uploads.add(other, awaited.get(0));
     uploads.prioritize(other);
     uploads.add(other, awaited.get(1)); // it was on its way to the journal
-    uploads.deprioritize(other);
     uploads.add(other, awaited.get(2));
     for (String next : List.of("102", "103", "101", "104")) {
       underWay.remove().end().complete(null);
       assertThat(objects.await().key()).isEqualTo(next);
+      if (next.equals("103")) {
+        uploads.deprioritize(other); // its last block must not delay the next awaited file
+      }
     }
   }
 

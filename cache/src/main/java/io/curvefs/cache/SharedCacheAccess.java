@@ -1,0 +1,29 @@
+package io.curvefs.cache;
+
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.Collection;
+import java.util.List;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The cache that hosts share, without the local tiers and without admission. Thread-safe. Every
+ * call may be repeated and ends within a bounded time. Any value may be evicted at any moment.
+ */
+public interface SharedCacheAccess {
+  /** Identifies the servers: the same on all hosts that use them, and 0 if there are none. */
+  long clusterId();
+
+  /** Returns what the servers in service can hold. Sends no request. */
+  long capacityBytes();
+
+  /** Returns those of the blocks that are cached. */
+  Set<SliceBlockId> present(Collection<SliceBlockId> ids) throws IOException;
+
+  /** Stores a block. The caller keeps the buffers, whose positions do not change. */
+  void put(SliceBlockId id, List<ByteBuffer> content) throws IOException;
+
+  /** Returns a copy of a block, or null. Neither counts in the hit rate. */
+  @Nullable ByteBuffer get(SliceBlockId id) throws IOException;
+}
