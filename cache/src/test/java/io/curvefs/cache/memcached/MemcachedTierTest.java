@@ -308,4 +308,36 @@ class MemcachedTierTest {
     tier.setServers(List.of(server.server()));
     assertAndRelease(tier.read(BLOCK), BLOCK);
   }
+
+  @Test
+  void direct_access_leaves_the_buffers_and_the_hit_rate_unchanged() throws IOException {
+    ByteBuffer content = ByteBuffer.wrap(TestBlocks.bytesOf(BLOCK));
+    assertThat(tier.get(BLOCK)).isNull();
+
+    tier.put(BLOCK, List.of(content));
+
+    assertThat(content.position()).isZero();
+    assertThat(tier.get(BLOCK)).isEqualTo(content);
+    assertThat(tier.statistics().hits() + tier.statistics().misses()).isZero();
+    assertAndRelease(tier.read(BLOCK), BLOCK);
+  }
+
+  @Test
+  void the_cluster_id_depends_only_on_the_set_of_servers() throws IOException {
+    assertThat(tier.capacityBytes()).isBetween(32L << 20, 64L << 20);
+    long ofOne = tier.clusterId();
+    try (MemcachedProcess second = MemcachedProcess.start("-m", "64");
+        MemcachedTier other = new MemcachedTier(TestOptions.patient(namespace), pool)) {
+      tier.setServers(List.of(server.server(), second.server()));
+      other.setServers(List.of(second.server(), server.server()));
+      assertThat(tier.clusterId()).isEqualTo(other.clusterId()).isNotIn(0L, ofOne);
+
+      other.setServers(List.of(second.server()));
+      assertThat(other.clusterId()).isNotIn(0L, ofOne);
+
+      other.setServers(List.of());
+      assertThat(other.clusterId()).isZero();
+      assertThat(other.capacityBytes()).isZero();
+    }
+  }
 }

@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.FakeSource;
+import io.curvefs.cache.NotUploadedException;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
@@ -337,5 +338,25 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
     assertThat(memcached.contains(LARGE)).isTrue();
     assertThat(source.loads(LARGE)).isEqualTo(1);
     assertThat(cache.statistics().memcached().hits()).isZero();
+  }
+
+  @Test
+  void a_block_in_a_remote_journal_is_read_only_from_memcached() throws Exception {
+    SliceBlockId remote =
+        new SliceBlockId(LARGE.slice(), 0, LARGE.length(), new SliceBlockId.InRemoteJournal(5));
+    cache.prefetch(remote);
+    for (ReadMode mode : ReadMode.values()) {
+      for (int length :
+          new int[] {4096, 1 << 20}) { // the second would load the block for all hosts
+        assertThatThrownBy(() -> cache.read(mode, remote, 0, ByteBuffer.allocate(length)))
+            .isInstanceOf(NotUploadedException.class);
+      }
+    }
+
+    memcached.put(remote, List.of(ByteBuffer.wrap(TestBlocks.bytesOf(LARGE))));
+
+    assertContent(readWhole(cache, remote), LARGE);
+    assertThat(source.loads(remote) + source.rangeLoads(remote)).isZero();
+    assertThat(cache.statistics().leases().acquired()).isZero();
   }
 }

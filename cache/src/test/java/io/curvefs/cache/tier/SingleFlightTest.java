@@ -3,6 +3,7 @@ package io.curvefs.cache.tier;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.cache.NotUploadedException;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
@@ -209,5 +210,26 @@ class SingleFlightTest {
     assertThatThrownBy(() -> flights.load(BLOCK, cancelled))
         .isInstanceOf(CancellationException.class);
     TestBlocks.assertAndRelease(reader.get().get(), BLOCK);
+  }
+
+  @Test
+  void a_reader_that_joins_the_load_of_a_block_that_was_not_uploaded_loads_it_itself()
+      throws Exception {
+    SingleFlight.BlockLoader early =
+        () -> {
+          Threads.await(gate);
+          throw new NotUploadedException(BLOCK);
+        };
+    Future<PagedBytes> first =
+        Threads.<PagedBytes>startAll(1, i -> () -> flights.load(BLOCK, early)).get(0);
+    Threads.until(() -> flights.isLoading(BLOCK));
+    Future<PagedBytes> second =
+        Threads.<PagedBytes>startAll(1, i -> () -> flights.load(BLOCK, this::load)).get(0);
+    Threads.until(() -> flights.waiters(BLOCK) == 1);
+
+    gate.countDown();
+
+    assertThat(Threads.failureOf(first)).isInstanceOf(NotUploadedException.class);
+    TestBlocks.assertAndRelease(second.get(), BLOCK);
   }
 }
