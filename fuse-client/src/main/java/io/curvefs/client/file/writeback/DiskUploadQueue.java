@@ -26,7 +26,7 @@ final class DiskUploadQueue {
    */
   private final NavigableSet<UploadTask> waiting =
       new TreeSet<>(
-          Comparator.comparing((UploadTask task) -> !task.first())
+          Comparator.comparing(UploadTask::priority)
               .thenComparingLong(UploadTask::sequence)
               .thenComparingLong(UploadTask::arrival));
 
@@ -59,10 +59,10 @@ final class DiskUploadQueue {
     byFile.computeIfAbsent(task.owner(), owner -> new HashSet<>()).add(task);
   }
 
-  void setFirst(BlockOwner owner, boolean first) {
+  void setPriority(BlockOwner owner, UploadTask.Priority priority) {
     for (UploadTask task : Objects.requireNonNullElse(byFile.remove(owner), Set.<UploadTask>of())) {
       waiting.remove(task);
-      add(task.withFirst(first));
+      add(task.withPriority(priority));
     }
   }
 

@@ -6,6 +6,7 @@ import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.PendingBlock;
+import io.curvefs.client.file.writeback.UploadTask.Priority;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.Journal.UnreadableException;
 import io.curvefs.client.file.writeback.journal.JournalSet;
@@ -114,9 +115,11 @@ final class JournalUploadQueue implements AutoCloseable {
    */
   private final ExecutorService reconcileExecutor;
 
+  private record Wait(BlockOwner file, Priority priority) {}
+
   /** The number of waiters for each awaited file. */
   @GuardedBy("this")
-  private final Map<BlockOwner, Integer> awaited = new HashMap<>();
+  private final Map<Wait, Integer> awaited = new HashMap<>();
 
   @GuardedBy("this")
   private final SaveDetector saves;
@@ -268,35 +271,49 @@ final class JournalUploadQueue implements AutoCloseable {
 
   synchronized void add(BlockOwner owner, PendingBlock block) {
     diskOf(owner.journal()).notUploaded.put(block.position().sequence(), block);
-    add(new UploadTask(owner, block, ++arrivals, 0, 0, 0, false));
+    add(new UploadTask(owner, block, ++arrivals, 0, 0, 0, Priority.NONE));
   }
 
   /**
    * Uploads this file's blocks before all others until {@link #deprioritize} is called. A caller is
    * waiting for them, possibly with a directory locked.
    */
-  synchronized void prioritize(BlockOwner owner) {
-    if (awaited.merge(owner, 1, Integer::sum) == 1) {
-      diskOf(owner.journal()).setFirst(owner, true);
+  void prioritize(BlockOwner owner) {
+    countWaiters(new Wait(owner, Priority.LOCAL), 1);
+  }
+
+  /** Undoes one call of {@link #prioritize}. */
+  void deprioritize(BlockOwner owner) {
+    countWaiters(new Wait(owner, Priority.LOCAL), -1);
+  }
+
+  /** Uploads this file's blocks next, for another mount's wait, whose end is not reported. */
+  void prioritizeBriefly(BlockOwner owner) {
+    Wait wait = new Wait(owner, Priority.REMOTE);
+    countWaiters(wait, 1);
+    schedule(() -> countWaiters(wait, -1), REMOTE_PRIORITY.toMillis());
+  }
+
+  private synchronized void countWaiters(Wait wait, int change) {
+    Priority before = priorityOf(wait.file);
+    awaited.merge(wait, change, (count, more) -> count + more == 0 ? null : count + more);
+    Priority after = priorityOf(wait.file);
+    if (after != before) {
+      diskOf(wait.file.journal()).setPriority(wait.file, after);
       scheduler.signalAll(this);
     }
   }
 
-  /** Like {@link #prioritize}, for another mount's wait, whose end is not reported. */
-  void prioritizeBriefly(BlockOwner owner) {
-    prioritize(owner);
-    schedule(() -> deprioritize(owner), REMOTE_PRIORITY.toMillis());
-  }
-
-  /** Undoes one call of {@link #prioritize}. */
-  synchronized void deprioritize(BlockOwner owner) {
-    if (awaited.computeIfPresent(owner, (same, count) -> count == 1 ? null : count - 1) == null) {
-      diskOf(owner.journal()).setFirst(owner, false);
+  @GuardedBy("this")
+  private Priority priorityOf(BlockOwner file) {
+    if (awaited.containsKey(new Wait(file, Priority.LOCAL))) {
+      return Priority.LOCAL;
     }
+    return awaited.containsKey(new Wait(file, Priority.REMOTE)) ? Priority.REMOTE : Priority.NONE;
   }
 
   private synchronized void add(UploadTask item) {
-    diskOf(item).add(item.withFirst(awaited.containsKey(item.owner())));
+    diskOf(item).add(item.withPriority(priorityOf(item.owner())));
     scheduler.signalAll(this);
   }
 
@@ -356,7 +373,7 @@ final class JournalUploadQueue implements AutoCloseable {
     long blocksMax = scheduler.cores() / CORES_PER_BLOCK_WHILE_SAVING;
     boolean yields =
         (isCpuShort || disk.isSaturated)
-            && !item.first()
+            && item.priority() == Priority.NONE
             && !disk.needsSpace
             && bytesInFlight + item.chargeBytes() > blocksMax * SliceBlockId.BYTES_MAX;
     return yields ? saves.remainingNanos(now) : 0;

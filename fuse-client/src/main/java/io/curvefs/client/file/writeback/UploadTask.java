@@ -10,7 +10,6 @@ import io.curvefs.client.file.writeback.JournalUploadQueue.BlockOwner;
  * @param attempts the number of failed attempts
  * @param unread how many of the latest attempts failed because the journal could not read the block
  * @param goodReads how many blocks its journal had read when the last attempt failed
- * @param first whether a caller is waiting for its file
  */
 record UploadTask(
     BlockOwner owner,
@@ -19,16 +18,26 @@ record UploadTask(
     int attempts,
     int unread,
     long goodReads,
-    boolean first) {
+    Priority priority) {
+  /** Who waits for a block's file, the most urgent first. */
+  enum Priority {
+    /** A caller on this host, possibly with a directory locked. */
+    LOCAL,
+    /** Another mount. */
+    REMOTE,
+    NONE
+  }
+
   /** Minimum bytes charged per block, which limits the number of small blocks in flight. */
   private static final long CHARGE_BYTES_MIN = JournalUploadQueue.BYTES_MIN / 64;
 
-  UploadTask withFirst(boolean isFirst) {
-    return new UploadTask(owner, block, arrival, attempts, unread, goodReads, isFirst);
+  UploadTask withPriority(Priority now) {
+    return new UploadTask(owner, block, arrival, attempts, unread, goodReads, now);
   }
 
   UploadTask retry(int unreadNow, long goodReadsNow) {
-    return new UploadTask(owner, block, arrival, attempts + 1, unreadNow, goodReadsNow, false);
+    return new UploadTask(
+        owner, block, arrival, attempts + 1, unreadNow, goodReadsNow, Priority.NONE);
   }
 
   long sequence() {
@@ -41,6 +50,8 @@ record UploadTask(
 
   /** Orders the next tasks of two journals, whose sequence numbers are unrelated. */
   boolean precedes(UploadTask other) {
-    return first != other.first ? first : arrival < other.arrival;
+    return priority != other.priority
+        ? priority.compareTo(other.priority) < 0
+        : arrival < other.arrival;
   }
 }

@@ -481,6 +481,31 @@ class StagedUploadsTest {
   }
 
   @Test
+  void a_local_waiter_precedes_an_older_file_that_another_mount_awaits() throws Exception {
+    Deque<HeldPuts.Put> underWay = new ArrayDeque<>();
+    for (long slice = 1; slice <= UNDER_WAY_MAX; slice++) {
+      uploads.add(commits, staged(slice));
+      underWay.add(objects.await());
+    }
+    UncommittedFileWrites otherState =
+        new UncommittedFileWrites(
+            store, INODE, new FileExtentCache(null, Scheduler.SYSTEM, INODE, null));
+    JournaledBlockUploader other =
+        new JournaledBlockUploader(
+            store, INODE, null, otherState, uploads, null, null, inode -> {});
+    uploads.add(commits, staged(101));
+    List<PendingBlock> local = List.of(journaled(102));
+    adopt(otherState, local);
+    uploads.add(other, local.get(0));
+    uploads.prioritizeBriefly(commits);
+    uploads.prioritize(other);
+    for (String next : List.of("102", "101")) {
+      underWay.remove().end().complete(null);
+      assertThat(objects.await().key()).isEqualTo(next);
+    }
+  }
+
+  @Test
   void that_a_file_cannot_be_committed_is_told_although_others_are_uploaded() throws Exception {
     uploads.commitFailed(INODE, new IOException("no such shard"));
     PendingBlock block = staged(1);
