@@ -2,7 +2,9 @@ package io.curvefs.client.file.writeback;
 
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.JournalUploadQueue.BlockOwner;
+import io.curvefs.client.file.writeback.UploadTask.Priority;
 import java.util.Comparator;
+import java.util.EnumMap;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
@@ -20,15 +22,17 @@ import org.jspecify.annotations.Nullable;
  * for {@link #progressNanos}.
  */
 final class DiskUploadQueue {
+  /** Other mounts' waits give up one upload after this many, so that no older file starves. */
+  private static final int REMOTE_RUN_MAX = 7;
+
+  private static final Comparator<UploadTask> OLDEST_FIRST =
+      Comparator.comparingLong(UploadTask::sequence).thenComparingLong(UploadTask::arrival);
+
   /**
-   * Awaited blocks first, then the oldest. A block that was given a new id may be queued under
-   * both; the old entry is dropped when dequeued.
+   * A block that was given a new id may be queued under both; the old entry is dropped when
+   * dequeued.
    */
-  private final NavigableSet<UploadTask> waiting =
-      new TreeSet<>(
-          Comparator.comparing(UploadTask::priority)
-              .thenComparingLong(UploadTask::sequence)
-              .thenComparingLong(UploadTask::arrival));
+  private final Map<Priority, NavigableSet<UploadTask>> waiting = new EnumMap<>(Priority.class);
 
   /** The waiting tasks of each file. */
   private final Map<BlockOwner, Set<UploadTask>> byFile = new HashMap<>();
@@ -51,32 +55,61 @@ final class DiskUploadQueue {
   private final AtomicInteger reads = new AtomicInteger();
   private long readingBytes;
 
+  /** The uploads in a row that other mounts' waits have put before an older block. */
+  private int remoteRun;
+
   /** When a read last ended, or began on an idle disk. */
   private volatile long lastReadNanos;
 
+  private NavigableSet<UploadTask> waitingAt(Priority priority) {
+    return waiting.computeIfAbsent(priority, same -> new TreeSet<>(OLDEST_FIRST));
+  }
+
   void add(UploadTask task) {
-    waiting.add(task);
+    waitingAt(task.priority()).add(task);
     byFile.computeIfAbsent(task.owner(), owner -> new HashSet<>()).add(task);
   }
 
-  void setPriority(BlockOwner owner, UploadTask.Priority priority) {
+  void setPriority(BlockOwner owner, Priority priority) {
     for (UploadTask task : Objects.requireNonNullElse(byFile.remove(owner), Set.<UploadTask>of())) {
-      waiting.remove(task);
+      waitingAt(task.priority()).remove(task);
       add(task.withPriority(priority));
     }
   }
 
   /** Returns the next task, unless the reads of this disk have reached a limit. */
   @Nullable UploadTask peek(int readsMax, long readingBytesMax) {
-    boolean isBusy = reads.get() >= readsMax || readingBytes >= readingBytesMax;
-    return isBusy || waiting.isEmpty() ? null : waiting.first();
+    if (reads.get() < readsMax && readingBytes < readingBytesMax) {
+      for (NavigableSet<UploadTask> tasks : waiting.values()) {
+        if (!tasks.isEmpty()) {
+          return tasks.first();
+        }
+      }
+    }
+    return null;
   }
 
-  void beginRead(UploadTask task, long nowNanos) {
-    waiting.remove(task);
+  private void remove(UploadTask task) {
+    waitingAt(task.priority()).remove(task);
     Set<UploadTask> ofFile = byFile.get(task.owner());
     if (ofFile != null && ofFile.remove(task) && ofFile.isEmpty()) {
       byFile.remove(task.owner());
+    }
+  }
+
+  void beginRead(UploadTask task, long nowNanos) {
+    remove(task);
+    NavigableSet<UploadTask> others = waitingAt(Priority.NONE);
+    boolean overtakes =
+        task.priority() == Priority.REMOTE
+            && !others.isEmpty()
+            && others.first().sequence() < task.sequence();
+    remoteRun = overtakes ? remoteRun + 1 : 0;
+    if (remoteRun == REMOTE_RUN_MAX) {
+      remoteRun = 0;
+      UploadTask oldest = others.first();
+      remove(oldest);
+      add(oldest.withPriority(Priority.REMOTE));
     }
     if (!isReading()) {
       lastReadNanos = nowNanos;

@@ -76,7 +76,7 @@ final class UploadRequestPoller implements AutoCloseable {
             file.onAwaited(request);
           }
         }
-      } catch (ErrorCodeException e) {
+      } catch (ErrorCodeException | RuntimeException e) { // the group gets no other thread
         log.debug("cannot poll group {} for awaited uploads: {}", group, e.getMessage());
         meta.scheduler().pause(PAUSE);
       }

@@ -36,6 +36,7 @@ import java.lang.reflect.Proxy;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.Deque;
@@ -503,6 +504,41 @@ class StagedUploadsTest {
       underWay.remove().end().complete(null);
       assertThat(objects.await().key()).isEqualTo(next);
     }
+  }
+
+  @Test
+  void files_that_other_mounts_await_leave_every_eighth_upload_to_older_ones() throws Exception {
+    Deque<HeldPuts.Put> underWay = new ArrayDeque<>();
+    for (long slice = 1; slice <= UNDER_WAY_MAX; slice++) {
+      uploads.add(commits, staged(slice));
+      underWay.add(objects.await());
+    }
+    UncommittedFileWrites otherState =
+        new UncommittedFileWrites(
+            store, INODE, new FileExtentCache(null, Scheduler.SYSTEM, INODE, null));
+    JournaledBlockUploader other =
+        new JournaledBlockUploader(
+            store, INODE, null, otherState, uploads, null, null, inode -> {});
+    for (long slice = 101; slice <= 103; slice++) {
+      uploads.add(commits, staged(slice));
+    }
+    List<PendingBlock> awaited = new ArrayList<>();
+    for (long slice = 201; slice <= 216; slice++) {
+      awaited.add(journaled(slice));
+    }
+    adopt(otherState, awaited);
+    awaited.forEach(block -> uploads.add(other, block));
+    uploads.prioritizeBriefly(other);
+
+    List<String> order = new ArrayList<>();
+    while (order.size() < 17) {
+      underWay.remove().end().complete(null);
+      underWay.add(objects.await());
+      order.add(underWay.getLast().key());
+    }
+
+    assertThat(String.join(" ", order))
+        .isEqualTo("201 202 203 204 205 206 207 101 208 209 210 211 212 213 214 102 215");
   }
 
   @Test
