@@ -1,6 +1,7 @@
 package io.curvefs.simulation;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cache.SharedCacheAccess;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.WriteBackBacklogStats;
@@ -29,7 +30,7 @@ import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A mount's real code for file data, without block caches or read-ahead. File locks and directory
+ * A mount's real code for file data, without local caches or read-ahead. File locks and directory
  * quotas have threads of their own, so they must not be used through it.
  */
 public final class DataMount {
@@ -57,27 +58,38 @@ public final class DataMount {
   }
 
   public DataMount(SimulatedMount mount, Kernel kernel) {
-    this(mount, kernel, mount.store(), null, null);
+    this(mount, kernel, null);
+  }
+
+  DataMount(SimulatedMount mount, Kernel kernel, @Nullable SharedCacheAccess shared) {
+    this(mount, kernel, shared, mount.store(), null, null);
   }
 
   /** Creates a data path with write-back, which also uploads what earlier mounts have left. */
   public static DataMount withJournal(SimulatedMount mount, JournalDisk disk) throws IOException {
-    return withJournal(mount, Kernel.NONE, disk);
+    return withJournal(mount, Kernel.NONE, null, disk);
   }
 
-  static DataMount withJournal(SimulatedMount mount, Kernel kernel, JournalDisk disk)
+  static DataMount withJournal(
+      SimulatedMount mount, Kernel kernel, @Nullable SharedCacheAccess shared, JournalDisk disk)
       throws IOException {
     String uuid = mount.meta().fileSystem().getUuid();
     JournalSet journal = disk.open(mount.process(), UUID.fromString(uuid));
     ObjectStore claiming =
         new JournalClaimingObjectStore(mount.store(), uuid, journal.names(), () -> false);
     return new DataMount(
-        mount, kernel, new SlowUplink(claiming, mount.process(), disk::uploadDelay), disk, journal);
+        mount,
+        kernel,
+        shared,
+        new SlowUplink(claiming, mount.process(), disk::uploadDelay),
+        disk,
+        journal);
   }
 
   private DataMount(
       SimulatedMount mount,
       Kernel kernel,
+      @Nullable SharedCacheAccess shared,
       ObjectStore store,
       @Nullable JournalDisk disk,
       @Nullable JournalSet journal) {
@@ -89,7 +101,8 @@ public final class DataMount {
         new ObjectFileIoProvider(
             mount.namespace(),
             loader,
-            new UncachedBlockReader(journal == null ? loader : Writeback.source(journal, loader)),
+            new UncachedBlockReader(
+                journal == null ? loader : Writeback.source(journal, loader), shared),
             new DirtyMemoryLimiter(
                 new PagePool(BUFFER_BYTES), BUFFER_BYTES, STALL_TIMEOUT, process::nanoTime),
             process,

@@ -38,6 +38,7 @@ public final class JournalDisk {
   private @Nullable JournalDisk origin;
 
   private @Nullable JournalSet journals;
+  private long congestionEndNanos;
 
   public JournalDisk(Simulation simulation, String name) {
     this(
@@ -105,7 +106,14 @@ public final class JournalDisk {
 
   /** Returns how long the next upload from this disk waits for the network. */
   Duration uploadDelay() {
-    return simulation.between(uploadDelayMax.dividedBy(20), uploadDelayMax);
+    return simulation.nanos() < congestionEndNanos
+        ? simulation.between(Duration.ofSeconds(1), Duration.ofSeconds(8))
+        : simulation.between(uploadDelayMax.dividedBy(20), uploadDelayMax);
+  }
+
+  /** Makes every upload take seconds for a while. */
+  public void congestUplink(Duration duration) {
+    congestionEndNanos = simulation.nanos() + duration.toNanos();
   }
 
   /** Sets the fault of all drives. */

@@ -1,6 +1,7 @@
 package io.curvefs.simulation;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cache.SharedCacheAccess;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -26,6 +27,7 @@ import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.function.Function;
 import java.util.random.RandomGenerator;
+import org.jspecify.annotations.Nullable;
 
 /**
  * One run: a cluster, a file system and hosts that the seed chooses, and the phases of the test.
@@ -63,6 +65,7 @@ public final class Scenario {
   private final List<Workload> workloads = new ArrayList<>();
   private final Map<MetaClient, DataMount> dataMounts = new HashMap<>();
   private final Map<MetaClient, SimulatedKernel> kernels = new HashMap<>();
+  private final List<SimulatedSharedCache> sharedCaches = new ArrayList<>();
   private final Journals journals;
   private SimulatedMount observer;
   private FileSystem fileSystem = FileSystem.getDefaultInstance();
@@ -88,6 +91,10 @@ public final class Scenario {
             simulation, new SimulatedNetwork(simulation), new SimulatedBucket(simulation), config);
     admin = new AdminClient(cluster, driver);
     journals = new Journals(this);
+    if (Journals.areUsedBy(simulation) && simulation.chance(0.85)) {
+      sharedCaches.add(new SimulatedSharedCache(simulation, 1, this::hasFaults));
+      sharedCaches.add(new SimulatedSharedCache(simulation, 2, this::hasFaults));
+    }
   }
 
   public Simulation simulation() {
@@ -113,14 +120,22 @@ public final class Scenario {
   }
 
   /** Connects a mount like the observer. Its owner must close it. */
-  SimulatedMount mountInDriver() throws ErrorCodeException {
+  public SimulatedMount mountInDriver() throws ErrorCodeException {
     return SimulatedMount.connect(
         cluster, FILE_SYSTEM, driver, SimulatedMount.options(false, Duration.ofSeconds(60)));
   }
 
   /** Returns the data path of a mount, which all workloads share. */
   public DataMount dataMount(SimulatedMount mount) {
-    return dataMounts.computeIfAbsent(mount.meta(), meta -> new DataMount(mount, kernel(mount)));
+    return dataMounts.computeIfAbsent(
+        mount.meta(), meta -> new DataMount(mount, kernel(mount), sharedCache(mount)));
+  }
+
+  /** Chooses the shared cache of a new mount. A few mounts have none, or another than the rest. */
+  private @Nullable SharedCacheAccess sharedCache(SimulatedMount mount) {
+    return sharedCaches.isEmpty() || simulation.chance(0.05)
+        ? null
+        : sharedCaches.get(simulation.chance(0.05) ? 1 : 0).open(mount.process());
   }
 
   /** Returns the page cache of a mount. A host may have another release of Linux after a crash. */
@@ -134,7 +149,8 @@ public final class Scenario {
 
   /** Gives a new mount a data path with write-back. */
   void openJournal(SimulatedMount mount, JournalDisk disk) throws IOException {
-    dataMounts.put(mount.meta(), DataMount.withJournal(mount, kernel(mount), disk));
+    dataMounts.put(
+        mount.meta(), DataMount.withJournal(mount, kernel(mount), sharedCache(mount), disk));
   }
 
   /** Mounts with write-back, in a process that runs no actors. */

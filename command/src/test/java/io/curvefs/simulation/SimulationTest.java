@@ -34,6 +34,11 @@ class SimulationTest {
           "rewrites.checked",
           "checkpoints.overwritten",
           "checkpoints.held",
+          "early-reads.checked",
+          "shared-cache.block-read",
+          "shared-cache.block-missed",
+          "shared-cache.flushed",
+          "shared-cache.outage",
           "journal.recovered",
           "journal.host-lost");
 

@@ -6,7 +6,9 @@ import io.curvefs.cache.CacheStatistics;
 import io.curvefs.cache.CachedPlainFile;
 import io.curvefs.cache.DiskCacheEntryId;
 import io.curvefs.cache.FileContentVersionId;
+import io.curvefs.cache.NotUploadedException;
 import io.curvefs.cache.ReadMode;
+import io.curvefs.cache.SharedCacheAccess;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.cache.page.PagedBytesRange;
@@ -18,8 +20,12 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
-/** A block cache that keeps nothing, so that it cannot hide a missing object. */
-record UncachedBlockReader(CacheMissBlockLoader source) implements BlockCache {
+/**
+ * A block cache that keeps nothing, so that it cannot hide a missing object. Only the blocks in
+ * another host's journal come from the shared cache.
+ */
+record UncachedBlockReader(CacheMissBlockLoader source, @Nullable SharedCacheAccess shared)
+    implements BlockCache {
   @Override
   public ReadMode modeFor(SliceBlockId id, ReadPattern pattern) {
     return ReadMode.RANGE;
@@ -27,7 +33,15 @@ record UncachedBlockReader(CacheMissBlockLoader source) implements BlockCache {
 
   @Override
   public void read(ReadMode mode, SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
-    source.load(id, offset, dst.remaining(), List.of(dst));
+    if (!(id.origin() instanceof SliceBlockId.InRemoteJournal)) {
+      source.load(id, offset, dst.remaining(), List.of(dst));
+      return;
+    }
+    ByteBuffer block = shared == null ? null : shared.get(id);
+    if (block == null) {
+      throw new NotUploadedException(id);
+    }
+    dst.put(block.slice(offset, dst.remaining()));
   }
 
   @Override

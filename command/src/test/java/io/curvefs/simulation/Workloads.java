@@ -2,6 +2,7 @@ package io.curvefs.simulation;
 
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.checkpoints.CheckpointWorkload;
+import io.curvefs.simulation.checkpoints.EarlyReadWorkload;
 import io.curvefs.simulation.data.DataWorkload;
 import io.curvefs.simulation.namespace.AttributeWorkload;
 import io.curvefs.simulation.namespace.ChurnWorkload;
@@ -26,6 +27,7 @@ final class Workloads {
   /** The workload that gives hosts write-back journals. */
   private static final String CHECKPOINTS = "checkpoints";
 
+  private static final String EARLY_READS = "early-reads";
   private static final String REWRITES = "rewrites";
 
   private static final SortedMap<String, Function<Scenario, Workload>> ALL = new TreeMap<>();
@@ -35,6 +37,7 @@ final class Workloads {
     ALL.put("attributes", AttributeWorkload::new);
     ALL.put(CHECKPOINTS, CheckpointWorkload::new);
     ALL.put("churn", ChurnWorkload::new);
+    ALL.put(EARLY_READS, EarlyReadWorkload::new);
     ALL.put("lifecycle", LifecycleWorkload::new);
     ALL.put("locks", LockWorkload::new);
     ALL.put("moves", MoveWorkload::new);
@@ -55,7 +58,7 @@ final class Workloads {
     List<String> names = new ArrayList<>(listed.isEmpty() ? List.of() : List.of(listed.split(",")));
     while (names.isEmpty()) {
       for (String name : ALL.keySet()) {
-        boolean hasJournals = name.equals(CHECKPOINTS) || name.equals(REWRITES);
+        boolean hasJournals = List.of(CHECKPOINTS, EARLY_READS, REWRITES).contains(name);
         if (hasJournals ? Journals.areUsedBy(simulation) : simulation.chance(0.3)) {
           names.add(name);
         }

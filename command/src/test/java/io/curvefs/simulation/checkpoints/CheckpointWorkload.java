@@ -221,7 +221,7 @@ public final class CheckpointWorkload implements Workload {
   }
 
   /** Runs the job of a {@code curvefs writeback} command. */
-  private static void runCommand(InodeId directory, TreeJob command) throws TreeJobException {
+  static void runCommand(InodeId directory, TreeJob command) throws TreeJobException {
     TreeJobContext context = new TreeJobContext(JobCaller.ROOT, directory, 1);
     context.offerInput(ByteString.EMPTY);
     context.run(command);
