@@ -59,11 +59,11 @@ def save(path: Path, size: int) -> None:
     temporary.rename(path)
 
 
-def await_empty_journal(bench: Fixture, mount: Path) -> None:
+def await_empty_journal(bench: Fixture, mount: Path, pause_seconds: float = 0.1) -> None:
     deadline = time.monotonic() + bench.options.timeout
     while not re.search(rb"(?m)^curvefs\.writeback\.bytes +0(\.0)?$", os.getxattr(mount, "curvefs.stats")):
         require(time.monotonic() < deadline, "the upload exceeded --timeout")
-        time.sleep(0.1)
+        time.sleep(pause_seconds)
 
 
 def measure(bench: Fixture, target: Target, files: int) -> None:

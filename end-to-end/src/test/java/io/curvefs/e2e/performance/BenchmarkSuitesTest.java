@@ -154,6 +154,7 @@ class BenchmarkSuitesTest {
         "ceilings",
         "first-files",
         "footprint",
+        "fresh-reads",
         "lock-profile --rounds=2",
         "maintenance",
         "metadata-scale",
