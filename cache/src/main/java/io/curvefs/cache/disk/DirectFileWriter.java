@@ -3,7 +3,6 @@ package io.curvefs.cache.disk;
 import static java.nio.file.StandardOpenOption.CREATE_NEW;
 import static java.nio.file.StandardOpenOption.WRITE;
 
-import com.sun.nio.file.ExtendedOpenOption;
 import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
@@ -64,8 +63,7 @@ final class DirectFileWriter {
     long aligned = length / pageBytes * pageBytes;
     if (direct && aligned >= DIRECT_BYTES_MIN && offset % pageBytes == 0 && areAligned(content)) {
       try {
-        writeAt(
-            file, Set.of(WRITE, ExtendedOpenOption.DIRECT), offset, between(content, 0, aligned));
+        writeAt(file, Set.of(WRITE, LocalFiles.DIRECT), offset, between(content, 0, aligned));
         writeAt(file, Set.of(WRITE), offset + aligned, between(content, aligned, length));
         return;
       } catch (NoSuchFileException e) {
@@ -160,9 +158,7 @@ final class DirectFileWriter {
     all.add(end);
     try (FileChannel channel =
         FileChannel.open(
-            file,
-            Set.of(CREATE_NEW, WRITE, ExtendedOpenOption.DIRECT),
-            LocalFiles.OWNER_ONLY_FILE)) {
+            file, Set.of(CREATE_NEW, WRITE, LocalFiles.DIRECT), LocalFiles.OWNER_ONLY_FILE)) {
       writeAll(channel, all);
       channel.truncate(length);
     }

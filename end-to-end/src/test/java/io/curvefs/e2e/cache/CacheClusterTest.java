@@ -2,7 +2,6 @@ package io.curvefs.e2e.cache;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.sun.nio.file.ExtendedOpenOption;
 import io.curvefs.cache.SimulatedTraffic;
 import io.curvefs.client.cachepolicy.CachePolicySimulation;
 import io.curvefs.client.cachepolicy.EpochOrder;
@@ -12,6 +11,7 @@ import io.curvefs.e2e.fixture.Memcached;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Warmup;
+import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.testing.TestSeed;
 import java.io.BufferedReader;
@@ -395,7 +395,7 @@ class CacheClusterTest {
     Files.write(writer.path("tokens"), new byte[fileBytes]);
     Warmup.run("add", writer.path("tokens"), "--storage", "memcached").ok();
     Mount mount = cluster.mount(fileSystem, options);
-    try (FileChannel file = FileChannel.open(mount.path("tokens"), ExtendedOpenOption.DIRECT)) {
+    try (FileChannel file = FileChannel.open(mount.path("tokens"), LocalFiles.DIRECT)) {
       awaitInService(mount, 1);
       long before = server.counted("bytes_written");
       // With a heap buffer, JDK 17 caches an aligned one that a later read fails to free.

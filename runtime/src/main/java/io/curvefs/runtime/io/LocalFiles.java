@@ -6,6 +6,7 @@ import java.nio.channels.FileChannel;
 import java.nio.channels.OverlappingFileLockException;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
+import java.nio.file.OpenOption;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
@@ -27,6 +28,9 @@ public final class LocalFiles {
   public static final FileAttribute<?> OWNER_ONLY_FILE = permissions("rw-------");
   public static final FileAttribute<?> OWNER_ONLY_DIRECTORY = permissions("rwx------");
 
+  /** Opens a file with {@code O_DIRECT}; see open(2). */
+  public static final OpenOption DIRECT = directOption();
+
   private static final Logger log = LoggerFactory.getLogger(LocalFiles.class);
   private static final Set<PosixFilePermission> OWNER =
       PosixFilePermissions.fromString("rwx------");
@@ -35,6 +39,16 @@ public final class LocalFiles {
   public static final int LINKS_MAX = 40;
 
   private LocalFiles() {}
+
+  /** The option is outside Java SE, and newer compilers warn of any reference to its class. */
+  private static OpenOption directOption() {
+    try {
+      return (OpenOption)
+          Class.forName("com.sun.nio.file.ExtendedOpenOption").getField("DIRECT").get(null);
+    } catch (ReflectiveOperationException e) {
+      throw new LinkageError("this Java lacks the module jdk.unsupported: install a full JRE", e);
+    }
+  }
 
   /**
    * Returns an absolute path without "." and "..", which need not exist. Unlike {@link

@@ -3,8 +3,8 @@ package io.curvefs.client.file.writeback.journal;
 import static java.nio.file.StandardOpenOption.READ;
 import static java.nio.file.StandardOpenOption.WRITE;
 
-import com.sun.nio.file.ExtendedOpenOption;
 import io.curvefs.client.file.writeback.journal.JournalSegmentFile.ChannelOpener;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.Closeable;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -39,7 +39,7 @@ final class DirectSegmentIo implements Closeable {
 
   private static @Nullable FileChannel tryOpenForWriting(ChannelOpener opener) {
     try {
-      return opener.open(WRITE, ExtendedOpenOption.DIRECT);
+      return opener.open(WRITE, LocalFiles.DIRECT);
     } catch (IOException | UnsupportedOperationException e) {
       return null;
     }
@@ -77,7 +77,7 @@ final class DirectSegmentIo implements Closeable {
       return 0;
     }
     // A scattering read uses the channel's position, so readers cannot share a channel.
-    try (FileChannel channel = opener.open(READ, ExtendedOpenOption.DIRECT)) {
+    try (FileChannel channel = opener.open(READ, LocalFiles.DIRECT)) {
       long wanted = remaining(views);
       return channel.position(offset).read(views) == wanted ? views.length : 0;
     } catch (IOException | UnsupportedOperationException e) {
