@@ -67,6 +67,7 @@
     <compiler-plugin.version>3.14.1</compiler-plugin.version>
     <surefire-plugin.version>3.6.1</surefire-plugin.version>
     <dependency-plugin.version>3.9.0</dependency-plugin.version>
+    <enforcer-plugin.version>3.6.2</enforcer-plugin.version>
     <jar-plugin.version>3.4.2</jar-plugin.version>
     <os-plugin.version>1.7.1</os-plugin.version>
     <spotless-plugin.version>2.46.1</spotless-plugin.version>
@@ -77,12 +78,16 @@
     <!-- Test classes that are exempt from Error Prone. Do not add to this list. -->
     <unlinted.tests>BlockFormatTest|CacheClusterTest|CopyRateTest|CostTest|CrashTest|DelayedLine|EvictionTracesTest|FakeTiers|FakeVolumeMeta|GroupsComparison|GrowingClusterTest|HttpFaultProxy|JournalTest|LeaderKillTest|LeaseTest|LeasedRepliesTest|LifeTest|Memcached|MemcachedProcess|MemoryObjectStore|NbdMappingTest|NbdServer|OwnCommand|PutQueueTest|RandomAccessTest|ReadOrderTest|ReadPaceTest|ReadPathTest|RunsTest|S3WireTest|ServerLossTest|ServerProcess|SignerTest|SpaceAllocatorModelTest|SpaceAllocatorTest|SpaceModelTest|StagedUploadsTest|StateStoreTest|StoreWatchTest|StoredInodesTest|Threads|TierFixture|VfsTest|VolumeDefragTest|VolumeTest|VolumeVfsTest|WarmupJobsTest|WorkUnderWay|WritebackTest</unlinted.tests>
     <skip.test.compile>false</skip.test.compile>
+    <!-- The linters use the compiler's internals, and so break on JDKs that are newer than they are. -->
+    <supported.jdks>[17,26)</supported.jdks>
 
     <!-- Most tests end before the second compiler would have paid. Low thresholds shorten the time in the interpreter. -->
     <test.jvm.args>-XX:TieredStopAtLevel=1 -XX:Tier3InvocationThreshold=30 -XX:Tier0InvokeNotifyFreqLog=4 -XX:Tier3BackEdgeThreshold=4000 -XX:ReservedCodeCacheSize=240m -XX:+UseSerialGC</test.jvm.args>
     <!-- The number of test JVMs of a module. Each runs one class at a time. -->
     <test.forks>2</test.forks>
-    <excluded.test.groups>long</excluded.test.groups>
+    <!-- Without the profile 'system', only the quick tests run that need nothing but a JDK and Linux's basic programs. -->
+    <excluded.test.groups>long|extended|root|packages</excluded.test.groups>
+    <skip.end-to-end>true</skip.end-to-end>
     <included.test.groups></included.test.groups>
   </properties>
 
@@ -210,6 +215,43 @@
     </pluginManagement>
     <plugins>
       <plugin>
+        <groupId>org.apache.maven.plugins</groupId><artifactId>maven-enforcer-plugin</artifactId><version>${enforcer-plugin.version}</version>
+        <executions>
+          <execution>
+            <id>tools</id>
+            <goals><goal>enforce</goal></goals>
+            <configuration>
+              <rules>
+                <requireJavaVersion>
+                  <version>${supported.jdks}</version>
+                  <message>Maven runs on JDK ${java.version}: set JAVA_HOME to a JDK from 17 to 25. bin/build also accepts later ones.</message>
+                </requireJavaVersion>
+                <requireMavenVersion>
+                  <version>[3.6.3,)</version>
+                  <message>Maven ${maven.version} is too old: install Maven 3.6.3 or later.</message>
+                </requireMavenVersion>
+              </rules>
+            </configuration>
+          </execution>
+          <execution>
+            <id>omitted-tests</id>
+            <phase>test</phase>
+            <goals><goal>enforce</goal></goals>
+            <configuration>
+              <skip>${skipTests}</skip>
+              <rules>
+                <requireProperty>
+                  <level>WARN</level>
+                  <property>skip.end-to-end</property>
+                  <regex>false</regex>
+                  <regexMessage>Slow tests and those that need root, mounts or servers are left out. 'sudo bin/test --all' runs them, with the profile 'system'.</regexMessage>
+                </requireProperty>
+              </rules>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
         <groupId>org.apache.maven.plugins</groupId><artifactId>maven-compiler-plugin</artifactId><version>${compiler-plugin.version}</version>
         <configuration>
           <release>17</release>
@@ -288,10 +330,21 @@
   </build>
 
   <profiles>
+    <!-- Adds the slow tests, and those that need root, system packages or the packaged jars. bin/test provides these.
+         -Dtest activates the profile too, so that a named test is not left out. -->
+    <profile>
+      <id>system</id>
+      <activation><property><name>test</name></property></activation>
+      <properties>
+        <excluded.test.groups>long</excluded.test.groups>
+        <skip.end-to-end>false</skip.end-to-end>
+      </properties>
+    </profile>
     <!-- For bin/build and the quick and long runs of bin/test: no linters and no format check. The output directory is separate,
          so that other builds never take these unchecked classes for up to date. -->
     <profile>
       <id>quick</id>
+      <properties><supported.jdks>[17,)</supported.jdks></properties>
       <build>
         <directory>${project.basedir}/target/quick</directory>
         <plugins>

@@ -20,6 +20,14 @@
     <!-- BenchmarkSuitesTest runs its FleetDriver. -->
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-fuse-client</artifactId><type>test-jar</type><scope>test</scope></dependency>
   </dependencies>
+  <build>
+    <plugins>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId><artifactId>maven-surefire-plugin</artifactId>
+        <configuration><skip>${skip.end-to-end}</skip></configuration>
+      </plugin>
+    </plugins>
+  </build>
   <profiles>
     <!-- Runs the tests of metaserver, fuse-client and command too, in the same JVMs: all wait a lot, and fill each other's gaps. -->
     <profile>

@@ -26,6 +26,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** The tier on a real memcached that keeps its values in a file. */
 @Timeout(120)
+@Tag("packages")
 class ExtstoreTest {
   private static final String RECOMMENDED = ",ext_item_age=0,ext_max_sleep=10000,ext_wbuf_size=16";
 

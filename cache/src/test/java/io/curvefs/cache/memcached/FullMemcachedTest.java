@@ -21,6 +21,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** A real server that is full of large values. */
+@Tag("packages")
 class FullMemcachedTest {
   private final PagePool pool = new PagePool(16L << 20);
   private final MemcachedTier tier = new MemcachedTier(TestOptions.patient(new UUID(1, 2)), pool);

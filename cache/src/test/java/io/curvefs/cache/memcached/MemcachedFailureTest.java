@@ -33,6 +33,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** What servers that die, hang and return cost. */
+@Tag("packages")
 class MemcachedFailureTest {
   private static final Duration SHORT = Duration.ofMillis(300);
   private static final int BLOCKS = 60;

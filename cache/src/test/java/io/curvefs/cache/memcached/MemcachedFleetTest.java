@@ -26,11 +26,13 @@ import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** The cost of many servers, and servers that many hosts use at once. */
 @Timeout(120)
+@Tag("packages")
 class MemcachedFleetTest {
   private static final int SERVERS = 50;
   private static final SliceBlockId BLOCK = new SliceBlockId(1, 0, 300_000);

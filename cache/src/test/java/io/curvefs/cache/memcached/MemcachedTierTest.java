@@ -21,9 +21,11 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** On one server that works. */
+@Tag("packages")
 class MemcachedTierTest {
   private static final SliceBlockId BLOCK =
       new SliceBlockId(9, 2, 2 * MemcachedPartLayout.BYTES + 5);

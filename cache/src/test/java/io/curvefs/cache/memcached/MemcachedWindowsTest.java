@@ -108,6 +108,7 @@ class MemcachedWindowsTest {
 
   @Test
   @Tag("extended")
+  @Tag("packages")
   void connections_open_while_all_are_busy() throws Exception {
     try (MemcachedProcess server = MemcachedProcess.start();
         DelayedLine line = new DelayedLine(server.server());
@@ -124,6 +125,7 @@ class MemcachedWindowsTest {
   }
 
   @Test
+  @Tag("packages")
   void a_server_that_is_short_of_connections_gets_one() throws Exception {
     List<Socket> otherHosts = new ArrayList<>();
     try (MemcachedProcess server = MemcachedProcess.start("-c", "64", "-t", "1");
@@ -144,6 +146,7 @@ class MemcachedWindowsTest {
   }
 
   @Test
+  @Tag("packages")
   void only_a_session_that_closes_with_requests_or_as_the_last_one_is_a_loss() throws Exception {
     try (MemcachedProcess server = MemcachedProcess.start();
         MemcachedReactors reactors = new MemcachedReactors()) {

@@ -28,6 +28,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** With a key, on a real server that others write to as well. */
+@Tag("packages")
 class SignedValuesTest {
   private static final int FORGED = 1000;
   private static final int KINDS = 10;

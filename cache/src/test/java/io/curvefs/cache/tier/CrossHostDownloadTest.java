@@ -40,6 +40,7 @@ import org.junit.jupiter.api.Timeout;
 
 /** Several hosts miss the same blocks at once, with a real memcached server. */
 @Timeout(120)
+@Tag("packages")
 class CrossHostDownloadTest {
   private static final Duration LONG = Duration.ofSeconds(60);
   private static final Timeouts PATIENT = new Timeouts(LONG, LONG);

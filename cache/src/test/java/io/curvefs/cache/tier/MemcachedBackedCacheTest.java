@@ -42,6 +42,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** All tiers, on two real memcached servers. */
 @Tag("extended")
+@Tag("packages")
 class MemcachedBackedCacheTest extends BlockCacheContract {
   private static final InstantSource NO_CLOCK = InstantSource.fixed(Instant.EPOCH);
   private static final WarmupHold HOLD = new WarmupHold(1, false);

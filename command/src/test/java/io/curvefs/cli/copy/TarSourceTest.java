@@ -84,6 +84,7 @@ class TarSourceTest {
         "gnu -Ipzstd",
         "gnu -Ilz4"
       })
+  @Tag("packages")
   void every_format_gives_the_same_entries(String format) throws Exception {
     byte[] archive =
         output(
@@ -239,6 +240,7 @@ class TarSourceTest {
         "xz",
         "zstd"
       })
+  @Tag("packages")
   void concatenated_archives_are_all_read(String compress) throws Exception {
     byte[] archive =
         output(
@@ -250,6 +252,7 @@ class TarSourceTest {
 
   @ParameterizedTest
   @ValueSource(strings = {"xz", "zstd", "lz4"})
+  @Tag("packages")
   void a_decompressor_that_fails_after_the_last_entry_fails_the_copy(String program)
       throws Exception {
     byte[] archive = output("echo a > a; tar c a | %s | head -c -2".formatted(program));

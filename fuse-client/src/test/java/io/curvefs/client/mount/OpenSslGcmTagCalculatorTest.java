@@ -8,11 +8,13 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Mounts with and without OpenSSL must accept each other's values. */
 class OpenSslGcmTagCalculatorTest {
   @Test
+  @Tag("packages")
   void openssl_computes_the_same_tags_as_the_jdk() {
     GcmTagCalculator openssl = OpenSslGcmTagCalculator.load("libcrypto.so.3");
     assertThat(openssl).isInstanceOf(OpenSslGcmTagCalculator.class);

@@ -46,6 +46,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 /** Connections with each TLS provider and protocol, to servers with a private CA. */
 @Timeout(120)
+@Tag("packages")
 class TlsConnectionTest {
   private static final Duration TIMEOUT = Duration.ofMinutes(2);
   private static final String CREATE_CERTIFICATES =

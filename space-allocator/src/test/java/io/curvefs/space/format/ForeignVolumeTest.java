@@ -30,6 +30,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Servers at whose address there is another volume when they come back. */
+@Tag("packages")
 class ForeignVolumeTest {
   private static final long BYTES = 64 << 20;
   private static final int BLOCK = BlockDevice.BLOCK_BYTES;

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -13,6 +14,7 @@ class IscsiLibraryVersionTest {
   @TempDir Path directory;
 
   @Test
+  @Tag("packages")
   void the_library_is_found_under_the_name_that_rhel_gives_it() throws IOException {
     LibIscsi installed = IscsiConnector.load("unit", "libiscsi.so");
     String mapping =

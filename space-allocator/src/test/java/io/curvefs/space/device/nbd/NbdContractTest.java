@@ -13,10 +13,12 @@ import java.io.IOException;
 import java.nio.file.Path;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Nested;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The port over each server and kind of socket. */
+@Tag("packages")
 class NbdContractTest {
 
   abstract static class OverServer extends BlockDeviceContract {

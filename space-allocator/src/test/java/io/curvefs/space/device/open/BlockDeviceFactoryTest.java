@@ -24,6 +24,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** What is refused, and whether the message helps. */
+@Tag("packages")
 class BlockDeviceFactoryTest {
   private static final DeviceOptions OPTIONS = DeviceOptions.DEFAULT;
 

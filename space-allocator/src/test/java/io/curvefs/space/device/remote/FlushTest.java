@@ -18,6 +18,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Flushes that a server takes its time for, or refuses. */
+@Tag("packages")
 class FlushTest {
   private static final int BLOCK = BlockDevice.BLOCK_BYTES;
 

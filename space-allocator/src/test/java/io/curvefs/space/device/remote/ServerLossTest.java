@@ -36,6 +36,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Servers that die, come back, fall silent, grow. */
 @Tag("extended")
+@Tag("packages")
 class ServerLossTest {
   private static final long BYTES = 64 << 20;
   private static final int BLOCK = BlockDevice.BLOCK_BYTES;
