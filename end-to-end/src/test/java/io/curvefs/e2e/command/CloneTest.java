@@ -201,10 +201,7 @@ class CloneTest {
 
     script =
         """
-        count() { # getfattr fails if the value grows after it has asked for the size
-          for _ in {1..10}; do stats=$(getfattr --only-values -n curvefs.stats %2$s) && break; done
-          grep operation=CREATE_BATCH <<< "$stats"
-        }
+        count() { getfattr --only-values -n curvefs.stats %2$s | grep operation=CREATE_BATCH; }
         before=$(count)
         %1$s clone --threads 1 %2$s/kill/src %2$s/kill/dst &
         until [ "$(count)" != "$before" ] || ! kill -0 $!; do :; done
@@ -266,7 +263,8 @@ class CloneTest {
   void who_may_neither_read_all_nor_give_owners_gets_the_rest_without_setuid() {
     Shell.bash(
         one.root(),
-        "mkdir -p rights/src; cd rights/src; echo > secret; echo run > tool; chown 5:6 *; chmod 600 secret; chmod 6755 tool");
+        "mkdir -p rights/src; cd rights/src; echo > secret; echo run > tool; chown 5:6 *; chmod 600"
+            + " secret; chmod 6755 tool");
 
     Shell.Result result =
         Shell.run(

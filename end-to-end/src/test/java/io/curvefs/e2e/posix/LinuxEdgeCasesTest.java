@@ -85,6 +85,26 @@ class LinuxEdgeCasesTest {
     return bash(mount, "python3 -I - << 'END'\n" + CALLS + script + "\nEND");
   }
 
+  /** As getfattr does, the script queries the size and then reads that many bytes. */
+  @Test
+  void a_generated_attribute_fits_its_reported_size_after_it_has_grown() {
+    assertThat(
+            python(
+                here,
+                """
+                os.setxattr('.', 'user.stored', b'12345')
+                name = b'curvefs.stats'
+                size = libc.getxattr(b'.', name, None, 0)
+                for i in range(1000):
+                    os.getxattr('.', 'curvefs.pid')
+                    os.statvfs('.')
+                length = libc.getxattr(b'.', name, ctypes.create_string_buffer(size), size)
+                print(said(length), size, libc.getxattr(b'.', b'user.stored', None, 0))
+                print(said(libc.getxattr(b'.', b'curvefs.unknown', None, 0)))\
+                """))
+        .isEqualTo("done 65536 5\nENODATA\n");
+  }
+
   @Test
   void a_handle_leads_to_its_file_on_any_host_for_as_long_as_it_has_a_name() {
     bash(here, "mkdir -p a/b; echo kept > a/b/file; echo gone > gone");
@@ -96,9 +116,9 @@ class LinuxEdgeCasesTest {
             + handles
             + "\n"
             + """
-        print(os.read(by_handle('.', file), 100), said(by_handle('.', gone)))
-        print(os.readlink('/proc/self/fd/%d' % by_handle('.', directory)).endswith('/moved/b'))
-        """;
+            print(os.read(by_handle('.', file), 100), said(by_handle('.', gone)))
+            print(os.readlink('/proc/self/fd/%d' % by_handle('.', directory)).endswith('/moved/b'))
+            """;
 
     assertThat(python(there, opens)).isEqualTo("b'kept\\n' ESTALE\nTrue\n");
   }
@@ -112,7 +132,8 @@ class LinuxEdgeCasesTest {
     assertThat(
             python(
                 here,
-                "print(exchange('a/directory', 'b/file'), exchange('b', 'b/file/below'), exchange('a/one', 'none'))"))
+                "print(exchange('a/directory', 'b/file'), exchange('b', 'b/file/below'),"
+                    + " exchange('a/one', 'none'))"))
         .isEqualTo("done EINVAL ENOENT\n");
     assertThat(bash(there, "cat a/directory; ls b/file; stat -c %h a b; [ b/file/.. -ef b ]"))
         .isEqualTo("file\nbelow\n2\n3\n");
@@ -127,15 +148,15 @@ class LinuxEdgeCasesTest {
             python(
                 there,
                 """
-        seen = set()
-        for _ in range(100_000):
-            over = os.path.exists('over')  # first: an exchange can fall between the two opens
-            last = [open('a/one').read(), open('b/two').read()]
-            seen.update(last)
-            if over:
-                break
-        print(sorted(seen), last)
-        """))
+                seen = set()
+                for _ in range(100_000):
+                    over = os.path.exists('over')  # first: an exchange can fall between the two opens
+                    last = [open('a/one').read(), open('b/two').read()]
+                    seen.update(last)
+                    if over:
+                        break
+                print(sorted(seen), last)
+                """))
         .isEqualTo("['one\\n', 'two\\n'] ['one\\n', 'two\\n']\n");
     assertThat(exchanges.join()).isEqualTo("{'done'}\n");
     assertThat(bash(here, "cat a/one b/two")).isEqualTo("one\ntwo\n");
@@ -167,13 +188,13 @@ class LinuxEdgeCasesTest {
             python(
                 here,
                 """
-        file = os.open('f', os.O_WRONLY | os.O_CREAT)
-        for block in (1, 2, 16383, 16384, 1 << 24):
-            os.pwrite(file, b'x' * 4096, block << 12)
-        os.ftruncate(file, 1 << 37)
-        os.pwrite(file, b'x' * 4096, 5 << 12)
-        print(layout('f'))
-        """))
+                file = os.open('f', os.O_WRONLY | os.O_CREAT)
+                for block in (1, 2, 16383, 16384, 1 << 24):
+                    os.pwrite(file, b'x' * 4096, block << 12)
+                os.ftruncate(file, 1 << 37)
+                os.pwrite(file, b'x' * 4096, 5 << 12)
+                print(layout('f'))
+                """))
         .isEqualTo("[(1, 3), (5, 6), (16383, 16385), (16777216, 16777217)]\n");
     bash(here, "fallocate -p -o 8K -l 64M f");
 
@@ -239,23 +260,23 @@ class LinuxEdgeCasesTest {
             python(
                 there,
                 """
-        def listings():
-            stats = dict(line.rsplit(' ', 1) for line in os.getxattr('..', 'curvefs.stats').decode().splitlines())
-            return int(float(stats['curvefs.meta.requests{operation=LIST_DIRECTORY}']))
-        libc.opendir.restype = libc.readdir.restype = ctypes.c_void_p
-        libc.telldir.restype = ctypes.c_long
-        directory, names = ctypes.c_void_p(libc.opendir(b'.')), {}
-        while True:
-            at, entry = libc.telldir(directory), libc.readdir(directory)
-            if not entry:
-                break
-            names[at] = ctypes.string_at(entry + 19)
-        right, before = 0, listings()
-        for at in random.Random(1).choices(list(names), k=100) + [max(names), 5] * 10:
-            libc.seekdir(directory, ctypes.c_long(at))
-            right += ctypes.string_at(libc.readdir(directory) + 19) == names[at]
-        print(len(names), right, listings() - before)
-        """))
+                def listings():
+                    stats = dict(line.rsplit(' ', 1) for line in os.getxattr('..', 'curvefs.stats').decode().splitlines())
+                    return int(float(stats['curvefs.meta.requests{operation=LIST_DIRECTORY}']))
+                libc.opendir.restype = libc.readdir.restype = ctypes.c_void_p
+                libc.telldir.restype = ctypes.c_long
+                directory, names = ctypes.c_void_p(libc.opendir(b'.')), {}
+                while True:
+                    at, entry = libc.telldir(directory), libc.readdir(directory)
+                    if not entry:
+                        break
+                    names[at] = ctypes.string_at(entry + 19)
+                right, before = 0, listings()
+                for at in random.Random(1).choices(list(names), k=100) + [max(names), 5] * 10:
+                    libc.seekdir(directory, ctypes.c_long(at))
+                    right += ctypes.string_at(libc.readdir(directory) + 19) == names[at]
+                print(len(names), right, listings() - before)
+                """))
         .isEqualTo("2103 120 3\n"); // two pages, and one request to find the end of the first
   }
 

@@ -67,6 +67,13 @@ public final class XattrHandler {
         || text.startsWith(ControlXattrs.PREFIX);
   }
 
+  /**
+   * Whether each {@link #get} computes the value, so that its size can differ between two calls.
+   */
+  public boolean isGenerated(InodeId inode, ByteString name) {
+    return isControl(inode, name) && !name.equals(POOL_SET) && !name.equals(HAS_IMPORTED);
+  }
+
   private static boolean isStored(ByteString name) {
     return name.startsWith(USER) || name.startsWith(TRUSTED);
   }

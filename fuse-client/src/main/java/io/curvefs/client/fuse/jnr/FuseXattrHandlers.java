@@ -5,6 +5,7 @@ import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.vfs.XattrHandler;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetXattr;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.io.IOException;
@@ -17,6 +18,9 @@ final class FuseXattrHandlers {
   private static final int XATTR_CREATE = 1;
 
   private static final int XATTR_REPLACE = 2;
+
+  /** The largest value that Linux passes to a program. */
+  private static final int XATTR_SIZE_MAX = 64 << 10;
 
   private static final ByteString ACLS = ByteString.copyFromUtf8("system.posix_acl_");
 
@@ -66,12 +70,19 @@ final class FuseXattrHandlers {
     replies.done(request);
   }
 
-  private void getxattr(long request, long inode, long nameAddress, long size) throws IOException {
-    replyXattr(
-        request,
-        size,
-        List.of(
-            xattrs.get(replies.credentials(request), requests.inode(inode), name(nameAddress))));
+  /**
+   * Programs such as getfattr query the size, and then read that many bytes once. A generated value
+   * may grow in between, so its size is reported as the largest possible.
+   */
+  private void getxattr(long request, long node, long nameAddress, long size) throws IOException {
+    InodeId inode = requests.inode(node);
+    ByteString name = name(nameAddress);
+    ByteString value = xattrs.get(replies.credentials(request), inode, name);
+    if (size == 0 && xattrs.isGenerated(inode, name)) {
+      replies.xattrBytes(request, XATTR_SIZE_MAX);
+    } else {
+      replyXattr(request, size, List.of(value));
+    }
   }
 
   private void listxattr(long request, long inode, long size) throws IOException {
