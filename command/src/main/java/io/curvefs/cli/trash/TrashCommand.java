@@ -11,6 +11,7 @@ import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.MountedTrash;
 import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
@@ -20,12 +21,13 @@ import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.trash.TrashEntry;
 import io.curvefs.client.trash.TrashPathFinder;
-import io.curvefs.client.trash.TrashRestorer;
 import io.curvefs.client.trash.TrashScope;
 import io.curvefs.client.trash.TrashTotals;
+import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.trash.TrashRestoreJob;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.Deleter;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.TrashListing;
@@ -40,7 +42,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -260,6 +261,7 @@ public final class TrashCommand {
     private @Nullable String sinceText;
 
     private final TrashSelection.Builder selection = TrashSelection.newBuilder();
+    private final ProgressLine progress = new ProgressLine();
     private Map<String, Long> counts = Map.of();
     private int failures;
 
@@ -272,62 +274,11 @@ public final class TrashCommand {
       if (inode != null) {
         selection.setInode(inode);
       }
-      if (arguments.size() == 1 || isPath(arguments.get(0))) {
-        restoreInMount();
-      } else {
-        restoreWithToken(arguments.get(0), arguments.subList(1, arguments.size()));
-      }
-      return failures == 0 ? 0 : 1;
-    }
-
-    private void restoreWithToken(String name, List<String> paths) throws IOException {
-      paths.forEach(path -> selection.addPaths(bytes(path)));
-      if (to != null) {
-        selection.setTo(bytes(to));
-      }
-      try (MetaClient meta = TrashCommand.connect(this, name, "restore")) {
-        TrashRestorer restorer =
-            new TrashRestorer(
-                tree(meta),
-                selection.build(),
-                TrashRestorer.Linker.unchecked(new TrashClient(meta)),
-                (path, reason) -> reportFailure(FileNameCodec.of(path), reason.code(), name));
-        restorer.run();
-        System.out.println("restored " + formatTotals(restorer.restored()));
-        restorer.lastRemoval().ifPresent(last -> suggestSince(last.earlier(), last.start()));
-      }
-    }
-
-    private void restoreInMount() throws IOException {
-      MountedTrash trash = MountedTrash.of(arguments, to, selection.build());
-      ProgressLine progress = new ProgressLine();
-      List<MountedTrash> parts = trash.parts();
-      Predicate<ByteString> cameBack = trash.existsBelowSelected();
       try {
-        for (MountedTrash part : parts) {
-          Map<String, Long> earlier = counts;
-          part.restore(
-              new TreeJobRunner.Listener() {
-                @Override
-                public void progressed(Map<String, Long> latest) {
-                  counts = new HashMap<>(earlier);
-                  latest.forEach((name, count) -> counts.merge(name, count, Long::sum));
-                  progress.show(restoredInMount());
-                }
-
-                @Override
-                public void skipped(TreeProblem problem) {
-                  if (problem.getErrno() == ErrorCode.ENODATA.code()
-                      && cameBack.test(problem.getPath())) {
-                    return; // a listing has lines for both a directory and its entries
-                  }
-                  progress.clear();
-                  reportFailure(
-                      trash.pathOf(problem.getPath()),
-                      problem.getErrno(),
-                      FileNameCodec.of(trash.directory()));
-                }
-              });
+        if (arguments.size() == 1 || isPath(arguments.get(0))) {
+          restoreInMount();
+        } else {
+          restoreWithToken(arguments.get(0), arguments.subList(1, arguments.size()));
         }
       } catch (IOException e) {
         if (counts.isEmpty()) {
@@ -335,24 +286,87 @@ public final class TrashCommand {
         }
         throw new IOException(
             "%s (%s before that; run the command again for the rest)"
-                .formatted(e.getMessage(), restoredInMount()),
+                .formatted(e.getMessage(), restored()),
             e);
       } finally {
         progress.clear();
       }
-      System.out.println(restoredInMount());
-      if (parts.size() == 1 && counts.containsKey(TrashRestoreJob.LAST_REMOVAL)) {
-        suggestSince(
+      System.out.println(restored());
+      if (sinceText == null && counts.containsKey(TrashRestoreJob.LAST_REMOVAL)) {
+        System.out.printf(
+            "%d of them had been deleted before the last removal; --since '%s' restores only the"
+                + " last removal%n",
             count(TrashRestoreJob.EARLIER),
-            Instant.ofEpochSecond(count(TrashRestoreJob.LAST_REMOVAL)));
+            TimeFormat.LOCAL.format(Instant.ofEpochSecond(count(TrashRestoreJob.LAST_REMOVAL))));
       }
+      return failures == 0 ? 0 : 1;
+    }
+
+    /** Runs the job in this process. */
+    private void restoreWithToken(String name, List<String> paths) throws IOException {
+      paths.forEach(path -> selection.addPaths(bytes(path)));
+      if (to != null) {
+        selection.setTo(bytes(to));
+      }
+      NestedPaths nested = new NestedPaths(selection.getPathsList());
+      TreeJobContext job = new TreeJobContext(JobCaller.ROOT, InodeId.ROOT, 1);
+      try (MetaClient meta = TrashCommand.connect(this, name, "restore")) {
+        NamespaceClient namespace = new NamespaceClient(meta, MetaOptions.DEFAULTS);
+        TrashPathFinder finder = new TrashPathFinder(namespace, TrashScope.ALL);
+        new TrashRestoreJob(namespace, null, selection.build())
+            .run(
+                job,
+                finder,
+                (path, reason) -> {
+                  if (!(mayBeRestored(nested, path, reason.code()) && finder.exists(path))) {
+                    reportFailure(FileNameCodec.of(path), reason.code(), name);
+                  }
+                });
+      } finally {
+        counts = job.progress().getCountsMap();
+      }
+    }
+
+    private void restoreInMount() throws IOException {
+      MountedTrash trash = MountedTrash.of(arguments, to, selection.build());
+      List<MountedTrash> parts = trash.parts();
+      NestedPaths nested = new NestedPaths(trash.selection().getPathsList());
+      for (MountedTrash part : parts) {
+        Map<String, Long> earlier = counts;
+        part.restore(
+            new TreeJobRunner.Listener() {
+              @Override
+              public void progressed(Map<String, Long> latest) {
+                counts = new HashMap<>(earlier);
+                latest.forEach((name, count) -> counts.merge(name, count, Long::sum));
+                if (parts.size() > 1) {
+                  counts.remove(TrashRestoreJob.LAST_REMOVAL); // each job knows only its own
+                }
+                progress.show(restored());
+              }
+
+              @Override
+              public void skipped(TreeProblem problem) {
+                ByteString path = problem.getPath();
+                if (!(mayBeRestored(nested, path, problem.getErrno()) && trash.exists(path))) {
+                  reportFailure(
+                      trash.pathOf(path), problem.getErrno(), FileNameCodec.of(trash.directory()));
+                }
+              }
+            });
+      }
+    }
+
+    /** Whether another path of this command can have taken a failed one out of the trash. */
+    private static boolean mayBeRestored(NestedPaths nested, ByteString path, int errno) {
+      return errno == ErrorCode.ENODATA.code() && nested.contains(path);
     }
 
     private long count(String name) {
       return counts.getOrDefault(name, 0L);
     }
 
-    private String restoredInMount() {
+    private String restored() {
       return "restored "
           + formatTotals(
               new TrashTotals(
@@ -361,17 +375,10 @@ public final class TrashCommand {
                   count(TrashRestoreJob.BYTES)));
     }
 
-    private void suggestSince(long earlier, Instant lastRemoval) {
-      if (sinceText == null) {
-        System.out.printf(
-            "%d of them had been deleted before the last removal; --since '%s' restores only the last removal%n",
-            earlier, TimeFormat.LOCAL.format(lastRemoval));
-      }
-    }
-
     /** Prints a failure; {@code listed} is the argument of the suggested {@code trash list}. */
     private void reportFailure(String path, int errno, String listed) {
       failures++;
+      progress.clear();
       System.err.println("curvefs: " + TerminalEscaper.escape(path + " " + reason(errno, listed)));
     }
 
@@ -442,7 +449,8 @@ public final class TrashCommand {
       if (!kept.equals(TrashTotals.NONE)) {
         System.out.printf(
             "kept: %s, which may be the last complete checkpoints, because write-back data is not"
-                + " uploaded or is lost; 'curvefs writeback status DIR' shows it, and --force deletes them%n",
+                + " uploaded or is lost; 'curvefs writeback status DIR' shows it, and --force"
+                + " deletes them%n",
             formatTotals(kept));
       }
       return 0;

@@ -18,12 +18,7 @@ import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
-import java.util.function.Predicate;
-import java.util.stream.Collectors;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -139,18 +134,9 @@ public record MountedTrash(Path top, Path directory, TrashSelection selection) {
     return FileNameCodec.of(top) + FileNameCodec.of(reported);
   }
 
-  /** Tests whether a reported path exists, and is below another of the selected paths. */
-  public Predicate<ByteString> existsBelowSelected() {
-    Set<Path> selected =
-        selection.getPathsList().stream()
-            .map(path -> FileNameCodec.path(pathOf(path)))
-            .collect(Collectors.toSet());
-    return reported -> {
-      Path path = FileNameCodec.path(pathOf(reported));
-      return Stream.iterate(path.getParent(), Objects::nonNull, Path::getParent)
-              .anyMatch(selected::contains)
-          && Files.exists(path, LinkOption.NOFOLLOW_LINKS);
-    };
+  /** Whether a path that a job has reported exists. */
+  public boolean exists(ByteString reported) {
+    return Files.exists(FileNameCodec.path(pathOf(reported)), LinkOption.NOFOLLOW_LINKS);
   }
 
   /** Lists the trash. The listener receives each line as a skipped entry. */

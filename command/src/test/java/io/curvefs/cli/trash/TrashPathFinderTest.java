@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -18,6 +19,8 @@ import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.trash.TrashRestorer;
 import io.curvefs.client.trash.TrashScope;
 import io.curvefs.client.trash.TrashTotals;
+import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.trash.TrashRestoreJob;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.client.vfs.OpenResult;
@@ -106,11 +109,13 @@ class TrashPathFinderTest {
   }
 
   private TrashRestorer restorer(Instant since) {
-    return new TrashRestorer(
-        tree,
-        TrashSelection.newBuilder().setSinceMillis(since.toEpochMilli()).build(),
-        TrashRestorer.Linker.unchecked(new TrashClient(meta)),
-        (path, reason) -> left.add(path.toStringUtf8() + " " + reason));
+    TrashSelection selection =
+        TrashSelection.newBuilder().setSinceMillis(since.toEpochMilli()).build();
+    return new TrashRestoreJob(new NamespaceClient(meta, MetaOptions.DEFAULTS), null, selection)
+        .restorer(
+            new TreeJobContext(JobCaller.ROOT, root, 1),
+            tree,
+            (path, reason) -> left.add(path.toStringUtf8() + " " + reason));
   }
 
   private InodeId directory(InodeId parent, String name) throws IOException {

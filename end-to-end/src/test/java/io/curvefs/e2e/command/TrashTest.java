@@ -12,8 +12,8 @@ import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
 import java.io.IOException;
 import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Duration;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.MethodOrderer;
@@ -22,6 +22,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestMethodOrder;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
@@ -163,21 +165,33 @@ class TrashTest {
     removeForGood("again");
   }
 
-  @Test
-  void the_lines_of_a_directory_and_of_its_entries_are_restored_together() {
-    Shell.bash(mount.root(), "mkdir -p out/d; touch out/f out/d/g; rm -r out; mkdir out");
-    Path out = mount.path("out");
+  private static Shell.Result restore(boolean withToken, String... paths) {
+    Stream<?> arguments =
+        withToken
+            ? Stream.concat(
+                Stream.of("--meta", cluster.addresses(), mount.fileSystem()), Stream.of(paths))
+            : Stream.of(paths).map(mount::path);
+    return InProcessCommand.curvefs(
+        Stream.concat(Stream.of("trash", "restore"), arguments).toArray());
+  }
 
-    Shell.Result result =
-        InProcessCommand.curvefs(
-            "trash", "restore", out, out.resolve("d"), out.resolve("f"), out.resolve("typo"));
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void the_lines_of_a_directory_and_of_its_entries_are_restored_together(boolean withToken) {
+    Shell.bash(mount.root(), "mkdir -p out/d; touch out/f out/d/g; rm -r out; mkdir out");
+
+    Shell.Result result = restore(withToken, "out", "out/d", "out/f", "out/typo");
 
     assertThat(result.out()).contains("restored 2 files");
     assertThat(result.err().lines())
         .singleElement()
         .asString()
         .contains("typo is not in the trash");
-    assertThat(InProcessCommand.curvefs("trash", "restore", out.resolve("f")).exit()).isOne();
+    assertThat(restore(withToken, "out/f").exit()).isOne();
+
+    Shell.bash(mount.root(), "rm -r out/d");
+    assertThat(restore(withToken, "out/d/g", "out/d").ok().out())
+        .isEqualTo("restored 1 files (0 B) and 1 directories\n");
     removeForGood("out");
   }
 

@@ -105,6 +105,19 @@ public final class TrashPathFinder {
         : named(resolve(names.subList(0, names.size() - 1)), names.get(names.size() - 1));
   }
 
+  /** Whether a path exists outside the trash. */
+  public boolean exists(ByteString path) throws ErrorCodeException {
+    InodeId at = scope.top();
+    for (ByteString name : FileNameCodec.names(path)) {
+      Inode found = lookUp(at, name);
+      if (found == null) {
+        return false;
+      }
+      at = idOf(found);
+    }
+    return true;
+  }
+
   /** Returns the entries that had a name in any of the directories, most recently deleted first. */
   List<TrashEntry> named(Directories parents, ByteString name) throws ErrorCodeException {
     return included(parents.path(), trashed(parents, name));

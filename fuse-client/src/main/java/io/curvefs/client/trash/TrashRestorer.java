@@ -40,20 +40,11 @@ public final class TrashRestorer {
   private @Nullable Directories lastParents;
 
   /** Gives entries of one former directory their names in a directory, either all or none. */
-  @FunctionalInterface
   public interface Linker {
     void link(InodeId directory, List<TrashEntry> entries) throws ErrorCodeException;
 
     /** Creates a directory in place of one that the scope does not include. */
-    default InodeId recreate(InodeId parent, TrashEntry directory) throws ErrorCodeException {
-      throw new ErrorCodeException(ErrorCode.ESTALE);
-    }
-
-    /** Returns a linker that checks neither permissions nor quotas. */
-    static Linker unchecked(TrashClient trash) {
-      return (directory, entries) ->
-          trash.restore(directory, entries.stream().map(TrashEntry::id).toList());
-    }
+    InodeId recreate(InodeId parent, TrashEntry directory) throws ErrorCodeException;
   }
 
   /** Receives each path that could not be restored. */

@@ -170,14 +170,11 @@ class TrashSearchTest {
 
   private List<ErrorCode> restore(int uid, TrashSelection.Builder selection) throws IOException {
     List<ErrorCode> failures = new ArrayList<>();
-    TrashRestorer.FailureListener listener = (path, reason) -> failures.add(reason);
-    TrashRestorer.Linker unchecked = TrashRestorer.Linker.unchecked(new TrashClient(mount.meta));
-    TrashRestorer restorer =
-        uid == TOKEN
-            ? new TrashRestorer(finder(uid), selection.build(), unchecked, listener)
-            : new TrashRestoreJob(mount.vfs.trees(), selection.build())
-                .restorer(new TreeJobContext(caller(uid), InodeId.ROOT, 1), finder(uid), listener);
-    restorer.run();
+    new TrashRestoreJob(mount.namespace, uid == TOKEN ? null : mount.vfs.trees(), selection.build())
+        .run(
+            new TreeJobContext(caller(uid), InodeId.ROOT, 1),
+            finder(uid),
+            (path, reason) -> failures.add(reason));
     return failures;
   }
 

@@ -4,9 +4,11 @@ import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.trash.TrashEntry;
 import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.trash.TrashRestorer;
+import io.curvefs.client.trash.TrashScope;
 import io.curvefs.client.trash.TrashTotals;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
@@ -21,12 +23,19 @@ import io.curvefs.proto.TreeProblem;
 import java.io.IOException;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Restores what the caller deleted. Invariant: an entry is restored only if the caller could rename
  * it to its destination, were it still in its former directory. It keeps its owner, mode and ACL.
+ *
+ * @param mount null in a command with a token, which sees {@link TrashScope#ALL} and is subject to
+ *     neither permissions nor quotas
  */
-public record TrashRestoreJob(TreeServices mount, TrashSelection selection) implements TreeJob {
+public record TrashRestoreJob(
+    NamespaceClient namespace, @Nullable TreeServices mount, TrashSelection selection)
+    implements TreeJob {
   /** The names of the job's counts; see {@link TrashTotals}. */
   public static final String FILES = "files";
 
@@ -39,14 +48,24 @@ public record TrashRestoreJob(TreeServices mount, TrashSelection selection) impl
   /** The number of entries that were deleted before {@link #LAST_REMOVAL}. */
   public static final String EARLIER = "earlier";
 
+  public TrashRestoreJob(TreeServices mount, TrashSelection selection) {
+    this(mount.namespace(), mount, selection);
+  }
+
   @Override
   public void run(TreeJobContext job) throws IOException {
-    TrashRestorer restorer =
-        restorer(
-            job,
-            TrashListJob.finder(mount.namespace(), job, selection, Access.WRITE),
-            (path, reason) ->
-                job.report(TreeProblem.newBuilder().setPath(path).setErrno(reason.code()).build()));
+    run(
+        job,
+        TrashListJob.finder(namespace, job, selection, Access.WRITE),
+        (path, reason) ->
+            job.report(TreeProblem.newBuilder().setPath(path).setErrno(reason.code()).build()));
+  }
+
+  /** Runs the job on what a finder sees, and reports the failed paths to a listener. */
+  public void run(
+      TreeJobContext job, TrashPathFinder finder, TrashRestorer.FailureListener onFailure)
+      throws IOException {
+    TrashRestorer restorer = restorer(job, finder, onFailure);
     restorer.run();
     restorer
         .lastRemoval()
@@ -69,14 +88,16 @@ public record TrashRestoreJob(TreeServices mount, TrashSelection selection) impl
 
           @Override
           public InodeId recreate(InodeId parent, TrashEntry directory) throws ErrorCodeException {
-            return makeDirectory(job.caller(), parent, directory);
+            // The scope of a token includes every directory.
+            return makeDirectory(Objects.requireNonNull(mount), job.caller(), parent, directory);
           }
         };
     return new TrashRestorer(finder, selection, linker, onFailure);
   }
 
   /** Makes a directory as the caller, which lets nobody in whom the former one kept out. */
-  private InodeId makeDirectory(JobCaller caller, InodeId parent, TrashEntry former)
+  private static InodeId makeDirectory(
+      TreeServices mount, JobCaller caller, InodeId parent, TrashEntry former)
       throws ErrorCodeException {
     Attributes above = mount.namespace().freshAttributes(parent);
     if (!caller.may(above, JobCaller.WRITE | JobCaller.SEARCH)) {
@@ -106,6 +127,23 @@ public record TrashRestoreJob(TreeServices mount, TrashSelection selection) impl
   public void link(TreeJobContext job, InodeId directory, List<TrashEntry> entries)
       throws ErrorCodeException {
     job.checkCancelled();
+    if (mount == null) {
+      namespace.mutator().restore(directory, entries.stream().map(TrashEntry::id).toList());
+    } else {
+      linkInMount(mount, job.caller(), directory, entries);
+    }
+    TrashTotals totals = TrashTotals.NONE;
+    for (TrashEntry entry : entries) {
+      totals = totals.plus(entry.inode());
+    }
+    job.count(FILES, totals.files());
+    job.count(DIRECTORIES, totals.directories());
+    job.count(BYTES, totals.bytes());
+  }
+
+  private static void linkInMount(
+      TreeServices mount, JobCaller caller, InodeId directory, List<TrashEntry> entries)
+      throws ErrorCodeException {
     InodeId former = entries.get(0).parent();
     Map<Long, Inode> current = mount.namespace().remover().inodes(List.of(former, directory));
     Inode source = current.get(former.value());
@@ -113,21 +151,14 @@ public record TrashRestoreJob(TreeServices mount, TrashSelection selection) impl
     if (source == null || target == null || target.hasTrashed()) {
       throw new ErrorCodeException(ErrorCode.ESTALE);
     }
-    TrashTotals totals = TrashTotals.NONE;
-    for (TrashEntry entry : entries) {
-      if (!mayRename(job.caller(), entry, source, target)) {
-        throw new ErrorCodeException(ErrorCode.EACCES);
-      }
-      totals = totals.plus(entry.inode());
+    if (!entries.stream().allMatch(entry -> mayRename(caller, entry, source, target))) {
+      throw new ErrorCodeException(ErrorCode.EACCES);
     }
     List<Inode> inodes = entries.stream().map(TrashEntry::inode).toList();
     mount.quotas().restore(directory, inodes);
     inodes.forEach(inode -> mount.invalidateKernelEntry(directory, inode.getTrashed().getName()));
     inodes.forEach(inode -> mount.invalidateKernelAttributes(new InodeId(inode.getId())));
     mount.invalidateKernelAttributes(directory);
-    job.count(FILES, totals.files());
-    job.count(DIRECTORIES, totals.directories());
-    job.count(BYTES, totals.bytes());
   }
 
   /** Applies the checks of rename(2). */
