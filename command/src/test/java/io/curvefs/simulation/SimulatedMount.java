@@ -9,8 +9,10 @@ import io.curvefs.proto.Session;
 import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.rpc.Network;
 import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.micrometer.core.instrument.MeterRegistry;
 import java.time.Duration;
 import java.util.List;
+import java.util.stream.Stream;
 
 /**
  * The metadata layer of a mount, in one simulated process.
@@ -22,7 +24,8 @@ public record SimulatedMount(
     MetaClient meta,
     NamespaceClient namespace,
     ObjectStore store,
-    AdminClient admin) {
+    AdminClient admin,
+    MeterRegistry registry) {
   private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(30);
 
   /** Returns the default options of a mount, which guarantee close-to-open consistency. */
@@ -53,6 +56,7 @@ public record SimulatedMount(
       MetaOptions options,
       Network network)
       throws ErrorCodeException {
+    MeterRegistry registry = SimulatedMeters.newRegistry(process);
     MetaClient meta =
         MetaClient.connect(
             cluster.addresses(),
@@ -62,12 +66,23 @@ public record SimulatedMount(
             CONNECT_TIMEOUT,
             process,
             network,
-            SimulatedMeters.newRegistry(process));
+            registry);
     return new SimulatedMount(
         process,
         meta,
         new NamespaceClient(meta, options),
         cluster.bucket().open(process),
-        new AdminClient(cluster, process));
+        new AdminClient(cluster, process),
+        registry);
+  }
+
+  /** Returns how many requests of these operations were sent to the metaservers. */
+  int requests(String... operations) {
+    return Stream.of(operations)
+        .flatMap(
+            name ->
+                registry.find("curvefs.meta.requests").tag("operation", name).counters().stream())
+        .mapToInt(counter -> (int) counter.count())
+        .sum();
   }
 }

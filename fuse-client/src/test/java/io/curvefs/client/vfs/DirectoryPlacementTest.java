@@ -2,19 +2,15 @@ package io.curvefs.client.vfs;
 
 import static io.curvefs.client.vfs.OnLocalMount.CALLER;
 import static io.curvefs.client.vfs.OnLocalMount.name;
-import static io.curvefs.client.vfs.OnLocalMount.refusal;
 import static io.curvefs.id.InodeId.ROOT;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.clone.CloneJob;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
@@ -53,10 +49,6 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Timeout(180)
 class DirectoryPlacementTest {
   private static final int GROUPS = 6;
-  private static final Duration SECOND = Duration.ofSeconds(1);
-  private static final MetaOptions LEASES =
-      new MetaOptions(
-          SECOND, SECOND, Duration.ZERO, Duration.ZERO, Duration.ofMinutes(1), 100_000, true, null);
 
   private static LocalCluster cluster;
   private static LocalMount mount;
@@ -282,27 +274,5 @@ class DirectoryPlacementTest {
 
     assertThat(forecast.before().ratio()).isGreaterThan(2.9);
     assertThat(forecast.after().ratio()).isLessThan(1.45);
-  }
-
-  @Test
-  void a_local_mkdir_that_recalls_a_lease_leaves_both_directories_leasable() throws Exception {
-    try (LocalMount other = new LocalMount(cluster, "fs", LEASES, MountState.inMemory())) {
-      WritebackFixture.awaitThat(
-          "lookups from the cache right after the mkdir",
-          () -> {
-            InodeId job = newTree();
-            assertThat(refusal(() -> other.vfs.paths().lookup(job, name("output"))))
-                .isEqualTo(ErrorCode.ENOENT);
-            InodeId output = mkdir(job, "output");
-            assertThat(output.partition()).isEqualTo(job.partition());
-            double before = other.requests("LOOKUP");
-            for (int rank = 0; rank < 8; rank++) {
-              assertThat(other.vfs.paths().lookup(job, name("output")).id()).isEqualTo(output);
-              assertThat(refusal(() -> other.vfs.paths().lookup(output, name("missing"))))
-                  .isEqualTo(ErrorCode.ENOENT);
-            }
-            return other.requests("LOOKUP") - before <= 3;
-          });
-    }
   }
 }

@@ -91,7 +91,7 @@ class ShuffledEpochsTest {
     return ByteString.copyFromUtf8("n01440764_" + number + "_of_a_dataset_with_long_names.JPEG");
   }
 
-  private static LocalMount newMount(String fileSystem, int knownFiles) throws IOException {
+  private static LocalMount mount(String fileSystem, int knownFiles) throws Exception {
     Duration second = Duration.ofSeconds(1);
     MetaOptions options =
         new MetaOptions(
@@ -103,11 +103,8 @@ class ShuffledEpochsTest {
             knownFiles,
             true,
             null);
-    return new LocalMount(cluster, fileSystem, options, 64 << 20, UnaryOperator.identity());
-  }
-
-  private static LocalMount mount(String fileSystem, int knownFiles) throws Exception {
-    LocalMount mount = newMount(fileSystem, knownFiles);
+    LocalMount mount =
+        new LocalMount(cluster, fileSystem, options, 64 << 20, UnaryOperator.identity());
     while (!mount.namespace.isLeased(InodeId.ROOT, name(0))) {
       mount.namespace.fetchChild(InodeId.ROOT, name(0));
       Thread.sleep(10);
@@ -154,44 +151,6 @@ class ShuffledEpochsTest {
       Thread.sleep(1_100); // only leases may serve the next epoch
       assertThat(epoch(mount)).containsOnly(0);
     }
-  }
-
-  /** Lists the dataset on a new mount, and returns the requests of one epoch with many readers. */
-  private double parallelEpochAfterListing() throws Exception {
-    try (LocalMount mount = newMount("fs", 2 * FILES)) {
-      List<InodeId> files = new ArrayList<>();
-      for (InodeId directory : children(mount, InodeId.ROOT)) {
-        files.addAll(children(mount, directory));
-      }
-      assertThat(files).hasSize(FILES);
-      Collections.shuffle(files, random);
-      double before = requests(mount);
-      Crowd.make(
-          FILES,
-          i -> {
-            Vfs vfs = mount.vfs;
-            vfs.handles().release(vfs.handles().open(files.get(i), OpenMode.READ).handle());
-          });
-      assertThat(mount.namespace.filesToPrefetch(files)).hasSize(FILES);
-      return requests(mount) - before;
-    }
-  }
-
-  private static List<InodeId> children(LocalMount mount, InodeId directory) throws IOException {
-    return mount
-        .namespace
-        .list(directory, ByteString.EMPTY, mount.namespace.beginListing())
-        .entries()
-        .stream()
-        .map(entry -> new InodeId(entry.getDentry().getChild()))
-        .toList();
-  }
-
-  /** Repeated until it holds, because a starved mount gets its first lease too late. */
-  @Test
-  void the_first_epoch_after_a_listing_sends_one_request_for_a_hundred_files() throws Exception {
-    WritebackFixture.awaitThat(
-        "an epoch of few requests", () -> parallelEpochAfterListing() <= FILES / 100.0);
   }
 
   private static void readImportedFiles(Vfs vfs) throws IOException {
