@@ -262,9 +262,13 @@ final class SharedCacheCopier implements AutoCloseable {
      */
     private void storeManifest() throws IOException {
       Inode file = store.namespace().meta().reads().chunks(inode, 0, 1).getInodes(0);
-      if (mark.equals(PendingWrites.uncontested(file.getPendingList(), file.getDataVersion()))) {
-        List<PendingBlock> left =
-            blocks.stream().filter(block -> !block.position().isCoveredIn(file)).toList();
+      List<PendingBlock> left =
+          blocks.stream().filter(block -> !block.position().isCoveredIn(file)).toList();
+      long length =
+          left.stream().mapToLong(PendingBlock::fileEnd).reduce(file.getLength(), Math::max);
+      // A mark is too long if it was set before this mount had learned of another one's truncation.
+      if (mark.equals(PendingWrites.uncontested(file.getPendingList(), file.getDataVersion()))
+          && length == PendingWrites.visibleLength(file)) {
         new PendingManifests(cache).put(manifest(inode, mark, file.getDataVersion(), left));
       }
     }

@@ -201,6 +201,19 @@ class SharedCacheCopierTest {
     assertThat(cache.values).containsOnlyKeys(blocks.get(0).id(), blocks.get(1).id());
   }
 
+  /** Its length includes blocks that another mount's truncation had made obsolete. */
+  @Test
+  void a_mark_that_is_longer_than_its_blocks_gets_no_manifest() throws IOException {
+    marks.mark(file, new byte[DATA.length + 1]);
+    JournalMark longer = MARK.toBuilder().setSequence(3).build();
+    AwaitUploads.File.Builder request = AwaitUploads.File.newBuilder().setInode(file.value());
+
+    copier.start(
+        request.addMarks(longer).setSharedCache(cache.clusterId()).build(), journal, () -> blocks);
+
+    assertThat(new PendingManifests(cache).find(file, longer)).isNull();
+  }
+
   @Test
   void nothing_is_copied_for_a_reader_with_another_cache_or_none() {
     request(cache.clusterId() + 1);
