@@ -291,14 +291,15 @@ public final class PageCache implements FileDataListener {
   }
 
   /**
-   * Invalidates the kernel's attributes, unless a concurrent open at this version has done so: a
-   * second invalidation would make the kernel discard the length that the first opener is fetching.
+   * Invalidates the kernel's attributes, unless a concurrent open at this or a later version has
+   * done so: a second invalidation would make the kernel discard the length that the first opener
+   * is fetching, or is learning from a short read.
    */
   public void refreshLength(CachedFile.Handle handle) {
     InodeId inode = handle.file().inode;
     long version = handle.openedVersion;
     synchronized (handle.file()) {
-      if (versionsOf(inode).length() != version) {
+      if (versionsOf(inode).length() < version) {
         invalidateAttributes(inode);
         versions.update(inode, known -> new CachedVersions(version, orNothing(known).pages()));
       }

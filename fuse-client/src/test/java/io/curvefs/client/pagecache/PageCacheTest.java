@@ -102,6 +102,15 @@ class PageCacheTest {
     assertThat(sent).isEmpty();
   }
 
+  /** The kernel would ignore the newer opener's short read, and sendfile would return zeros. */
+  @Test
+  void an_open_that_a_newer_one_overtook_does_not_invalidate_the_length_again() {
+    kernel.onInvalidateAttributes = inode -> sent.add("invalidate");
+    cache.refreshLength(cache.open(FILE, at(2, 5), null));
+    cache.refreshLength(handle);
+    assertThat(sent).containsExactly("invalidate");
+  }
+
   @Test
   void a_truncate_during_the_drop_is_not_undone() {
     kernel.onDropPages =
