@@ -34,7 +34,7 @@
     <jnr-ffi.version>2.2.16</jnr-ffi.version>
     <awssdk.version>2.57.8</awssdk.version>
     <s3proxy.version>4.1.0</s3proxy.version>
-    <jackson-bom.version>3.2.2</jackson-bom.version>
+    <jackson-bom.version>3.2.4</jackson-bom.version>
     <jraft.version>1.4.1</jraft.version>
     <rocksdbjni.version>11.8.1</rocksdbjni.version>
     <netty.version>4.1.142.Final</netty.version>
@@ -47,8 +47,8 @@
     <picocli.version>4.7.7</picocli.version>
     <commons-compress.version>1.28.0</commons-compress.version>
     <progressbar.version>0.10.2</progressbar.version>
-    <slf4j.version>2.0.18</slf4j.version>
-    <logback.version>1.5.38</logback.version>
+    <slf4j.version>2.0.19</slf4j.version>
+    <logback.version>1.6.8</logback.version>
     <jspecify.version>1.0.1</jspecify.version>
 
     <!-- Tests and checks. -->
@@ -66,6 +66,7 @@
     <clean-plugin.version>3.5.0</clean-plugin.version>
     <compiler-plugin.version>3.14.1</compiler-plugin.version>
     <surefire-plugin.version>3.6.1</surefire-plugin.version>
+    <cyclonedx-plugin.version>2.9.3</cyclonedx-plugin.version>
     <dependency-plugin.version>3.9.0</dependency-plugin.version>
     <enforcer-plugin.version>3.6.2</enforcer-plugin.version>
     <jar-plugin.version>3.4.2</jar-plugin.version>

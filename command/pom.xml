@@ -70,6 +70,23 @@
     </plugins>
   </build>
   <profiles>
+    <!-- For bin/package: lists the jars in bom.json. -->
+    <profile>
+      <id>sbom</id>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.cyclonedx</groupId><artifactId>cyclonedx-maven-plugin</artifactId><version>${cyclonedx-plugin.version}</version>
+            <executions><execution><goals><goal>makeBom</goal></goals></execution></executions>
+            <configuration>
+              <projectType>application</projectType>
+              <outputFormat>json</outputFormat>
+              <includeProvidedScope>false</includeProvidedScope>
+            </configuration>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
     <!-- The end-to-end tests begin at once, and these run among them: see there. -->
     <profile>
       <id>together</id>

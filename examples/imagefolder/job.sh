@@ -4,7 +4,9 @@
 # The directory lies on a CurveFS mount. What could not be warmed is named, and the job does not begin.
 set -eu
 here=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
-"$here/../../bin/curvefs" warmup add "${1:?usage: job.sh DATA_DIRECTORY [ARGUMENT OF train.py ...]}"
+# The command of the checkout or of the package that holds this example, or else the installed one.
+PATH=$here/../../bin:$here/../../../../../bin:$PATH \
+  curvefs warmup add "${1:?usage: job.sh DATA_DIRECTORY [ARGUMENT OF train.py ...]}"
 # Of several Pythons, one that has PyTorch; without any, train.py reads with threads of its own.
 python=python3
 for candidate in python3 /usr/bin/python3; do

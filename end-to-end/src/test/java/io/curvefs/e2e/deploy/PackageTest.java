@@ -55,7 +55,32 @@ class PackageTest {
         """;
     String enter = "set -e; cd '%s'; checkout='%s'\n".formatted(directory, Checkout.HOME);
     assertThat(Shell.inMountNamespace(enter + script).ok().out())
-        .contains("/licences/Apache-2.0\n", "/libexec/check-fuse.sh\n");
+        .contains(
+            "/licences/Apache-2.0\n", "/libexec/check-fuse.sh\n", "/examples/shards/load.py\n");
+  }
+
+  @Test
+  void a_manual_with_a_dead_link_is_not_packaged() {
+    String script =
+        """
+        mkdir docs
+        echo '[a](a.md#top), [b](#top), [c](https://example.com) and [d](../gone.yaml)' > docs/a.md
+        "$checkout"/packaging/check-links .
+        """;
+    assertThat(run(script).oneLineError()).contains("docs/a.md links to ../gone.yaml");
+  }
+
+  @Test
+  void the_cyclonedx_list_must_name_exactly_the_jars() {
+    String check =
+        """
+        printf '"purl" : "pkg:maven/org.a/a@1.0?%stype=jar",\\n' '' 'classifier=native&' > bom.json
+        "$checkout"/packaging/check-sbom bom.json .
+        """;
+    assertThat(run("touch a-1.0.jar\n" + check).oneLineError())
+        .contains("a-1.0-native.jar is in the CycloneDX list");
+    run("touch a-1.0-native.jar\n" + check).ok();
+    assertThat(run("touch b-2.jar\n" + check).oneLineError()).contains("b-2.jar is in the build");
   }
 
   @Test
@@ -122,8 +147,9 @@ class PackageTest {
         bin/activate --off
         ls
         """;
-    assertThat(run(UNPACKED + script).ok().out().lines())
-        .containsExactly("old", "new", "1.0", "bin", "lib", "libexec");
+    Shell.Result result = run(UNPACKED + script).ok();
+    assertThat(result.out().lines()).containsExactly("old", "new", "1.0", "bin", "lib", "libexec");
+    assertThat(result.err()).contains("can take a minute");
   }
 
   /** needrestart evaluates the file as Perl, after its own defaults. */
