@@ -50,6 +50,8 @@ import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Creates JRaft's connections, resolving member names through {@link RaftAddresses}. JRaft loads
@@ -57,16 +59,18 @@ import org.jspecify.annotations.Nullable;
  */
 @SPI(priority = 1) // takes precedence over JRaft's own factory
 public final class AddressedRpcFactory extends BoltRaftRpcFactory {
+  private static final Logger log = LoggerFactory.getLogger(AddressedRpcFactory.class);
+
   /** The precision of RPC timeouts, which are a second or longer by default. */
   private static final int TIMER_TICK_MILLIS = 100;
 
   /** Applies to the whole process, and must precede its first Raft request. Repeatable. */
   private static void reduceBoltWakeUps() {
     try {
-      lengthenTimerTick();
       dispatchRepliesOnIoThreads();
-    } catch (ReflectiveOperationException e) {
-      throw new LinkageError("unexpected version of Bolt or Netty", e);
+      lengthenTimerTick();
+    } catch (ReflectiveOperationException | RuntimeException e) {
+      log.warn("unexpected version of Bolt or Netty; Raft works, but uses more CPU time", e);
     }
   }
 
