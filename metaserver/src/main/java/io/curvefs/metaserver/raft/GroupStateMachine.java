@@ -357,7 +357,10 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
 
   @Override
   public void onStopFollowing(LeaderChangeContext leader) {
-    if (leader.getStatus().getRaftError() == RaftError.ERAFTTIMEDOUT
+    Status status = leader.getStatus();
+    // The target of a leader transfer gets the same error code. Only the text differs.
+    if (status.getRaftError() == RaftError.ERAFTTIMEDOUT
+        && !status.getErrorMsg().contains("begins to request_vote")
         && contactLostTerm != newestTerm) {
       contactLostTerm = newestTerm;
       log.info(
@@ -377,6 +380,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     fatal.accept(
         "group "
             + group
-            + " has stopped, see the log: check for a full or failing disk, then restart the server");
+            + " has stopped, see the log: check for a full or failing disk, then restart the"
+            + " server");
   }
 }

@@ -3,6 +3,10 @@ package io.curvefs.metaserver.raft;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import ch.qos.logback.classic.Level;
+import ch.qos.logback.classic.Logger;
+import ch.qos.logback.classic.spi.ILoggingEvent;
+import ch.qos.logback.core.read.ListAppender;
 import com.alipay.sofa.jraft.NodeManager;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import io.curvefs.metaserver.store.RowStoreFailedException;
@@ -29,6 +33,7 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.slf4j.LoggerFactory;
 
 /** Runs the contract against JRaft with RocksDB, and tests their addresses, disks and threads. */
 @Tag("extended")
@@ -69,6 +74,39 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
   @AfterEach
   void stop() {
     servers.forEach(Server::stop);
+  }
+
+  @Test
+  void lost_contact_is_logged_for_a_silent_leader_but_not_for_a_transfer() throws Exception {
+    start(4);
+    Server first = leader();
+    await(first.propose(1));
+    Server second = servers.stream().filter(other -> other != first).findFirst().orElseThrow();
+    ListAppender<ILoggingEvent> lines = new ListAppender<>();
+    lines.list = new CopyOnWriteArrayList<>();
+    lines.start();
+    Logger log = (Logger) LoggerFactory.getLogger(GroupStateMachine.class);
+    Level level = log.getLevel();
+    log.setLevel(Level.INFO);
+    log.addAppender(lines);
+    try {
+      assertThat(await(first.group.transferLeadership(second.address))).isTrue();
+      Server leader = leader();
+      await(leader.propose(2));
+      servers.forEach(server -> awaitSum(server, 3));
+      assertThat(lines.list.toString()).contains("became leader").doesNotContain("lost contact");
+
+      // Without a majority, the leader steps down and sends no more heartbeats.
+      List<Server> stopped = servers.stream().filter(other -> other != leader).limit(2).toList();
+      stopped.forEach(Server::stop);
+      servers.removeAll(stopped);
+      while (!lines.list.toString().contains("lost contact")) {
+        pause();
+      }
+    } finally {
+      log.detachAppender(lines);
+      log.setLevel(level);
+    }
   }
 
   private List<HostPort> start(int count, String host) throws Exception {
