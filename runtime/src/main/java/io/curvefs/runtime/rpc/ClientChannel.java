@@ -1,6 +1,8 @@
 package io.curvefs.runtime.rpc;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.Unpooled;
 import io.netty.channel.ChannelHandlerContext;
@@ -103,7 +105,8 @@ final class ClientChannel extends NioSocketChannel {
       closeFuture()
           .addListener(closed -> handshake.completeExceptionally(new ClosedChannelException()));
       long millis = OptionalTlsHandler.HANDSHAKE_TIMEOUT.toMillis();
-      Future<?> timeout = eventLoop().schedule(() -> close(), millis, TimeUnit.MILLISECONDS);
+      Future<?> timeout =
+          eventLoop().schedule(this::failHandshakeAsTimedOut, millis, TimeUnit.MILLISECONDS);
       handshake.whenComplete((done, failure) -> timeout.cancel(false));
       pipeline().addFirst(this);
       try {
@@ -112,6 +115,12 @@ final class ClientChannel extends NioSocketChannel {
       } catch (IOException e) {
         close();
       }
+    }
+
+    private void failHandshakeAsTimedOut() {
+      handshake.completeExceptionally(
+          new ErrorCodeException(ErrorCode.TIMED_OUT, "the TLS handshake timed out"));
+      close();
     }
 
     /** Sends the bytes, and the engine's own messages, such as those of a key update. */

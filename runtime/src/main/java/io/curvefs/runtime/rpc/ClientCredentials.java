@@ -281,7 +281,9 @@ public final class ClientCredentials {
     if (isBoundToCluster()) { // a handshake succeeded earlier, so the token is not the cause
       return new ErrorCodeException(
           ErrorCode.UNREACHABLE,
-          "TLS handshake with " + server + " failed: is its metaserver running?");
+          "TLS handshake with "
+              + server
+              + " failed: its metaserver may be overloaded or restarting");
     }
     return new ErrorCodeException(
         ErrorCode.UNREACHABLE,

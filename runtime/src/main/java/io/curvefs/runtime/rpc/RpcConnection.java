@@ -14,6 +14,7 @@ import io.netty.channel.Channel;
 import io.netty.channel.ChannelFuture;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInitializer;
+import io.netty.channel.ConnectTimeoutException;
 import io.netty.channel.SimpleChannelInboundHandler;
 import io.netty.util.concurrent.Future;
 import java.io.IOException;
@@ -59,6 +60,9 @@ final class RpcConnection {
 
   /** The server's last working address. The name is resolved again when connecting to it fails. */
   private volatile @Nullable InetSocketAddress lastAddress;
+
+  /** Whether the last attempt to connect failed for another reason than a timeout. */
+  private volatile boolean wasRefused;
 
   private volatile boolean hasTriedTls;
   private volatile boolean isAtFirstHandshake;
@@ -208,6 +212,7 @@ final class RpcConnection {
     channel.addListener(
         done -> {
           lastAddress = done.isSuccess() ? target : null;
+          wasRefused = !done.isSuccess() && !(done.cause() instanceof ConnectTimeoutException);
           if (done.isSuccess()) {
             connected.complete((ClientChannel) channel.channel());
           } else {
@@ -238,7 +243,11 @@ final class RpcConnection {
     return channel
         .startTls(ClientTlsHolder.ONE.client(credentials.wantedKeys()))
         .exceptionallyCompose(
-            failure -> CompletableFuture.failedFuture(credentials.handshakeFailedError(address)))
+            failure ->
+                CompletableFuture.failedFuture(
+                    RpcErrors.hasCode(failure, ErrorCode.TIMED_OUT)
+                        ? failure
+                        : credentials.handshakeFailedError(address)))
         .thenCompose(engine -> presentTokens(channel, engine))
         .whenComplete((entered, failure) -> isAtFirstHandshake = false)
         .exceptionallyCompose(
@@ -333,9 +342,13 @@ final class RpcConnection {
 
   private ErrorCodeException unreachable(@Nullable Throwable cause) {
     String why = cause == null ? "" : " (" + cause.getMessage() + ")";
+    String advice =
+        cause instanceof UnknownHostException
+            ? "check the host name"
+            : wasRefused ? "is it running?" : "it may be overloaded, restarting or unreachable";
     return new ErrorCodeException(
         ErrorCode.UNREACHABLE,
-        "cannot connect to a metaserver at " + address + why + ": is it running?");
+        "cannot connect to a metaserver at " + address + why + ": " + advice);
   }
 
   synchronized void close() {

@@ -29,6 +29,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -147,7 +148,7 @@ class RpcTest {
   @Test
   void a_connection_that_leads_nowhere_is_given_up() throws Exception {
     try (ServerSocket silent = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-      address = new HostPort("127.0.0.1", silent.getLocalPort());
+      address = new HostPort(silent.getInetAddress().getHostAddress(), silent.getLocalPort());
       client.close();
       client = new RpcClient(1, ClientCredentials.none(), Duration.ofMillis(100));
       for (int connections = 0; connections < 2; connections++) {
@@ -224,6 +225,27 @@ class RpcTest {
     address = new HostPort("127.0.0.1", FreePorts.one());
 
     assertThat(refusalOf(hello(LONG))).isEqualTo(ErrorCode.UNREACHABLE);
+    assertThatThrownBy(hello(LONG)::join).hasMessageEndingWith("is it running?");
+  }
+
+  @Test
+  @Tag("extended") // the first handshake may always take 5 s
+  void a_server_that_listens_but_does_not_respond_is_not_suspected_of_being_stopped()
+      throws IOException {
+    try (ServerSocket silent = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
+        RpcClient withTls = new RpcClient(1, ClientCredentials.anonymous())) {
+      CompletableFuture<HelloReply> call =
+          withTls.call(
+              new HostPort(silent.getInetAddress().getHostAddress(), silent.getLocalPort()),
+              RpcMethod.HELLO,
+              HelloRequest.getDefaultInstance(),
+              HelloReply.class,
+              Duration.ofMillis(1));
+
+      assertThatThrownBy(call::join)
+          .hasMessageContaining("may be overloaded")
+          .hasMessageNotContaining("running");
+    }
   }
 
   @Test
