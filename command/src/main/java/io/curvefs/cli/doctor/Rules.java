@@ -142,7 +142,8 @@ final class Rules {
         "The job waits for file locks",
         "It spent %s of the time waiting for flock or fcntl locks held by other processes, on this host or another."
             .formatted(percent(job.perThread.lockSeconds(), mount.seconds())),
-        "Give each process its own file or cache directory, hold locks for less time, or take shared locks to read. More readers and caches do not help.");
+        "Give each process its own file or cache directory, hold locks for less time, or take"
+            + " shared locks to read. More readers and caches do not help.");
   }
 
   /** The wait counts as metadata once it has ended. The gauge includes other jobs. */
@@ -155,7 +156,8 @@ final class Rules {
     return new Finding(
         "lost_files",
         "Files were lost with their host",
-        "Their data is in a write-back journal that no mount has open. Reading them fails with 'Host is down', which some libraries report as a missing file.",
+        "Their data is in a write-back journal that no mount has open. Reading them fails with"
+            + " 'Host is down', which some libraries report as a missing file.",
         "Mount that host again, or return to the last complete checkpoint: " + resumeCommand);
   }
 
@@ -163,8 +165,10 @@ final class Rules {
     return new Finding(
         "upload_waits",
         "Programs wait for the uploads of other hosts",
-        "Requests on this mount waited for files that are still in another host's write-back journal.",
-        "'curvefs writeback status DIR' names the files and the hosts. Disable write-back for files that other hosts read at once.");
+        "Requests on this mount waited for files that are still in another host's write-back"
+            + " journal.",
+        "'curvefs writeback status DIR' names the files and the hosts. Disable write-back for files"
+            + " that other hosts read at once.");
   }
 
   private double roundTripSeconds() {
@@ -209,7 +213,8 @@ final class Rules {
                     ? "The mount sent them %.0f requests.".formatted(metadataRequests())
                     : storeReads()),
         metadata
-            ? "Each change costs a round trip: keep logs open, write small files in parallel, and build environments on a host near the metaservers."
+            ? "Each change costs a round trip: keep logs open, write small files in parallel, and"
+                + " build environments on a host near the metaservers."
             : "Give these hosts a cache or a replica with 'curvefs site add'" + orCache());
   }
 
@@ -218,7 +223,8 @@ final class Rules {
         "store_outage",
         "The object store was unreachable",
         "It did not respond for %.0f s.".formatted(run.peak("curvefs.s3.outage.seconds")),
-        "Check the store and the network; the mount's log has the error. The job continues when the store is back.");
+        "Check the store and the network; the mount's log has the error. The job continues when the"
+            + " store is back.");
   }
 
   /** The counter includes other jobs. */
@@ -237,7 +243,8 @@ final class Rules {
         "Writes wait for freed space to leave the quarantine",
         "The volumes had no free blocks for %.0f s. The space of removed or replaced files is reused only after the quarantine period, which the mount's log names."
             .formatted(spaceWaitSeconds()),
-        "Leave room for all that is written in one period: save less often, remove files, or add space with 'curvefs volume add' or 'curvefs volume expand'.");
+        "Leave room for all that is written in one period: save less often, remove files, or add"
+            + " space with 'curvefs volume add' or 'curvefs volume expand'.");
   }
 
   private boolean isThrottled() {
@@ -274,7 +281,8 @@ final class Rules {
                 percent(downloads.busyShare(), 1),
                 ByteSize.text(downloads.bytesPerSecond()),
                 ByteSize.text(downloads.bytesPerSecondOfRequest())),
-        "More readers would only share this bandwidth. Check the network and the store's bandwidth limit"
+        "More readers would only share this bandwidth. Check the network and the store's bandwidth"
+            + " limit"
             + orShareDownloads()
             + orCache());
   }
@@ -308,7 +316,8 @@ final class Rules {
         "mount_cpu_limit",
         "The mount is at its CPU limit",
         "It used %.2f cores. %s".formatted(phase.mountCores(), describe(mount.cpu())),
-        "Give the mount's process more CPU: CPUQuota of its systemd unit, resources.limits.cpu of the mounter pod, or --cpus-per-task if a Slurm job mounts it.");
+        "Give the mount's process more CPU: CPUQuota of its systemd unit, resources.limits.cpu of"
+            + " the mounter pod, or --cpus-per-task if a Slurm job mounts it.");
   }
 
   private Finding mountStarved() {
@@ -320,7 +329,9 @@ final class Rules {
                 phase.mountCores(),
                 mount.cpu().allowedCores(),
                 phase.mountRunQueueSeconds() / mount.seconds()),
-        "Raise its CPU weight: mounter.resources.requests.cpu in the Helm chart, or CPUWeight of its systemd unit and slice. Or leave some cores idle. It needs about 2 cores for each GB/s.");
+        "Raise its CPU weight: mounter.resources.requests.cpu in the Helm chart, or CPUWeight of"
+            + " its systemd unit and slice. Or leave some cores idle. It needs about 2 cores for"
+            + " each GB/s.");
   }
 
   private boolean isJobOutOfCpu() {
@@ -338,7 +349,8 @@ final class Rules {
         "The job is at its CPU limit",
         "Its threads waited for a core for %s of the time. %s"
             .formatted(percent(job.perThread.runQueueSeconds(), job.seconds), describe(job.cpu)),
-        "Give the job more CPU: --cpus-per-task in Slurm, resources.limits.cpu in Kubernetes, or --cpus in Docker.");
+        "Give the job more CPU: --cpus-per-task in Slurm, resources.limits.cpu in Kubernetes, or"
+            + " --cpus in Docker.");
   }
 
   static boolean exhaustsQuota(CpuLimit cpu) {
@@ -375,13 +387,15 @@ final class Rules {
   private Finding cacheTooSmall() {
     String limit = ByteSize.text(cacheBytesMax());
     String fix =
-        "Set the mount option cache_size above the size of the dataset, which 'curvefs summary' shows.";
+        "Set the mount option cache_size above the size of the dataset, which 'curvefs summary'"
+            + " shows.";
     if (isAtCacheFiles()) {
       limit = "%.0f blocks".formatted(run.setting("cache_files"));
       fix = "Set the mount option cache_files above the number of blocks in the dataset.";
     } else if (!reaches(cacheBytesMax(), run.setting("cache_size"))) {
       fix =
-          "A full or failed disk keeps the cache below cache_size: free some space, or set cache_dir to another disk.";
+          "A full or failed disk keeps the cache below cache_size: free some space, or set"
+              + " cache_dir to another disk.";
     }
     return new Finding(
         "cache_too_small",
@@ -472,11 +486,16 @@ final class Rules {
   }
 
   private Finding memcachedReads() {
+    String local =
+        hasDiskCache() && !isCacheFull()
+            ? ". If a server runs on this host, the disk cache keeps its blocks only with the mount"
+                + " option cache_duplicates."
+            : ", or raise cache_size so that the data fits on this host.";
     return new Finding(
         "memcached_reads",
         "The job waits for memcached",
         requests(ServiceTier.MEMCACHED),
-        "Add readers or memcached servers, or raise cache_size so that the data fits on this host.");
+        "Add readers or memcached servers" + local);
   }
 
   private Finding slowMetadata() {
@@ -485,7 +504,8 @@ final class Rules {
         "The job waits for metadata",
         "%s The mount sent %.0f requests to the metaservers."
             .formatted(requests(ServiceTier.METADATA), mount.increase("curvefs.meta.requests")),
-        "List the files only once, and keep known_files above their number. Pack small files into shards"
+        "List the files only once, and keep known_files above their number. Pack small files into"
+            + " shards"
             + orSnapshot()
             + ".");
   }
@@ -512,7 +532,8 @@ final class Rules {
     if (run.isOn("writeback")) {
       return "put writeback_dir on a faster disk and raise writeback_size.";
     }
-    return "run 'curvefs writeback enable DIR' if this host may hold the only copy until it is uploaded"
+    return "run 'curvefs writeback enable DIR' if this host may hold the only copy until it is"
+        + " uploaded"
         + (run.isOn("allow_writeback") ? "." : "; the mount needs -o allow_writeback.");
   }
 

@@ -427,6 +427,22 @@ class DiagnosisTest {
   }
 
   @Test
+  void a_larger_disk_cache_is_advised_against_memcached_reads_only_if_it_is_full() {
+    settings.put("cache_size", "10000");
+    metrics.put("curvefs.cache.disk.bytes.max", 10000.0);
+    metrics.put("curvefs.cache.bytes{tier=disk}", 100.0);
+    assertThat(advice(ServiceTier.MEMCACHED))
+        .contains("cache_duplicates")
+        .doesNotContain("cache_size");
+
+    metrics.put("curvefs.cache.bytes{tier=disk}", 10000.0);
+    metrics.put("curvefs.cache.evictions{tier=disk}", 5.0);
+    assertThat(advice(ServiceTier.MEMCACHED))
+        .contains("raise cache_size")
+        .doesNotContain("cache_duplicates");
+  }
+
+  @Test
   void a_journal_in_memory_is_noted() {
     assertThat(ReportText.render(diagnose(waitingFor(ServiceTier.STORE)))).doesNotContain("tmpfs");
     metrics.put("curvefs.writeback.journal.volatile", 1.0);
