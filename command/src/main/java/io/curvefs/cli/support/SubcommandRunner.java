@@ -14,11 +14,14 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.IParameterExceptionHandler;
 import picocli.CommandLine.IParameterPreprocessor;
 import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.UnmatchedArgumentException;
 
 /** Parses the command line and runs a subcommand of a program. */
 public final class SubcommandRunner {
@@ -121,6 +124,29 @@ public final class SubcommandRunner {
             .toList();
   }
 
+  /** Whether a group of commands got another word, such as a path, in place of a command. */
+  private static boolean lacksSubcommand(UnmatchedArgumentException failure) {
+    CommandLine group = failure.getCommandLine();
+    return group.getParent() != null
+        && !group.getSubcommands().isEmpty()
+        && !failure.getUnmatched().isEmpty()
+        && !failure.isUnknownOption();
+  }
+
+  private static int printSubcommands(UnmatchedArgumentException failure) {
+    CommandLine group = failure.getCommandLine();
+    String name = group.getCommandSpec().qualifiedName();
+    System.err.printf(
+        "curvefs: '%s' is not a command of '%s': type '%s COMMAND ...' with one of %s%n",
+        TerminalEscaper.escape(failure.getUnmatched().get(0)),
+        name,
+        name,
+        ManPage.subcommands(group).stream()
+            .map(CommandLine::getCommandName)
+            .collect(Collectors.joining(", ")));
+    return CommandLine.ExitCode.USAGE;
+  }
+
   private static String[] version() {
     return new String[] {"curvefs " + BuildVersion.text()};
   }
@@ -150,7 +176,14 @@ public final class SubcommandRunner {
           expanded[0], String.join(" or ", meant));
       return CommandLine.ExitCode.USAGE;
     }
+    IParameterExceptionHandler standard = line.getParameterExceptionHandler();
     return line.setExpandAtFiles(false)
+        .setParameterExceptionHandler(
+            (failure, arguments) ->
+                failure instanceof UnmatchedArgumentException unmatched
+                        && lacksSubcommand(unmatched)
+                    ? printSubcommands(unmatched)
+                    : standard.handleParseException(failure, arguments))
         .setExecutionStrategy(
             parsed -> {
               EmptyPathCheck.check(parsed);

@@ -58,7 +58,8 @@ class TypingMistakesTest extends InspectionFixture {
       String site = "site add oslo --fs NAME ";
       String replica =
           site
-              + "--replica-access-key k --replica-secret-key s --replica s3://%s --replica-endpoint %s";
+              + "--replica-access-key k --replica-secret-key s --replica s3://%s --replica-endpoint"
+              + " %s";
       String source = "source set NAME s3://%s/ --anonymous --endpoint %s";
       String withBucket = s3.endpoint() + "/copy";
       for (String line : new String[] {replica, source}) {
@@ -87,5 +88,18 @@ class TypingMistakesTest extends InspectionFixture {
     Path link = Files.createSymbolicLink(directory.resolve("link"), directory);
     assertThat(run("cluster", "rebuild", "--data-dir", directory, "--from", link).err())
         .contains("is given twice");
+  }
+
+  @Test
+  void a_group_of_commands_lists_them_if_it_gets_another_word() {
+    for (String group : new String[] {"snapshot", "trash", "quota", "fs", "job", "cluster token"}) {
+      Said said = run((Object[]) (group + " /mnt/data").split(" "));
+      assertThat(said.exit()).as(group).isEqualTo(2);
+      assertThat(said.err())
+          .contains("'/mnt/data' is not a command", "'curvefs " + group + " COMMAND ...'", "list")
+          .hasLineCount(1);
+    }
+    assertThat(run("warmup", "absent").err()).contains("one of add, list");
+    assertThat(run("snapshot", "--absent").err()).contains("Unknown option");
   }
 }
