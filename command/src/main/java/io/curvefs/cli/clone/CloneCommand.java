@@ -30,8 +30,8 @@ import picocli.CommandLine.Parameters;
     description = {
       "Copy a file or directory tree without copying its data. Works within a mount of"
           + " a file system that is stored in a bucket.",
-      "The clone shares the original's objects; either can be changed or deleted"
-          + " without affecting the other. Clones of imported files still need their source objects.",
+      "The clone shares the original's objects; either can be changed or deleted without affecting"
+          + " the other. Clones of imported files still need their source objects.",
       "Links, special files, modes, times, extended attributes and ACLs are preserved,"
           + " and owners if you have permission to set them. A clone is not a snapshot: each"
           + " file is cloned in its state at that moment.",
@@ -50,7 +50,8 @@ public final class CloneCommand implements Callable<Integer> {
       index = "1",
       paramLabel = "DST",
       description =
-          "Destination in the same mount; it must not exist, unless it is an incomplete clone of SRC.")
+          "Destination in the same mount; it must not exist, unless it is an incomplete clone of"
+              + " SRC.")
   private Path destination;
 
   @Option(
@@ -59,6 +60,9 @@ public final class CloneCommand implements Callable<Integer> {
       defaultValue = "8",
       description = "Number of batches of files cloned in parallel. Default: ${DEFAULT-VALUE}")
   private int threads;
+
+  @Option(names = "--json", description = "Print the result as JSON.")
+  private boolean json;
 
   @Override
   public Integer call() throws IOException {
@@ -75,12 +79,12 @@ public final class CloneCommand implements Callable<Integer> {
       if (Files.exists(destination, LinkOption.NOFOLLOW_LINKS)) {
         throw alreadyExists();
       }
-      return new PerFileClone(source, destination, threads).run();
+      return new PerFileClone(source, destination, threads).run(json);
     }
 
     long begun = System.nanoTime();
     CloneTotals cloned = run(original, ticket, directory);
-    return cloned.print(begun, cloned.count(TreeJobContext.SKIPPED));
+    return cloned.print(begun, cloned.count(TreeJobContext.SKIPPED), json);
   }
 
   /** Returns the real path of the directory that will contain the copy. */

@@ -1,5 +1,7 @@
 package io.curvefs.cli.clone;
 
+import io.curvefs.cli.support.JsonObject;
+import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.tree.clone.CloneCounts;
 import java.util.Map;
@@ -19,7 +21,7 @@ record CloneTotals(Map<String, Long> counts) {
   }
 
   /** Prints the result of a finished clone, and returns the exit status. */
-  int print(long begunNanos, long skipped) {
+  int print(long begunNanos, long skipped, boolean json) {
     long ownersLost = count(CloneCounts.OWNERS_LOST);
     long attributesLost = count(CloneCounts.ATTRIBUTES_LOST);
     if (ownersLost + attributesLost > 0) {
@@ -28,18 +30,35 @@ record CloneTotals(Map<String, Long> counts) {
               + " extended attributes%n",
           ownersLost, attributesLost);
     }
-    System.out.printf(
-        "cloned %d files (%s), %d directories and %d links or special files in %.1f s%s%n",
-        count(CloneCounts.FILES),
-        size(),
-        count(CloneCounts.DIRECTORIES),
-        count(CloneCounts.OTHERS),
-        (System.nanoTime() - begunNanos) / 1e9,
-        skipped == 0 ? "" : "; " + skipped + " skipped");
+    double seconds = (System.nanoTime() - begunNanos) / 1e9;
+    if (json) {
+      JsonOutput.print(
+          new JsonObject()
+              .with("complete", skipped == 0)
+              .with("files", count(CloneCounts.FILES))
+              .with("bytes", count(CloneCounts.BYTES))
+              .with("directories", count(CloneCounts.DIRECTORIES))
+              .with("links_and_special_files", count(CloneCounts.OTHERS))
+              .with("entries_skipped", skipped)
+              .with("owners_not_preserved", ownersLost)
+              .with("attributes_not_preserved", attributesLost)
+              .with("imported_files", count(CloneCounts.IMPORTED_FILES))
+              .with("seconds", seconds));
+    } else {
+      System.out.printf(
+          "cloned %d files (%s), %d directories and %d links or special files in %.1f s%s%n",
+          count(CloneCounts.FILES),
+          size(),
+          count(CloneCounts.DIRECTORIES),
+          count(CloneCounts.OTHERS),
+          seconds,
+          skipped == 0 ? "" : "; " + skipped + " skipped");
+    }
     if (count(CloneCounts.IMPORTED_FILES) > 0) {
       System.err.printf(
-          "curvefs: %d cloned files share imported data, and become unreadable if their source objects"
-              + " are deleted or replaced: 'curvefs compact --materialize DST' copies the data%n",
+          "curvefs: %d cloned files share imported data, and become unreadable if their source"
+              + " objects are deleted or replaced: 'curvefs compact --materialize DST' copies the"
+              + " data%n",
           count(CloneCounts.IMPORTED_FILES));
     }
     return skipped == 0 ? 0 : 1;

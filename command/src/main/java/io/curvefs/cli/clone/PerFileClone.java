@@ -46,14 +46,14 @@ public final class PerFileClone {
   }
 
   /** Clones to a destination that does not exist, prints the result and returns the exit status. */
-  public int run() throws IOException {
+  public int run(boolean json) throws IOException {
     Path original = source.toRealPath();
     Path copy = destination.toAbsolutePath();
     requireCloneSupport(original);
 
     long begun = System.nanoTime();
     CloneTotals cloned = run(original, copy);
-    return cloned.print(begun, skipped);
+    return cloned.print(begun, skipped, json);
   }
 
   /** Returns the mount that contains {@code original}, the real path of {@code source}. */

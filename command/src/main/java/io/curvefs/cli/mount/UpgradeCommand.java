@@ -4,6 +4,7 @@ import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountSupervisor;
 import io.curvefs.client.process.CurvefsHome;
 import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.runtime.metrics.BuildVersion;
 import java.io.File;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -37,16 +38,20 @@ public final class UpgradeCommand implements Callable<Integer> {
   @Override
   public Integer call() throws Exception {
     Path point = UmountCommand.requireMount(directory).point();
+    MountControlClient mount = MountControlClient.containing(point);
+    String previous = BuildVersion.ofProcess(mount.pid());
     long worker =
         MountSupervisor.upgrade(
-            MountControlClient.containing(point),
+            mount,
             new MountSupervisor.UpgradeRequest(
                 CurvefsHome.ofThisProcess().mountCurvefs(),
                 build(),
                 String.join(",", options),
                 replacesOptions),
             warning -> System.err.println("curvefs: warning: " + TerminalEscaper.escape(warning)));
-    System.out.println(point + " is upgraded; its worker is process " + worker);
+    System.out.printf(
+        "%s is upgraded; its version was %s and is now %s; its worker is process %d%n",
+        point, TerminalEscaper.escape(previous), BuildVersion.text(), worker);
     return 0;
   }
 

@@ -288,7 +288,7 @@ class CloneTest {
     Shell.bash(
         one.root(), "mkdir -p older/d; echo x > older/d/f; ln older/d/f older/g; ln -s g older/l");
 
-    assertThat(new PerFileClone(one.path("older"), one.path("older2"), 2).run()).isZero();
+    assertThat(new PerFileClone(one.path("older"), one.path("older2"), 2).run(false)).isZero();
 
     String list = "cd %s; find . -printf '%%p %%y %%m %%n %%T@\\n' | sort; cat l";
     assertThat(Shell.bash(one.root(), list.formatted("older2")))

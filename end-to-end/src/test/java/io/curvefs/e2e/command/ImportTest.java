@@ -381,7 +381,7 @@ class ImportTest {
       assertThat(InProcessCommand.curvefs("clone", destination, top.resolve(clone)).ok().err())
           .contains("2 cloned files share imported data");
     }
-    assertThat(new PerFileClone(destination, top.resolve("per-file"), 2).run()).isZero();
+    assertThat(new PerFileClone(destination, top.resolve("per-file"), 2).run(false)).isZero();
     Shell.bash(
         top,
         "cp -r set cp; cp -r clone cp-of-clone; cp -r set.snapshots/v1 cp-of-snapshot;"

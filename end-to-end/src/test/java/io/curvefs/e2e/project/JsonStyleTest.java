@@ -109,6 +109,7 @@ class JsonStyleTest {
     try {
       Shell.bash(mount.root(), "mkdir d; echo kept > d/kept; echo gone > gone; rm gone");
       InProcessCommand.curvefs("quota", "set", bucket, "/d", "--bytes", "1G", meta).ok();
+      check("clone", mount.path("d"), mount.path("cloned"));
       check("warmup", "add", mount.path("d"));
       check("warmup", "check", mount.path("d"));
       check("warmup", "list", mount.root());
@@ -134,7 +135,7 @@ class JsonStyleTest {
 
     assertThat(seen)
         .contains("bytesTotal", "createdSeconds", "p99Micros", "bytes_found", "held_millis")
-        .contains("operations_per_second_planned", "bytes_to_move");
+        .contains("operations_per_second_planned", "bytes_to_move", "imported_files");
   }
 
   private void check(Object... command) {

@@ -147,7 +147,9 @@ class MountSmokeTest {
       long restarted = one.pid();
 
       assertThat(job.ask("os.write(fd, b'c')")).isEqualTo("1");
-      one.upgrade().ok();
+      assertThat(one.upgrade().ok().out())
+          .containsPattern("is upgraded; its version was (\\d\\S+) and is now \\1;")
+          .endsWith("; its worker is process " + one.pid() + "\n");
 
       assertThat(one.pid()).isNotEqualTo(restarted);
       assertThat(Shell.run("flock", "-n", "-E", 75, other.path("survivor"), "true").exit())
