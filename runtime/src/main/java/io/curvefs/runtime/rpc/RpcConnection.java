@@ -61,8 +61,8 @@ final class RpcConnection {
   /** The server's last working address. The name is resolved again when connecting to it fails. */
   private volatile @Nullable InetSocketAddress lastAddress;
 
-  /** Whether the last attempt to connect failed for another reason than a timeout. */
-  private volatile boolean wasRefused;
+  /** Whether the last attempt to connect succeeded or timed out, rather than being refused. */
+  private volatile boolean seemsToRun;
 
   private volatile boolean hasTriedTls;
   private volatile boolean isAtFirstHandshake;
@@ -212,7 +212,7 @@ final class RpcConnection {
     channel.addListener(
         done -> {
           lastAddress = done.isSuccess() ? target : null;
-          wasRefused = !done.isSuccess() && !(done.cause() instanceof ConnectTimeoutException);
+          seemsToRun = done.isSuccess() || done.cause() instanceof ConnectTimeoutException;
           if (done.isSuccess()) {
             connected.complete((ClientChannel) channel.channel());
           } else {
@@ -345,7 +345,7 @@ final class RpcConnection {
     String advice =
         cause instanceof UnknownHostException
             ? "check the host name"
-            : wasRefused ? "is it running?" : "it may be overloaded, restarting or unreachable";
+            : seemsToRun ? "it may be overloaded, restarting or unreachable" : "is it running?";
     return new ErrorCodeException(
         ErrorCode.UNREACHABLE,
         "cannot connect to a metaserver at " + address + why + ": " + advice);

@@ -148,7 +148,7 @@ class RpcTest {
   @Test
   void a_connection_that_leads_nowhere_is_given_up() throws Exception {
     try (ServerSocket silent = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-      address = new HostPort(silent.getInetAddress().getHostAddress(), silent.getLocalPort());
+      address = new HostPort("127.0.0.1", silent.getLocalPort());
       client.close();
       client = new RpcClient(1, ClientCredentials.none(), Duration.ofMillis(100));
       for (int connections = 0; connections < 2; connections++) {
@@ -232,19 +232,18 @@ class RpcTest {
   @Tag("extended") // the first handshake may always take 5 s
   void a_server_that_listens_but_does_not_respond_is_not_suspected_of_being_stopped()
       throws IOException {
-    try (ServerSocket silent = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
-        RpcClient withTls = new RpcClient(1, ClientCredentials.anonymous())) {
-      CompletableFuture<HelloReply> call =
-          withTls.call(
-              new HostPort(silent.getInetAddress().getHostAddress(), silent.getLocalPort()),
-              RpcMethod.HELLO,
-              HelloRequest.getDefaultInstance(),
-              HelloReply.class,
-              Duration.ofMillis(1));
+    client.close();
+    client = new RpcClient(1, ClientCredentials.anonymous());
+    try (ServerSocket silent = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+      address = new HostPort(silent.getInetAddress().getHostAddress(), silent.getLocalPort());
+      hello(LONG);
+      try (Socket accepted = silent.accept()) {
+        assertThat(accepted.getInputStream().read()).as("the handshake began").isNotNegative();
 
-      assertThatThrownBy(call::join)
-          .hasMessageContaining("may be overloaded")
-          .hasMessageNotContaining("running");
+        assertThatThrownBy(hello(Duration.ofMillis(1))::join)
+            .hasMessageContaining("may be overloaded")
+            .hasMessageNotContaining("running");
+      }
     }
   }
 
