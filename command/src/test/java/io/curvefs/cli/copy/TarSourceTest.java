@@ -197,6 +197,7 @@ class TarSourceTest {
 
   @ParameterizedTest
   @ValueSource(strings = {"pax", "pax -z", "pax -j"})
+  @Tag("packages")
   void random_damage_is_an_error_of_the_input_and_never_passes_a_checksum(String format)
       throws Exception {
     byte[] archive =
