@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * @param credentials the credentials; {@link #toString} hides their secret part
  * @param virtualHost whether to use virtual-hosted addressing ({@code bucket.host/key}), which some
  *     services require, instead of path-style addressing ({@code host/bucket/key})
- * @param options the optional headers of requests
+ * @param options the client and the optional headers of requests
  */
 public record S3Location(
     String bucket,
@@ -74,6 +74,19 @@ public record S3Location(
 
   public S3Location withVirtualHost(boolean inHost) {
     return new S3Location(bucket, endpoint, region, credentials, inHost, options);
+  }
+
+  /**
+   * Returns the location with the client that a file system's configuration selects. The choice
+   * covers every bucket that is accessed for that file system.
+   */
+  public S3Location withClientOf(ObjectStoreConfig own) {
+    S3RequestOptions chosen =
+        new S3RequestOptions(
+            options.chosen().toBuilder().setSdkClient(own.getOptions().getSdkClient()).build(),
+            options.uploadChecksum(),
+            options.deletesSingly());
+    return new S3Location(bucket, endpoint, region, credentials, virtualHost, chosen);
   }
 
   /** Returns the bucket at another address, with path-style addressing if that requires it. */
@@ -152,13 +165,15 @@ public record S3Location(
     }
     if (uri.getRawUserInfo() != null) {
       throw new IllegalArgumentException(
-          "the endpoint must not contain credentials: pass them with --access-key and --secret-key");
+          "the endpoint must not contain credentials: pass them with --access-key and"
+              + " --secret-key");
     }
     if (uri.getHost() == null && String.valueOf(uri.getRawAuthority()).contains("_")) {
       throw new IllegalArgumentException(
           "the host name in '"
               + endpoint
-              + "' has an underscore, which URLs do not allow: give --endpoint its address or another name");
+              + "' has an underscore, which URLs do not allow: give --endpoint its address or"
+              + " another name");
     }
     boolean web = "http".equals(uri.getScheme()) || "https".equals(uri.getScheme());
     if (!web
@@ -173,7 +188,8 @@ public record S3Location(
     return new IllegalArgumentException(
         "'"
             + endpoint
-            + "' is not an endpoint such as http://host:9000: check --endpoint or your AWS settings",
+            + "' is not an endpoint such as http://host:9000: check --endpoint or your AWS"
+            + " settings",
         cause);
   }
 
@@ -195,9 +211,13 @@ public record S3Location(
         S3RequestOptions.of(config));
   }
 
-  /** Returns the location of an import source's bucket. */
-  public static S3Location of(ImportSource source) {
-    S3Location store = of(source.getStore());
+  /**
+   * Returns the location of an import source's bucket.
+   *
+   * @param own the configuration of the file system's own bucket, which selects the client
+   */
+  public static S3Location of(ImportSource source, ObjectStoreConfig own) {
+    S3Location store = of(source.getStore()).withClientOf(own);
     return source.getAnonymous()
         ? new S3Location(
             store.bucket,

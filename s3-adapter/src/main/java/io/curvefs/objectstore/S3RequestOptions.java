@@ -9,12 +9,14 @@ import java.util.Set;
 import java.util.regex.Pattern;
 
 /**
- * The optional headers of the requests to a bucket.
+ * How requests to a bucket are sent, and their optional headers.
  *
  * @param chosen what an admin has configured
  * @param uploadChecksum whether the store is known to accept {@code x-amz-checksum-crc32c}
+ * @param deletesSingly whether batch deletion is known to fail
  */
-public record S3RequestOptions(BucketOptions chosen, boolean uploadChecksum) {
+public record S3RequestOptions(
+    BucketOptions chosen, boolean uploadChecksum, boolean deletesSingly) {
   /** The values of {@code BucketOptions.sse}, and of the header for each. */
   private static final Map<String, String> SSE_ALGORITHMS =
       Map.of("s3", "AES256", "kms", "aws:kms");
@@ -30,9 +32,20 @@ public record S3RequestOptions(BucketOptions chosen, boolean uploadChecksum) {
     requireWellFormed(chosen);
   }
 
+  /** Creates options that allow batch deletion. */
+  public S3RequestOptions(BucketOptions chosen, boolean uploadChecksum) {
+    this(chosen, uploadChecksum, false);
+  }
+
+  /** Whether all requests go through the AWS SDK. */
+  public boolean usesSdk() {
+    return chosen.getSdkClient();
+  }
+
   public static S3RequestOptions of(ObjectStoreConfig config) {
     requireValid(config.getOptions());
-    return new S3RequestOptions(config.getOptions(), config.getUploadChecksum());
+    return new S3RequestOptions(
+        config.getOptions(), config.getUploadChecksum(), !config.getBatchDeleteError().isEmpty());
   }
 
   private static void requireWellFormed(BucketOptions options) {

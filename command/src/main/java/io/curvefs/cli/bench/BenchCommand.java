@@ -2,6 +2,7 @@ package io.curvefs.cli.bench;
 
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
@@ -129,12 +130,14 @@ public final class BenchCommand implements Callable<Integer> {
       int slash = mounted.lastIndexOf('/');
       return AddressingStyleDetector.detect(
           new S3Location(
-              bucket == null ? mounted.substring(slash + 1) : bucket,
-              endpoint == null ? mounted.substring(0, slash) : endpoint,
-              region,
-              accessKey.isEmpty()
-                  ? S3Credentials.defaultChain()
-                  : S3Credentials.of(accessKey, secretKey)),
+                  bucket == null ? mounted.substring(slash + 1) : bucket,
+                  endpoint == null ? mounted.substring(0, slash) : endpoint,
+                  region,
+                  accessKey.isEmpty()
+                      ? S3Credentials.defaultChain()
+                      : S3Credentials.of(accessKey, secretKey))
+              .withClientOf(
+                  TreeJobHandle.locations(directory.toRealPath(), "", "").getObjectStore()),
           "");
     }
   }

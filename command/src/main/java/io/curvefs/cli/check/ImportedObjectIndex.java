@@ -8,6 +8,7 @@ import io.curvefs.objectstore.s3.S3PrefixListing;
 import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ImportedObject;
+import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.slice.ImportedFiles;
 import java.io.IOException;
 import java.util.Arrays;
@@ -26,6 +27,7 @@ final class ImportedObjectIndex {
   private static final int KEYS_PER_OBJECT_MAX = 200;
 
   private final ImportSource source;
+  private final ObjectStoreConfig own;
   private LongStream.Builder added = LongStream.builder();
 
   /** The longest directory prefix of all added keys, relative to the source's prefix. */
@@ -41,7 +43,8 @@ final class ImportedObjectIndex {
     private static final long serialVersionUID = 1;
   }
 
-  ImportedObjectIndex(ImportSource source) {
+  ImportedObjectIndex(ImportSource source, ObjectStoreConfig own) {
+    this.own = own;
     this.source = source;
   }
 
@@ -75,7 +78,7 @@ final class ImportedObjectIndex {
     Arrays.sort(fingerprints);
     String prefix = source.getPrefix() + commonPrefix;
     try (S3PrefixListing listing =
-        S3PrefixListing.open(S3Location.of(source), prefix, false, LISTING_THREADS)) {
+        S3PrefixListing.open(S3Location.of(source, own), prefix, false, LISTING_THREADS)) {
       new ParallelLister(listing, prefix, LISTING_THREADS).run(this::markUnchanged);
     } catch (ListingAbandonedException | ObjectStoreException e) {
       return false; // reading needs no permission to list, so only the GETs decide

@@ -137,7 +137,12 @@ public final class ImportedObjectVerifier<F> {
             if (samples.putIfAbsent(id, each) == null) {
               ImportSources.find(files.fileSystem(), id)
                   .filter(source -> SourcePolicy.DEFAULT.allows(files.fileSystem(), source))
-                  .ifPresent(source -> indexes.put(id, new ImportedObjectIndex(source)));
+                  .ifPresent(
+                      source ->
+                          indexes.put(
+                              id,
+                              new ImportedObjectIndex(
+                                  source, files.fileSystem().getObjectStore())));
             }
             Optional.ofNullable(indexes.get(id)).ifPresent(index -> index.add(each.object));
           }

@@ -103,6 +103,7 @@ final class DumpLineParser {
             .setSseKmsKeyId(textOrEmpty("sse_kms_key_id"))
             .setStorageClass(textOrEmpty("storage_class"))
             .setRequesterPays(requesterPays)
+            .setSdkClient(textOrEmpty("s3_client").equals("sdk"))
             .build();
     S3RequestOptions.requireValid(options);
     return options;

@@ -91,6 +91,9 @@ public final class DumpWriter {
           .text("sse_kms_key_id", bucket.options().getSseKmsKeyId())
           .text("storage_class", bucket.options().getStorageClass())
           .raw("requester_pays", bucket.options().getRequesterPays());
+      if (bucket.options().getSdkClient()) {
+        line.text("s3_client", "sdk");
+      }
     }
   }
 

@@ -101,7 +101,8 @@ public final class RecoverCommand extends MetaServerRequestCommand {
   @Option(
       names = "--dry-run",
       description =
-          "Check the backup, its objects and its imported files. Changes nothing, and needs no cluster.")
+          "Check the backup, its objects and its imported files. Changes nothing, and needs no"
+              + " cluster.")
   private boolean dryRun;
 
   @Option(names = "--json", description = "Print JSON.")
@@ -185,6 +186,7 @@ public final class RecoverCommand extends MetaServerRequestCommand {
             printReport(recovery.dryRun());
           } else {
             try (AdminClient client = connect()) {
+              BucketRequestOptions.requireSupport(client, config.getOptions());
               printReport(recovery.run(new DumpLoader(RecoverCommand.this, client, name)));
             }
           }

@@ -58,7 +58,8 @@ public final class ExportCommand implements Callable<Integer> {
       names = "--endpoint",
       paramLabel = "URL",
       description =
-          "S3 endpoint of the target; '' for AWS. Default: that of the file system if it has the bucket, else that of your AWS settings")
+          "S3 endpoint of the target; '' for AWS. Default: that of the file system if it has the"
+              + " bucket, else that of your AWS settings")
   private @Nullable String endpoint;
 
   @Option(
@@ -148,7 +149,7 @@ public final class ExportCommand implements Callable<Integer> {
             hasOwnRegion ? own.getRegion() : BucketResolver.DEFAULT_REGION,
             credentials(resolver),
             Boolean.TRUE.equals(addressing.virtualHost()),
-            headers.forExport());
+            headers.forExport(own.getOptions()));
     ExportTargetGuard.requireNoClosedSource(root, target, requested.endpoint());
     ExportTargetGuard.requireNoSource(
         target, requested.endpoint(), locations.getSourcesList(), isOtherService);

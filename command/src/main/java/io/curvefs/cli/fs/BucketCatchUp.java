@@ -43,7 +43,7 @@ final class BucketCatchUp {
         && before.getEndpoint().equals(after.getEndpoint())) {
       return;
     }
-    S3Location from = S3Location.of(before);
+    S3Location from = S3Location.of(before).withClientOf(after);
     S3Location to = S3Location.of(after);
     String advice =
         "copy the missing objects under %s from %s/%s, and run 'curvefs fsck %s'"
@@ -56,7 +56,8 @@ final class BucketCatchUp {
         }
       } catch (ObjectStoreException e) { // the old store may have been replaced because it failed
         System.err.printf(
-            "curvefs: warning: cannot compare the old and the new location (%s); if it is a copy, %s%n",
+            "curvefs: warning: cannot compare the old and the new location (%s); if it is a copy,"
+                + " %s%n",
             e.getMessage(), advice);
         return;
       }

@@ -2,15 +2,28 @@ package io.curvefs.cli.fs;
 
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.cli.support.ServerVersions;
+import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.BucketOptions;
 import java.io.IOException;
+import java.util.List;
 import java.util.Locale;
+import java.util.Set;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
-/** The options that add headers to the requests to a file system's bucket or an export's target. */
+/** The options for the requests to a file system's bucket or an export's target. */
 public final class BucketRequestOptions {
+  private static final Pattern VERSION_WITHOUT_SDK_CLIENT = Pattern.compile("|0[.][0-6][.].*");
+
+  enum Client {
+    builtin,
+    sdk
+  }
+
   @Option(
       names = "--sse",
       paramLabel = "s3|kms|none",
@@ -37,8 +50,20 @@ public final class BucketRequestOptions {
       description = "Accept the charges for requests to a Requester Pays bucket.")
   private @Nullable Boolean requesterPays;
 
+  @Option(
+      names = "--s3-client",
+      paramLabel = "builtin|sdk",
+      description =
+          "With sdk, all S3 requests go through the AWS SDK, which takes more CPU time. Default:"
+              + " that of the file system; builtin for a new one")
+  private @Nullable Client client;
+
   boolean isGiven() {
-    return sse != null || kmsKeyId != null || storageClass != null || requesterPays != null;
+    return client != null
+        || sse != null
+        || kmsKeyId != null
+        || storageClass != null
+        || requesterPays != null;
   }
 
   /**
@@ -52,9 +77,14 @@ public final class BucketRequestOptions {
     return result;
   }
 
-  /** Returns the options of an export, which reads no objects and so may use an archive class. */
-  public S3RequestOptions forExport() {
-    return new S3RequestOptions(merged(BucketOptions.getDefaultInstance()), false);
+  /**
+   * Returns the options of an export, which reads no objects and so may use an archive class.
+   *
+   * @param own the file system's options, of which an export inherits only the client
+   */
+  public S3RequestOptions forExport(BucketOptions own) {
+    return new S3RequestOptions(
+        merged(BucketOptions.newBuilder().setSdkClient(own.getSdkClient()).build()), false);
   }
 
   private BucketOptions merged(BucketOptions before) {
@@ -77,6 +107,9 @@ public final class BucketRequestOptions {
     if (requesterPays != null) {
       options.setRequesterPays(requesterPays);
     }
+    if (client != null) {
+      options.setSdkClient(client == Client.sdk);
+    }
     return options.build();
   }
 
@@ -98,5 +131,39 @@ public final class BucketRequestOptions {
           "--sse, --storage-class and --requester-pays need all metaservers to run this version:"
               + " upgrade and start all of them first");
     }
+    if (options.getSdkClient()) {
+      Set<Integer> older =
+          ServerVersions.without(
+              client.route("", CommandTimeouts.SHORT_TIMEOUT), ServerFeatures.FORMAT_10);
+      if (!older.isEmpty()) {
+        throw new IOException(
+            "--s3-client sdk needs all metaservers to run this version: upgrade those with the ids "
+                + older);
+      }
+    }
+  }
+
+  /** Names the mounts that ignore {@code --s3-client sdk}. They still work, so they may stay. */
+  static void warnAboutOlderMounts(AdminClient client, String fileSystem) throws IOException {
+    List<String> older = olderMounts(client, fileSystem);
+    if (!older.isEmpty()) {
+      System.err.printf(
+          "curvefs: warning: mounts before 0.7 keep the built-in client until you upgrade them:"
+              + " %s%s%n",
+          TerminalEscaper.escape(older.get(0)),
+          older.size() > 1 ? " and " + (older.size() - 1) + " more; see 'curvefs clients'" : "");
+    }
+  }
+
+  static List<String> olderMounts(AdminClient client, String fileSystem) throws IOException {
+    return client
+        .fileSystems(fileSystem, CommandTimeouts.SHORT_TIMEOUT)
+        .get(0)
+        .getSessionsList()
+        .stream()
+        .filter(session -> session.getMountPoint().startsWith("/"))
+        .filter(session -> VERSION_WITHOUT_SDK_CLIENT.matcher(session.getVersion()).matches())
+        .map(session -> session.getHost() + ":" + session.getMountPoint())
+        .toList();
   }
 }

@@ -7,6 +7,7 @@ import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.ServerVersions;
 import io.curvefs.cli.volume.VolumeFsCreateOptions;
 import io.curvefs.cli.volume.VolumeProvisioner;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.BucketOptions;
@@ -70,7 +71,8 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
       names = "--backup-interval",
       paramLabel = "TIME|off",
       description =
-          "How often the metaservers back up the metadata to the bucket, such as 30m or 6h. Default: 1h with --bucket")
+          "How often the metaservers back up the metadata to the bucket, such as 30m or 6h."
+              + " Default: 1h with --bucket")
   private @Nullable String backupInterval;
 
   @ArgGroup(exclusive = false)
@@ -87,7 +89,8 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
     }
     if (onVolumes != null && headers.isGiven()) {
       throw new IllegalArgumentException(
-          "--sse, --storage-class and --requester-pays apply to --bucket, not to --volume");
+          "--s3-client, --sse, --storage-class and --requester-pays apply to --bucket, not to"
+              + " --volume");
     }
     boolean eligible =
         onVolumes == null
@@ -127,7 +130,8 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
     int seconds = DurationFormat.secondsOrOff("--backup-interval", backupInterval);
     if (seconds > 0 && onVolumes != null) {
       throw new IllegalArgumentException(
-          "a file system on volumes has no bucket to store backups in: omit --backup-interval, and use 'curvefs backup FILE'");
+          "a file system on volumes has no bucket to store backups in: omit --backup-interval, and"
+              + " use 'curvefs backup FILE'");
     }
     return seconds;
   }
@@ -145,7 +149,25 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
         resolver.inRegion(requested, false, location -> createAt(client, request, location));
     System.out.println("created '" + name + "' in bucket " + named + " at " + checked.display());
     warnAboutIgnoredSettings(client, request.build());
+    warnAboutBatchDeletion(client, name);
     BucketBackupClient.warnAboutEarlierBackups(client, name, request.getObjectStore());
+  }
+
+  /** Warns if the metaserver's test of a batch deletion has failed. */
+  static void warnAboutBatchDeletion(AdminClient client, String name) throws IOException {
+    String error =
+        client
+            .route(name, CommandTimeouts.LONG)
+            .getFileSystem()
+            .getObjectStore()
+            .getBatchDeleteError();
+    if (!error.isEmpty()) {
+      System.err.printf(
+          "curvefs: warning: a batch deletion failed (%s), so each object will be deleted with a"
+              + " request of its own. If a policy or gateway blocks DeleteObjects, allow it, and"
+              + " test again with 'curvefs fs set %s --addressing-style auto'%n",
+          TerminalEscaper.escape(error), name);
+    }
   }
 
   /** Warns about the requested settings that a new file system did not get. */

@@ -46,9 +46,9 @@ final class FsSetCommand extends FileSystemArgumentCommand {
         names = "--writeback-retention",
         paramLabel = "TIME|off",
         description =
-            "How long at most deleted files stay in the trash, even if it is off, because write-back"
-                + " data is not uploaded or is lost. Those of a lost file's owner"
-                + " stay until the loss is resolved, unless this is off. Default: 1d.")
+            "How long at most deleted files stay in the trash, even if it is off, because"
+                + " write-back data is not uploaded or is lost. Those of a lost file's owner stay"
+                + " until the loss is resolved, unless this is off. Default: 1d.")
     private @Nullable String writebackRetention;
 
     @Option(
@@ -62,7 +62,8 @@ final class FsSetCommand extends FileSystemArgumentCommand {
         names = "--hold-limit",
         paramLabel = "TIME|off",
         description =
-            "How long the newest backup keeps deleted data in the bucket if no other backup follows. Default: 2d.")
+            "How long the newest backup keeps deleted data in the bucket if no other backup"
+                + " follows. Default: 2d.")
     private @Nullable String holdLimit;
 
     @Option(
@@ -150,9 +151,13 @@ final class FsSetCommand extends FileSystemArgumentCommand {
       client.callCoordinator(
           CoordinateRequest.newBuilder().setSetBucket(request.setFileSystem(name)),
           CommandTimeouts.LONG);
+      FsCreateCommand.warnAboutBatchDeletion(client, name);
       boolean isConfirmed = new SettingsWait(client).forServersAndMounts(name);
       if (headers != null) {
         System.out.println("'" + name + "' has new bucket options; existing objects are unchanged");
+        if (request.getOptions().getSdkClient()) {
+          BucketRequestOptions.warnAboutOlderMounts(client, name);
+        }
         if (hadSmallWrites && !request.getOptions().getSse().isEmpty()) {
           System.out.println(
               "small writes are now off, because the metaservers do not encrypt them");
@@ -170,7 +175,8 @@ final class FsSetCommand extends FileSystemArgumentCommand {
       BucketCatchUp.run(name, moved.getUuid(), fileSystem.getObjectStore(), moved.getObjectStore());
       if (!isConfirmed) {
         System.err.printf(
-            "curvefs: warning: hosts that have not switched still write to the old location: keep it, and run 'curvefs fsck %s' once they have%n",
+            "curvefs: warning: hosts that have not switched still write to the old location: keep"
+                + " it, and run 'curvefs fsck %s' once they have%n",
             name);
       }
     }
@@ -186,6 +192,9 @@ final class FsSetCommand extends FileSystemArgumentCommand {
     }
     if (request.hasRegion()) {
       to.setRegion(request.getRegion());
+    }
+    if (request.hasOptions()) {
+      to.setOptions(request.getOptions());
     }
     if (request.hasAccessKey()) {
       to.setAccessKey(request.getAccessKey()).setSecretKey(request.getSecretKey());
@@ -287,7 +296,8 @@ final class FsSetCommand extends FileSystemArgumentCommand {
         seconds == 0
             ? "backups of '"
                 + name
-                + "' hold no objects: they cannot restore files that are deleted or overwritten later"
+                + "' hold no objects: they cannot restore files that are deleted or overwritten"
+                + " later"
             : "the newest backup of '"
                 + name
                 + "' holds its objects for up to "
@@ -307,7 +317,8 @@ final class FsSetCommand extends FileSystemArgumentCommand {
         seconds == 0
             ? "'"
                 + name
-                + "' keeps no deleted files for write-back: the loss of a host can leave a job without a checkpoint"
+                + "' keeps no deleted files for write-back: the loss of a host can leave a job"
+                + " without a checkpoint"
             : "'"
                 + name
                 + "' keeps deleted files until earlier write-back data is uploaded, for up to "

@@ -142,7 +142,8 @@ final class SiteAddCommand extends MetaServerRequestCommand {
       new SettingsWait(client).forServersAndMounts(fileSystemName);
       if (replace && fileSystem.getSitesCount() > 0 && Sites.find(fileSystem, name).isEmpty()) {
         System.err.printf(
-            "curvefs: warning: there was no site '%1$s' to replace, and these are unchanged: %2$s. If the name is mistyped, run 'curvefs site remove %1$s --fs %3$s'%n",
+            "curvefs: warning: there was no site '%1$s' to replace, and these are unchanged: %2$s."
+                + " If the name is mistyped, run 'curvefs site remove %1$s --fs %3$s'%n",
             name,
             String.join(", ", fileSystem.getSitesList().stream().map(Site::getName).toList()),
             fileSystemName);
@@ -202,11 +203,12 @@ final class SiteAddCommand extends MetaServerRequestCommand {
     String service = replicaEndpoint != null ? replicaEndpoint : primary.getEndpoint();
     S3Location location =
         new S3Location(
-            url.bucket(),
-            service,
-            S3Location.regionOf(service).orElse(primary.getRegion()),
-            replicaCredentials(),
-            replicaStyle == BucketAddressingOption.AddressingStyle.virtual);
+                url.bucket(),
+                service,
+                S3Location.regionOf(service).orElse(primary.getRegion()),
+                replicaCredentials(),
+                replicaStyle == BucketAddressingOption.AddressingStyle.virtual)
+            .withClientOf(primary);
     if (replicaRegion != null) {
       location = location.withRegion(replicaRegion);
     }
@@ -219,7 +221,8 @@ final class SiteAddCommand extends MetaServerRequestCommand {
                 .probe(location, ObjectKeys.marker(fileSystem.getUuid()), true, detectsStyle);
         if (!ReplicaCheck.readBlock(location, fileSystem.getUuid())) {
           System.err.printf(
-              "curvefs: warning: the replica has no blocks of '%s' yet, so reading it was not tested%n",
+              "curvefs: warning: the replica has no blocks of '%s' yet, so reading it was not"
+                  + " tested%n",
               fileSystemName);
         }
       } catch (ObjectStoreException e) {

@@ -134,7 +134,7 @@ public final class SourceMovePlan {
     }
     try {
       S3Location found =
-          AddressingStyleDetector.detect(S3Location.of(target.build()), source.getPrefix());
+          AddressingStyleDetector.detect(S3Location.of(target.build(), to), source.getPrefix());
       store.setVirtualHost(found.virtualHost());
       return target.build();
     } catch (ObjectStoreException e) {
@@ -150,7 +150,7 @@ public final class SourceMovePlan {
         "the source %s stays at %s, because its check at the new endpoint failed: %s. To move it, run:%n  %s"
             .formatted(
                 url(source),
-                S3Location.of(source).display(),
+                S3Location.of(source.getStore()).display(),
                 reason,
                 SourceCommandLines.move(fileSystem, source, to.getEndpoint())));
   }
@@ -169,7 +169,7 @@ public final class SourceMovePlan {
     if (!quiet) {
       for (ImportSource moved : moves) {
         System.out.println(
-            "the source " + url(moved) + " is now at " + S3Location.of(moved).display());
+            "the source " + url(moved) + " is now at " + S3Location.of(moved.getStore()).display());
       }
     }
     warnings.forEach(warning -> System.err.println("curvefs: warning: " + warning));

@@ -100,8 +100,8 @@ public final class ImportCommand extends MetaServerRequestCommand {
       names = "--include",
       paramLabel = "PATTERN",
       description =
-          "Import only paths that match a pattern as in .gitignore, such as '*.{jpg,png}' or 'train/'."
-              + " May be repeated.")
+          "Import only paths that match a pattern as in .gitignore, such as '*.{jpg,png}' or"
+              + " 'train/'. May be repeated.")
   private List<String> include = new ArrayList<>();
 
   @Option(
@@ -165,7 +165,8 @@ public final class ImportCommand extends MetaServerRequestCommand {
     ImportFilter filter = new ImportFilter(patterns);
     if (delete && patterns.getSerializedSize() > PATTERN_BYTES_MAX) {
       throw new IllegalArgumentException(
-          "with --delete, the expanded patterns may have at most 62 KiB: use wildcards, or several imports");
+          "with --delete, the expanded patterns may have at most 62 KiB: use wildcards, or several"
+              + " imports");
     }
     TreeDestination target = TreeDestination.resolve(destination);
     mounted = MountSourceAddress.parse(target.mount().source());
@@ -184,7 +185,11 @@ public final class ImportCommand extends MetaServerRequestCommand {
               QUEUED_BYTES_MAX);
       try (ImportReport report = new ImportReport(listing::counts, json, dryRun);
           S3PrefixListing bucket =
-              S3PrefixListing.open(S3Location.of(source), from.prefix(), !noVersionIds, threads)) {
+              S3PrefixListing.open(
+                  S3Location.of(source, latest.getFileSystem().getObjectStore()),
+                  from.prefix(),
+                  !noVersionIds,
+                  threads)) {
         if (!(delete && Files.exists(target.path()))) {
           ImportListing.requireObjects(bucket, from);
         }
@@ -221,12 +226,14 @@ public final class ImportCommand extends MetaServerRequestCommand {
     if (access.changesAccess()) {
       throw new IOException(
           ("options for the credentials, region or addressing of a source need a token: omit them,"
-                  + " after an admin has opened the source with 'curvefs source set %s %s --allow-user USER'")
+               + " after an admin has opened the source with 'curvefs source set %s %s --allow-user"
+               + " USER'")
               .formatted(targetFileSystem(), ShellQuoter.quote(from.toString())));
     }
     if (patterns.getSerializedSize() > PATTERN_BYTES_MAX) {
       throw new IllegalArgumentException(
-          "without a token, the expanded patterns may have at most 62 KiB: use wildcards, or several imports");
+          "without a token, the expanded patterns may have at most 62 KiB: use wildcards, or"
+              + " several imports");
     }
     boolean isNew = !dryRun && !Files.exists(target.path());
     ImportOpenSource.Builder open =

@@ -14,6 +14,7 @@ import io.curvefs.objectstore.s3.SourceBuckets;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ImportedObject;
+import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
 import io.curvefs.proto.SourceLocation;
@@ -68,6 +69,9 @@ public final class SourceMoveCheck {
   /** The endpoints that did not respond, so that each of them costs one timeout. */
   private final Set<String> unreachable = new HashSet<>();
 
+  /** Of the file system's bucket, only the options. They select the S3 client. */
+  private final ObjectStoreConfig own;
+
   /** Samples the objects that files refer to, which reads all chunk metadata. */
   public SourceMoveCheck(AdminClient client, String fileSystem, List<ImportSource> sources)
       throws IOException {
@@ -75,8 +79,13 @@ public final class SourceMoveCheck {
     ScanChunks.Builder scan =
         ScanChunks.newBuilder().setSource(sources.size() == 1 ? sources.get(0).getId() : 0);
     try (ProgressLine progress = new ProgressLine()) {
-      new UncachedMetadataReader(new SessionlessFileSystemReader(client, fileSystem))
-          .scan(scan, progress::showTask, page -> page.getScannedList().forEach(this::add));
+      UncachedMetadataReader reader =
+          new UncachedMetadataReader(new SessionlessFileSystemReader(client, fileSystem));
+      own =
+          ObjectStoreConfig.newBuilder()
+              .setOptions(reader.fileSystem().getObjectStore().getOptions())
+              .build();
+      reader.scan(scan, progress::showTask, page -> page.getScannedList().forEach(this::add));
     }
   }
 
@@ -138,12 +147,15 @@ public final class SourceMoveCheck {
     return kind == Kind.CHANGED || kind == Kind.NOT_FOUND || kind == Kind.ARCHIVED;
   }
 
-  private static List<Failure> failures(ImportSource source, List<ImportedObject> objects)
+  private List<Failure> failures(ImportSource source, List<ImportedObject> objects)
       throws IOException {
     // The user has asked for this move, so their credentials are used whoever registered the
     // source.
     FileSystem described =
-        FileSystem.newBuilder().addSources(source.toBuilder().clearToken()).build();
+        FileSystem.newBuilder()
+            .setObjectStore(own)
+            .addSources(source.toBuilder().clearToken())
+            .build();
     List<Failure> failures = new ArrayList<>();
     try (SourceBuckets buckets =
             new SourceBuckets(() -> described, LIMITS, new ObjectStoreMetrics());

@@ -47,13 +47,15 @@ public final class SourceAccessOptions {
       names = "--profile",
       paramLabel = "NAME",
       description =
-          "AWS profile with the endpoint and the credentials. Mounts need a profile of this name too, unless you pass --store-keys.")
+          "AWS profile with the endpoint and the credentials. Mounts need a profile of this name"
+              + " too, unless you pass --store-keys.")
   private @Nullable String profile;
 
   @Option(
       names = "--store-keys",
       description =
-          "Store the keys of your AWS profile or environment in the cluster, which passes them to mounts.")
+          "Store the keys of your AWS profile or environment in the cluster, which passes them to"
+              + " mounts.")
   private boolean storesKeys;
 
   @Mixin private BucketAddressingOption addressing;
@@ -133,7 +135,7 @@ public final class SourceAccessOptions {
     }
     S3Location found =
         resolver.probe(
-            S3Location.of(source.build()),
+            S3Location.of(source.build(), own),
             url.prefix(),
             registered.isPresent() || base.getInheritsKeys(),
             !source.getStore().hasVirtualHost());
@@ -185,7 +187,10 @@ public final class SourceAccessOptions {
     applyTo(source);
     S3Location found =
         resolver.probe(
-            S3Location.of(source.build()), source.getPrefix(), true, !store.hasVirtualHost());
+            S3Location.of(source.build(), fileSystem.getObjectStore()),
+            source.getPrefix(),
+            true,
+            !store.hasVirtualHost());
     store
         .setEndpoint(found.endpoint())
         .setRegion(found.region())
@@ -224,7 +229,11 @@ public final class SourceAccessOptions {
     boolean isOwnService = ImportSources.isSameEndpoint(own.getEndpoint(), service);
     ObjectStoreConfig.Builder store =
         isOwnService
-            ? own.toBuilder().clearVirtualHost().clearOptions().clearUploadChecksum()
+            ? own.toBuilder()
+                .clearVirtualHost()
+                .clearOptions()
+                .clearUploadChecksum()
+                .clearBatchDeleteError()
             : ObjectStoreConfig.newBuilder().setRegion(BucketResolver.DEFAULT_REGION);
     return ImportSource.newBuilder()
         .setStore(store.setEndpoint(service).setBucket(url.bucket()))
@@ -284,7 +293,8 @@ public final class SourceAccessOptions {
         && source.getProfile().isEmpty()
         && store.getOptions().getRequesterPays()) {
       throw new IllegalArgumentException(
-          "Requester Pays needs credentials: give keys instead of --anonymous, or --no-requester-pays");
+          "Requester Pays needs credentials: give keys instead of --anonymous, or"
+              + " --no-requester-pays");
     }
   }
 }

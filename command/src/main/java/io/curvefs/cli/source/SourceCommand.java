@@ -50,7 +50,7 @@ public final class SourceCommand {
   static String describe(ImportSource source) {
     return TerminalEscaper.escape(ImportSources.url(source))
         + " at "
-        + S3Location.of(source).display();
+        + S3Location.of(source.getStore()).display();
   }
 
   @Command(name = "list", description = "List a file system's sources. Never shows their keys.")
@@ -80,7 +80,7 @@ public final class SourceCommand {
       for (ImportSource source : sources) {
         table.row(
             ImportSources.url(source),
-            S3Location.of(source).display(),
+            S3Location.of(source.getStore()).display(),
             credentials(source)
                 + (source.getStore().getOptions().getRequesterPays() ? ", requester pays" : ""),
             source.getId(),
@@ -179,7 +179,7 @@ public final class SourceCommand {
                   .formatted(typed, ImportSources.url(registered)));
         }
         if (registered == null) {
-          checkObjects(source, typed);
+          checkObjects(S3Location.of(source, latest.getFileSystem().getObjectStore()), typed);
         }
         SourceUsers before =
             registered == null ? SourceUsers.getDefaultInstance() : registered.getUsers();
@@ -254,9 +254,8 @@ public final class SourceCommand {
     }
 
     /** An empty prefix may be filled later, but one that looks like a pattern is a mistake. */
-    private static void checkObjects(ImportSource source, S3Prefix typed) throws IOException {
-      try (S3PrefixListing listing =
-          S3PrefixListing.open(S3Location.of(source), typed.prefix(), false, 1)) {
+    private static void checkObjects(S3Location source, S3Prefix typed) throws IOException {
+      try (S3PrefixListing listing = S3PrefixListing.open(source, typed.prefix(), false, 1)) {
         if (!listing.isEmpty()) {
           return;
         }

@@ -63,6 +63,8 @@ public final class FileSystemStatusReport {
       described.put("sse_kms_key_id", options.getSseKmsKeyId());
       described.put("storage_class", options.getStorageClass());
       described.put("requester_pays", options.getRequesterPays());
+      described.put("s3_client", options.getSdkClient() ? "sdk" : "builtin");
+      described.put("batch_deletes", fileSystem.getObjectStore().getBatchDeleteError().isEmpty());
       described.put(
           "upload_checksum", fileSystem.getObjectStore().getUploadChecksum() ? "crc32c" : "none");
       described.put("hold_limit_seconds", HoldStates.limit(fileSystem.getHolds()).toSeconds());

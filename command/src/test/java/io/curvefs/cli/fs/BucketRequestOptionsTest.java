@@ -3,16 +3,30 @@ package io.curvefs.cli.fs;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cli.inspect.InspectionFixture;
+import io.curvefs.cli.support.AdminClient;
+import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.s3.S3ConnectionLimits;
+import io.curvefs.objectstore.s3.S3ObjectStore;
+import io.curvefs.objectstore.testing.LoggedS3Request;
 import io.curvefs.objectstore.testing.MemoryS3Server;
+import io.curvefs.objectstore.testing.S3ClientChoice;
 import io.curvefs.objectstore.testing.S3ErrorResponse;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.OpenSessionRequest;
+import io.curvefs.proto.Session;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import tools.jackson.databind.JsonNode;
 
 /** The commands, against a bucket whose policy denies uploads without an encryption header. */
@@ -84,7 +98,8 @@ class BucketRequestOptionsTest extends InspectionFixture {
   @Tag("extended")
   void a_load_restores_the_options_of_the_dump(@TempDir Path directory) {
     Path dump = directory.resolve("dump");
-    assertSucceeded(createStrict("moved", "--sse=s3", "--storage-class=STANDARD_IA"));
+    assertSucceeded(
+        createStrict("moved", "--sse=s3", "--storage-class=STANDARD_IA", "--s3-client=sdk"));
     assertSucceeded(curvefs("dump", "moved", dump, "--release"));
 
     assertSucceeded(
@@ -93,6 +108,71 @@ class BucketRequestOptionsTest extends InspectionFixture {
     JsonNode loaded = info("moved");
     assertThat(loaded.get("sse").asString()).isEqualTo("kms");
     assertThat(loaded.get("storage_class").asString()).isEqualTo("STANDARD_IA");
+    assertThat(loaded.get("s3_client").asString()).isEqualTo("sdk");
+    assertThat(s3.requests()).extracting(S3ClientChoice::of).containsOnly(S3ClientChoice.SDK);
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "501, NotImplemented",
+    "403, AccessDenied",
+    "404, NoSuchKey",
+    "200, MethodNotAllowed"
+  })
+  void a_store_without_batch_deletion_is_named_and_gets_single_deletions(int status, String code)
+      throws IOException {
+    String name = "single" + status;
+    s3.beforeBatchDelete(
+        keys -> {
+          if (status != 200) {
+            throw new S3ErrorResponse(status, code);
+          }
+          return Map.of(keys.get(0), code);
+        });
+
+    Said created = createStrict(name, "--sse=s3");
+
+    assertSucceeded(created);
+    assertThat(created.err()).contains("batch deletion failed", code, "allow it");
+    assertThat(s3.bucket("strict").keys()).noneMatch(key -> key.contains("probe-"));
+    assertThat(info(name).get("batch_deletes").asBoolean()).isFalse();
+    s3.clearRequests();
+    try (ObjectStore bucket =
+        S3ObjectStore.open(
+            S3Location.of(
+                client.route(name, AdminClient.DEFAULT_TIMEOUT).getFileSystem().getObjectStore()),
+            S3ConnectionLimits.DEFAULTS)) {
+      bucket.delete(List.of("a", "b"));
+    }
+    assertThat(s3.requests())
+        .filteredOn(request -> request.key().length() == 1)
+        .extracting(LoggedS3Request::method)
+        .containsExactly("DELETE", "DELETE");
+    assertThat(s3.requests()).noneMatch(request -> request.method().equals("POST"));
+
+    s3.beforeBatchDelete(keys -> Map.of());
+    assertThat(curvefs("fs", "set", name, "--addressing-style=auto").err()).isEmpty();
+    assertThat(info(name).get("batch_deletes").asBoolean()).isTrue();
+  }
+
+  @Test
+  void mounts_that_ignore_the_choice_of_the_sdk_are_named() throws IOException {
+    assertSucceeded(createStrict("mixed", "--sse=s3"));
+    for (String version : List.of("0.7.0+1", "0.6.0-SNAPSHOT+acc89400")) {
+      Session.Builder session =
+          Session.newBuilder()
+              .setHost("host")
+              .setMountPoint("/" + version)
+              .setVersion(version)
+              .setBucketOptions(true);
+      client.callCoordinator(
+          CoordinateRequest.newBuilder()
+              .setOpenSession(
+                  OpenSessionRequest.newBuilder().setFileSystem("mixed").setSession(session)),
+          AdminClient.DEFAULT_TIMEOUT);
+    }
+    assertThat(BucketRequestOptions.olderMounts(client, "mixed"))
+        .containsExactly("host:/0.6.0-SNAPSHOT+acc89400");
   }
 
   @Test

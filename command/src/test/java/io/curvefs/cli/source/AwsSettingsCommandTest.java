@@ -14,6 +14,7 @@ import io.curvefs.objectstore.testing.MemoryS3Server;
 import io.curvefs.objectstore.testing.S3ErrorResponse;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -83,7 +84,7 @@ class AwsSettingsCommandTest extends InspectionFixture {
     System.setProperty("aws.profile", "lab");
     assertThat(set(URL).err())
         .contains(s3.endpoint() + ", region eu-west-1, with AWS profile 'lab'");
-    assertThat(S3Location.of(source()))
+    assertThat(S3Location.of(source(), ObjectStoreConfig.getDefaultInstance()))
         .isEqualTo(
             new S3Location(
                 "datasets", s3.endpoint(), "eu-west-1", new S3Credentials.Profile("lab")));
@@ -95,7 +96,8 @@ class AwsSettingsCommandTest extends InspectionFixture {
     assertThat(set(URL, "--profile", "typo").err()).contains("no AWS profile 'typo'");
     assertThat(set(URL, "--profile", "temporary", "--store-keys").err()).contains("long-term keys");
     assertThat(set(URL, "--profile", "lab", "--store-keys").out()).contains("updated");
-    assertThat(S3Location.of(source()).credentials()).isEqualTo(KEYS);
+    assertThat(S3Location.of(source(), ObjectStoreConfig.getDefaultInstance()).credentials())
+        .isEqualTo(KEYS);
     assertThat(s3.requests()).allMatch(request -> request.accessKey().equals("lab-key"));
   }
 

@@ -14,6 +14,7 @@ import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.ThirdPartyS3Contract;
 import io.curvefs.e2e.fixture.ThirdPartyS3Server;
+import io.curvefs.objectstore.testing.S3ClientChoice;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -47,7 +48,7 @@ class CephRgwContractTest extends ThirdPartyS3Contract {
   private S3Client s3;
 
   CephRgwContractTest() {
-    super(ThirdPartyS3Server.Product.CEPH_RGW);
+    super(ThirdPartyS3Server.Product.CEPH_RGW, S3ClientChoice.BUILTIN);
   }
 
   @BeforeAll

@@ -2,6 +2,7 @@ package io.curvefs.e2e.command;
 
 import io.curvefs.e2e.fixture.ThirdPartyS3Contract;
 import io.curvefs.e2e.fixture.ThirdPartyS3Server;
+import io.curvefs.objectstore.testing.S3ClientChoice;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Timeout;
 
@@ -10,6 +11,6 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(300)
 class MinioContractTest extends ThirdPartyS3Contract {
   MinioContractTest() {
-    super(ThirdPartyS3Server.Product.MINIO);
+    super(ThirdPartyS3Server.Product.MINIO, S3ClientChoice.BUILTIN);
   }
 }

@@ -103,6 +103,11 @@ class HttpsStoreTest {
         .as("BoringSSL needs no temporary file")
         .contains("/jni/boringssl/");
     assertThat(Path.of(mount.root() + ".log")).content().contains("uses the BoringSSL engine");
+
+    InProcessCommand.curvefs("fs", "set", FILE_SYSTEM, "--meta", meta, "--s3-client=sdk").ok();
+    Files.write(mount.path("sdk"), content);
+    assertColdRead(mount, "sdk", content);
+    InProcessCommand.curvefs("fs", "set", FILE_SYSTEM, "--meta", meta, "--s3-client=builtin").ok();
     mount.unmount();
   }
 

@@ -60,7 +60,8 @@ final class SiteReplicaReader implements AutoCloseable {
   private final AtomicLong consecutiveUnusable = new AtomicLong();
   private final AtomicLong readsWhileSampling = new AtomicLong();
 
-  private record ResolvedLocation(ObjectStoreConfig config, S3Location location) {}
+  private record ResolvedLocation(
+      ObjectStoreConfig config, ObjectStoreConfig own, S3Location location) {}
 
   /** Outlasts the removal of the replica, for the requests in flight. */
   private volatile @Nullable ResolvedLocation location;
@@ -156,8 +157,9 @@ final class SiteReplicaReader implements AutoCloseable {
     }
     try {
       ResolvedLocation last = location;
-      if (last == null || !last.config.equals(config)) {
-        location = new ResolvedLocation(config, S3Location.of(config));
+      ObjectStoreConfig own = fileSystem.get().getObjectStore();
+      if (last == null || !last.config.equals(config) || !last.own.equals(own)) {
+        location = new ResolvedLocation(config, own, S3Location.of(config).withClientOf(own));
       }
       if (bucket == null) {
         bucket =

@@ -38,10 +38,10 @@ public final class VisibleSources {
   }
 
   /**
-   * Returns the endpoint and region of the file system's bucket, and the sources that overlap a
-   * prefix. An export must avoid closed sources too, so one entry with a {@link #HIDDEN} endpoint
-   * stands for them. It repeats the query up to its last slash, so that a caller cannot find a name
-   * letter by letter.
+   * Returns the endpoint, region and client of the file system's bucket, and the sources that
+   * overlap a prefix. An export must avoid closed sources too, so one entry with a {@link #HIDDEN}
+   * endpoint stands for them. It repeats the query up to its last slash, so that a caller cannot
+   * find a name letter by letter.
    *
    * @param query {@code BUCKET/PREFIX}, or the result of {@link #queryAt}
    */
@@ -51,6 +51,9 @@ public final class VisibleSources {
         .getObjectStoreBuilder()
         .setEndpoint(fileSystem.getObjectStore().getEndpoint())
         .setRegion(fileSystem.getObjectStore().getRegion());
+    if (fileSystem.getObjectStore().getOptions().getSdkClient()) {
+      reply.getObjectStoreBuilder().getOptionsBuilder().setSdkClient(true);
+    }
     String target = query.replaceFirst("^[0-9]+@", "");
     String directory = target.substring(0, target.lastIndexOf('/') + 1);
     boolean hasClosed = false;

@@ -153,7 +153,8 @@ public final class BucketBackupRows {
           .setSse(options.getSse())
           .setSseKmsKeyId(options.getSseKmsKeyId()) // the name of a key, not the key
           .setStorageClass(options.getStorageClass())
-          .setRequesterPays(options.getRequesterPays());
+          .setRequesterPays(options.getRequesterPays())
+          .setSdkClient(options.getSdkClient());
     }
     return allowed;
   }

@@ -128,8 +128,7 @@ final class BucketClientCache
     String uuid = fileSystem.getUuid();
     try {
       ObjectStoreConfig found =
-          factory.detectUploadChecksum(
-              factory.detectAddressingStyle(fileSystem.getObjectStore(), uuid), uuid);
+          detectFeatures(factory.detectAddressingStyle(fileSystem.getObjectStore(), uuid), uuid);
       // not cached, because the configuration may prove invalid
       try (ObjectStore store = open(found)) {
         String marker =
@@ -156,10 +155,15 @@ final class BucketClientCache
                 fileSystem, S3Location.of(found).display() + "/" + found.getBucket(), store)
             .requireObjectsOf(factory, fileSystem.getObjectStore());
       }
-      return factory.detectUploadChecksum(found, uuid);
+      return detectFeatures(found, uuid);
     } catch (IllegalArgumentException e) {
       throw new IOException(e.getMessage(), e);
     }
+  }
+
+  private ObjectStoreConfig detectFeatures(ObjectStoreConfig config, String uuid)
+      throws IOException {
+    return factory.detectBatchDeletion(factory.detectUploadChecksum(config, uuid), uuid);
   }
 
   private static ObjectStoreConfig withKeys(FileSystem fileSystem, BucketKeys keys) {

@@ -3,6 +3,7 @@ package io.curvefs.metaserver.server;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.AddressingStyleDetector;
+import io.curvefs.objectstore.s3.BatchDeletionDetector;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.objectstore.s3.UploadChecksumDetector;
@@ -35,6 +36,12 @@ public interface ObjectStoreFactory {
         }
 
         @Override
+        public ObjectStoreConfig detectBatchDeletion(ObjectStoreConfig config, String uuid)
+            throws IOException {
+          return BatchDeletionDetector.probedConfig(config, uuid);
+        }
+
+        @Override
         public void requireListable(ObjectStoreConfig config, String prefix) throws IOException {
           AddressingStyleDetector.probe(S3Location.of(config), prefix);
         }
@@ -51,6 +58,12 @@ public interface ObjectStoreFactory {
 
   /** See {@link UploadChecksumDetector#probedConfig}. */
   default ObjectStoreConfig detectUploadChecksum(ObjectStoreConfig config, String uuid)
+      throws IOException {
+    return config;
+  }
+
+  /** See {@link BatchDeletionDetector#probedConfig}. */
+  default ObjectStoreConfig detectBatchDeletion(ObjectStoreConfig config, String uuid)
       throws IOException {
     return config;
   }

@@ -82,7 +82,7 @@ final class BatchDeleter {
 
   void delete(Collection<String> keys) throws ObjectStoreException {
     List<String> all = List.copyOf(keys);
-    if (all.size() == 1 || oneByOne) {
+    if (all.size() == 1 || oneByOne || clients.current().location().options().deletesSingly()) {
       deleteEach(all);
       return;
     }
@@ -213,7 +213,7 @@ final class BatchDeleter {
           .request(
               "DELETE",
               key,
-              "",
+              Map.of(),
               Map.of(),
               List.of(),
               timeLeft,
@@ -227,6 +227,12 @@ final class BatchDeleter {
     }
   }
 
+  static Delete batchOf(List<String> keys) {
+    return Delete.builder()
+        .objects(keys.stream().map(key -> ObjectIdentifier.builder().key(key).build()).toList())
+        .build();
+  }
+
   /**
    * Sends one batch. Afterwards {@code keys} has only those that were throttled.
    *
@@ -234,9 +240,7 @@ final class BatchDeleter {
    * @return false if the store does not support batch deletes
    */
   private boolean tryBatch(List<String> keys, Collection<String> failed, Duration timeLeft) {
-    List<ObjectIdentifier> objects =
-        keys.stream().map(key -> ObjectIdentifier.builder().key(key).build()).toList();
-    Delete batch = Delete.builder().objects(objects).build();
+    Delete batch = batchOf(keys);
     Duration timeout = timeLeft.multipliedBy(SLOW_BATCH_FACTOR);
     EndpointClients now = clients.current();
     List<S3Error> errors;

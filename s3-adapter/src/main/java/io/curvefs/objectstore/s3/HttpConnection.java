@@ -61,7 +61,7 @@ final class HttpConnection {
    *     body before it is sent
    * @param body buffers whose positions are not changed
    */
-  S3HttpResponse send(
+  TcpHttpResponse send(
       String method, String target, Map<String, String> headers, List<ByteBuffer> body)
       throws IOException {
     isHead = method.equals("HEAD");
@@ -99,7 +99,7 @@ final class HttpConnection {
     return bodyIncomplete ? first : null;
   }
 
-  private S3HttpResponse sendAndReceive(List<ByteBuffer> content) throws IOException {
+  private TcpHttpResponse sendAndReceive(List<ByteBuffer> content) throws IOException {
     try {
       wire.write(content);
     } catch (IOException e) {
@@ -113,7 +113,7 @@ final class HttpConnection {
    * Tries to read an early response: a server that closes the connection during a write may have
    * sent the reason.
    */
-  private S3HttpResponse readEarlyResponse(IOException broken) throws IOException {
+  private TcpHttpResponse readEarlyResponse(IOException broken) throws IOException {
     try {
       return toResponse(receiveFinal());
     } catch (IOException e) {
@@ -141,9 +141,9 @@ final class HttpConnection {
     }
   }
 
-  private S3HttpResponse toResponse(ClassicHttpResponse head) throws IOException {
+  private TcpHttpResponse toResponse(ClassicHttpResponse head) throws IOException {
     try {
-      return new S3HttpResponse(head, isHead, wire, buffer);
+      return new TcpHttpResponse(head, isHead, wire, buffer);
     } catch (HttpException e) {
       throw invalidResponse(e);
     }
@@ -154,7 +154,7 @@ final class HttpConnection {
         new ProtocolException("invalid HTTP response: " + e.getMessage()).initCause(e);
   }
 
-  boolean isReusableAfter(S3HttpResponse response) {
+  boolean isReusableAfter(TcpHttpResponse response) {
     return !bodyIncomplete && response.allowsConnectionReuse();
   }
 }

@@ -3,10 +3,12 @@ package io.curvefs.objectstore.s3;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.S3Location;
+import java.io.IOException;
 import java.net.URI;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.TrustManager;
 import org.jspecify.annotations.Nullable;
@@ -15,6 +17,10 @@ import software.amazon.awssdk.awscore.retry.AwsRetryStrategy;
 import software.amazon.awssdk.core.checksums.RequestChecksumCalculation;
 import software.amazon.awssdk.core.checksums.ResponseChecksumValidation;
 import software.amazon.awssdk.core.client.config.SdkAdvancedClientOption;
+import software.amazon.awssdk.core.exception.SdkClientException;
+import software.amazon.awssdk.http.ExecutableHttpRequest;
+import software.amazon.awssdk.http.HttpExecuteRequest;
+import software.amazon.awssdk.http.SdkHttpClient;
 import software.amazon.awssdk.http.apache5.Apache5HttpClient;
 import software.amazon.awssdk.http.apache5.ProxyConfiguration;
 import software.amazon.awssdk.regions.Region;
@@ -26,7 +32,7 @@ import software.amazon.awssdk.services.s3.S3Utilities;
 
 /**
  * The SDK client for one location. Created lazily, because that takes a second of CPU time and
- * mounts need it only for AWS's own endpoints. Thread-safe.
+ * mounts need it only for AWS's own endpoints, or with {@code --s3-client sdk}. Thread-safe.
  */
 final class LazySdkClient {
   private final S3Location location;
@@ -41,6 +47,12 @@ final class LazySdkClient {
 
   @GuardedBy("this")
   private boolean closed;
+
+  @GuardedBy("this")
+  private @Nullable SdkHttpClient http;
+
+  /** The exchanges in flight. The SDK sends each on the thread that calls it. */
+  private final Map<Thread, SdkExchange> exchanges = new ConcurrentHashMap<>();
 
   LazySdkClient(
       S3Location location,
@@ -67,6 +79,52 @@ final class LazySdkClient {
     return client;
   }
 
+  /** Creates the client if necessary, so that the time for that does not count for a request. */
+  void start() {
+    try {
+      var unused = get();
+    } catch (IllegalArgumentException e) { // invalid settings of this host
+      throw SdkClientException.create(e.getMessage(), e);
+    }
+  }
+
+  /** Runs an exchange, which the calling thread must have created. */
+  <T> T run(SdkExchange exchange, S3HttpClient.ResponseHandler<T> handler) throws IOException {
+    exchanges.put(Thread.currentThread(), exchange);
+    try {
+      return exchange.run(get(), location.bucket(), handler);
+    } finally {
+      exchanges.remove(Thread.currentThread());
+    }
+  }
+
+  /** See {@link SdkExchange#checkTimeouts}. Must be called frequently. */
+  void checkTimeouts() {
+    long now = System.nanoTime();
+    exchanges.values().forEach(exchange -> exchange.checkTimeouts(now, limits.stallTimeout()));
+  }
+
+  /** Lets an exchange abort its HTTP request. */
+  private record ExchangeHttpClient(SdkHttpClient http, Map<Thread, SdkExchange> exchanges)
+      implements SdkHttpClient {
+    @Override
+    public ExecutableHttpRequest prepareRequest(HttpExecuteRequest request) {
+      SdkExchange exchange = exchanges.get(Thread.currentThread());
+      return exchange == null ? http.prepareRequest(request) : exchange.prepare(http, request);
+    }
+
+    @Override
+    public String clientName() {
+      return http.clientName();
+    }
+
+    @Override
+    public void close() {
+      http.close();
+    }
+  }
+
+  @GuardedBy("this")
   private S3Client open() {
     ProxyConfiguration.Builder through =
         ProxyConfiguration.builder()
@@ -77,6 +135,24 @@ final class LazySdkClient {
       if (!proxy.user().isEmpty()) {
         through.username(proxy.user()).password(proxy.password());
       }
+    }
+    if (http == null) {
+      http =
+          new ExchangeHttpClient(
+              httpClient()
+                  // As with our own pool, the callers of exchanges limit their number.
+                  .maxConnections(
+                      location.options().usesSdk()
+                          ? Integer.MAX_VALUE
+                          : limits.concurrentReadsMax())
+                  .proxyConfiguration(through.build())
+                  .expectContinueEnabled(false)
+                  .connectionAcquisitionTimeout(limits.totalTimeout())
+                  .connectionTimeout(limits.connectTimeout())
+                  .connectionMaxIdleTime(HttpConnectionPool.IDLE_MAX_AFTER_FAILURE)
+                  .socketTimeout(limits.stallTimeout())
+                  .build(),
+              exchanges);
     }
     Map<String, List<String>> headers = new HashMap<>();
     location.options().requestHeaders().forEach((name, value) -> headers.put(name, List.of(value)));
@@ -95,14 +171,10 @@ final class LazySdkClient {
                         .addExecutionInterceptor(new SdkMetricsInterceptor(metrics))
                         .addExecutionInterceptor(new SdkResponseInterceptor())
                         .putAdvancedOption(SdkAdvancedClientOption.USER_AGENT_PREFIX, "curvefs"))
-            .httpClientBuilder(
-                httpClient()
-                    .maxConnections(limits.concurrentReadsMax())
-                    .proxyConfiguration(through.build())
-                    .connectionAcquisitionTimeout(limits.totalTimeout())
-                    .connectionTimeout(limits.connectTimeout())
-                    .connectionMaxIdleTime(HttpConnectionPool.IDLE_MAX_AFTER_FAILURE)
-                    .socketTimeout(limits.stallTimeout()));
+            // Several stores reject aws-chunked, and S3HttpClient decides on 100 Continue.
+            .serviceConfiguration(
+                s3 -> s3.chunkedEncodingEnabled(false).expectContinueEnabled(false))
+            .httpClient(http);
     if (!location.endpoint().isEmpty()) {
       // The host's settings for AWS's own endpoints would make the SDK reject a custom one.
       builder
@@ -126,16 +198,16 @@ final class LazySdkClient {
   }
 
   private Apache5HttpClient.Builder httpClient() {
-    Apache5HttpClient.Builder http = Apache5HttpClient.builder();
+    Apache5HttpClient.Builder apache = Apache5HttpClient.builder();
     if (!"https".equals(location.url().getScheme())
         && (proxy == null || !"https".equals(proxy.address().getScheme()))) {
-      return http;
+      return apache;
     }
     try {
       List<TrustManager> managers = trusted.trustManagers();
       return managers.isEmpty()
-          ? http
-          : http.tlsTrustManagersProvider(() -> managers.toArray(TrustManager[]::new));
+          ? apache
+          : apache.tlsTrustManagersProvider(() -> managers.toArray(TrustManager[]::new));
     } catch (SSLException e) {
       // A command that opens a bucket at AWS reports this like any other invalid setting.
       throw new IllegalArgumentException(e.getMessage(), e);
@@ -156,8 +228,12 @@ final class LazySdkClient {
 
   synchronized void close() {
     closed = true;
+    exchanges.values().forEach(exchange -> exchange.abort(new IOException("the store is closed")));
     if (client != null) {
       client.close();
+    }
+    if (http != null) {
+      http.close();
     }
   }
 }

@@ -12,7 +12,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Provides the clients for the bucket's current location: our own HTTP client, and the SDK client
- * for requests whose CPU time does not matter. Thread-safe.
+ * for requests whose CPU time does not matter, or for all if the location's options select it.
+ * Thread-safe.
  */
 final class S3ClientProvider {
 
@@ -104,6 +105,7 @@ final class S3ClientProvider {
             location.region(),
             location.options(),
             connections,
+            sdk,
             limits.concurrentReadsMax(),
             credentials::resolveCredentials,
             metrics);
@@ -115,6 +117,7 @@ final class S3ClientProvider {
     all.forEach(
         clients -> {
           clients.connections.checkTimeouts();
+          clients.sdk.checkTimeouts();
           clients.objects.abortStragglers();
         });
   }

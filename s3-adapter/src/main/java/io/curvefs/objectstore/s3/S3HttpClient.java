@@ -20,6 +20,8 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
+import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.apache.hc.core5.http.HttpStatus;
 import org.jspecify.annotations.Nullable;
@@ -28,7 +30,8 @@ import software.amazon.awssdk.awscore.exception.AwsServiceException;
 
 /**
  * Writes, reads and lists the objects of one bucket, each with one HTTP request, at a fraction of
- * the CPU time of the SDK's pipeline. Throws the same exceptions as the SDK: {@link
+ * the CPU time of the SDK's pipeline. If the bucket's options select the SDK, each request becomes
+ * an {@link SdkExchange} instead. Throws the same exceptions as the SDK: {@link
  * AwsServiceException} for error responses. Thread-safe.
  */
 final class S3HttpClient {
@@ -53,6 +56,7 @@ final class S3HttpClient {
 
   private final BucketUrl bucket;
   private final HttpConnectionPool connections;
+  private final @Nullable LazySdkClient sdk;
   private final Supplier<AwsCredentials> credentials;
   private final SigV4Signer signer;
   private final ObjectStoreMetrics metrics;
@@ -91,6 +95,7 @@ final class S3HttpClient {
       String region,
       S3RequestOptions options,
       HttpConnectionPool connections,
+      LazySdkClient sdk,
       int readsMax,
       Supplier<AwsCredentials> credentials,
       ObjectStoreMetrics metrics) {
@@ -101,6 +106,7 @@ final class S3HttpClient {
         new AtomicReference<>(
             options.uploadChecksum() ? UploadChecksum.CRC32C : UploadChecksum.NONE);
     this.connections = connections;
+    this.sdk = options.usesSdk() ? sdk : null;
     this.credentials = credentials;
     this.signer = new SigV4Signer(region);
     this.metrics = metrics;
@@ -108,7 +114,7 @@ final class S3HttpClient {
   }
 
   /** Whether a request is sent again if it is a straggler. */
-  private enum Reissue {
+  enum Reissue {
     NEVER,
     IF_SLOW,
     /** It replaces a straggler, on a new connection. */
@@ -118,13 +124,15 @@ final class S3HttpClient {
   /**
    * A request to the store, which is signed when it is sent.
    *
+   * @param key empty in a request for the bucket
+   * @param query the parameters by name, not URL-encoded
    * @param objectBytes the number of object bytes that it transfers, if it may be reissued
    */
-  private record Request(
+  record Request(
       Verb verb,
       String method,
-      String path,
-      String query,
+      String key,
+      Map<String, String> query,
       SortedMap<String, String> headers,
       List<ByteBuffer> body,
       int objectBytes,
@@ -153,15 +161,17 @@ final class S3HttpClient {
     headers.put(BodyChecksum.HEADER, crc32c);
     headers.putAll(checksum.headers(body, crc32c));
     headers.putAll(uploadHeaders);
-    boolean expect = length >= EXPECT_BYTES_MIN && !acceptsPuts && !rejectsExpect;
+    // The SDK loses a rejection that arrives while it sends a body, however small.
+    boolean expect =
+        length >= (sdk == null ? EXPECT_BYTES_MIN : 1) && !acceptsPuts && !rejectsExpect;
     Attempt<byte[]> attempt =
         (reissue, left) ->
             send(
                 new Request(
                     Verb.PUT,
                     "PUT",
-                    bucket.pathOf(key),
-                    "",
+                    key,
+                    Map.of(),
                     new TreeMap<>(headers),
                     body,
                     (int) length,
@@ -203,7 +213,7 @@ final class S3HttpClient {
    */
   int get(String key, String versionId, GetBodyReader reader, Duration timeLeft)
       throws IOException {
-    String query = versionId.isEmpty() ? "" : "versionId=" + BucketUrl.encoded(versionId, false);
+    Map<String, String> query = versionId.isEmpty() ? Map.of() : Map.of("versionId", versionId);
     try {
       if (!reads.tryAcquire(timeLeft.toNanos(), TimeUnit.NANOSECONDS)) {
         throw new IOException(
@@ -237,13 +247,17 @@ final class S3HttpClient {
   }
 
   private int sendGet(
-      String key, String query, GetBodyReader reader, Reissue reissue, Duration timeLeft)
+      String key,
+      Map<String, String> query,
+      GetBodyReader reader,
+      Reissue reissue,
+      Duration timeLeft)
       throws IOException {
     Request request =
         new Request(
             Verb.GET,
             "GET",
-            bucket.pathOf(key),
+            key,
             query,
             reader.requestHeaders(),
             List.of(),
@@ -267,13 +281,13 @@ final class S3HttpClient {
   /**
    * Sends a HEAD, PUT or DELETE for an object.
    *
-   * @param query URL-encoded, and sorted by parameter name
+   * @param query the parameters by name, not URL-encoded
    * @param headers by lower-case name, without the body's length
    */
   <T> T request(
       String method,
       String key,
-      String query,
+      Map<String, String> query,
       Map<String, String> headers,
       List<ByteBuffer> body,
       Duration timeLeft,
@@ -286,15 +300,7 @@ final class S3HttpClient {
           default -> Verb.PUT;
         };
     Request request =
-        new Request(
-            verb,
-            method,
-            bucket.pathOf(key),
-            query,
-            new TreeMap<>(headers),
-            body,
-            0,
-            Reissue.NEVER);
+        new Request(verb, method, key, query, new TreeMap<>(headers), body, 0, Reissue.NEVER);
     long length = body.stream().mapToLong(ByteBuffer::remaining).sum();
     if (verb == Verb.PUT) {
       request.headers.put("content-length", Long.toString(length));
@@ -319,36 +325,15 @@ final class S3HttpClient {
 
   /** Sends a GET with these parameters to the bucket itself, and returns the response's body. */
   byte[] queryBucket(SortedMap<String, String> query, Duration timeLeft) throws IOException {
-    StringJoiner text = new StringJoiner("&");
-    query.forEach((name, value) -> text.add(name + "=" + BucketUrl.encoded(value, false)));
     Request request =
-        new Request(
-            Verb.LIST,
-            "GET",
-            bucket.pathOfBucket(),
-            text.toString(),
-            new TreeMap<>(),
-            List.of(),
-            0,
-            Reissue.NEVER);
+        new Request(Verb.LIST, "GET", "", query, new TreeMap<>(), List.of(), 0, Reissue.NEVER);
     return send(request, 0, false, timeLeft, response -> response.readRemaining(LISTING_BYTES_MAX));
   }
 
   private <T> T send(
       Request request, long length, boolean expect, Duration timeLeft, ResponseHandler<T> handler)
       throws IOException {
-    request.headers.put("host", bucket.authority());
-    request.headers.putAll(requestHeaders);
-    signer.sign(
-        credentials.get(),
-        Instant.now().plus(clockAhead),
-        request.method(),
-        request.path,
-        request.query,
-        request.headers,
-        request.verb == Verb.PUT ? SigV4Signer.UNSIGNED : SigV4Signer.EMPTY);
-    request.headers.put("user-agent", USER_AGENT);
-    request.headers.putAll(connections.proxyHeaders());
+    String target = sdk == null ? sign(request) : "";
     if (expect) {
       request.headers.put(HttpConnection.EXPECT, "100-continue");
     }
@@ -356,11 +341,71 @@ final class S3HttpClient {
     metrics.sent(length);
     long begun = System.nanoTime();
     try {
-      String query = request.query.isEmpty() ? "" : "?" + request.query;
-      return exchange(request, connections.target(request.path + query), timeLeft, handler);
+      return sdk == null
+          ? exchange(request, target, timeLeft, handler)
+          : exchangeThrough(sdk, request, timeLeft, handler);
     } finally {
       metrics.ended(request.verb, System.nanoTime() - begun);
     }
+  }
+
+  /** Completes the request's headers, and returns the target for its request line. */
+  private String sign(Request request) {
+    String path = request.verb == Verb.LIST ? bucket.pathOfBucket() : bucket.pathOf(request.key);
+    StringJoiner query = new StringJoiner("&");
+    new TreeMap<>(request.query)
+        .forEach((name, value) -> query.add(name + "=" + BucketUrl.encoded(value, false)));
+    request.headers.put("host", bucket.authority());
+    request.headers.putAll(requestHeaders);
+    signer.sign(
+        credentials.get(),
+        Instant.now().plus(clockAhead),
+        request.method(),
+        path,
+        query.toString(),
+        request.headers,
+        request.verb == Verb.PUT ? SigV4Signer.UNSIGNED : SigV4Signer.EMPTY);
+    request.headers.put("user-agent", USER_AGENT);
+    request.headers.putAll(connections.proxyHeaders());
+    return connections.target(request.query.isEmpty() ? path : path + "?" + query);
+  }
+
+  private <T> T exchangeThrough(
+      LazySdkClient client, Request request, Duration timeLeft, ResponseHandler<T> handler)
+      throws IOException {
+    client.start();
+    SdkExchange exchange = new SdkExchange(request, timeLeft);
+    SlowRequestAborter.InFlightRequest watched =
+        watch(request, exchange::lastProgressNanos, exchange::abort);
+    boolean success = false;
+    try {
+      T result = client.run(exchange, handler);
+      success = true;
+      return result;
+    } finally {
+      if (watched != null) {
+        stragglers(request).ended(watched, success);
+      }
+    }
+  }
+
+  private SlowRequestAborter stragglers(Request request) {
+    return request.verb == Verb.PUT ? slowPuts : slowGets;
+  }
+
+  /** Registers a request that has started, unless it is never reissued. */
+  private SlowRequestAborter.@Nullable InFlightRequest watch(
+      Request request, LongSupplier lastProgressNanos, Consumer<IOException> abort) {
+    long began = System.nanoTime();
+    return request.reissue == Reissue.NEVER
+        ? null
+        : stragglers(request)
+            .began(
+                request.objectBytes,
+                request.reissue == Reissue.IF_SLOW,
+                // Repeating a PUT that is still sending would only add load to a saturated uplink.
+                request.verb == Verb.PUT ? lastProgressNanos : () -> began,
+                () -> abort.accept(new SlowRequestAborter.AbortedException()));
   }
 
   private <T> T exchange(
@@ -371,21 +416,12 @@ final class S3HttpClient {
             ? connections.acquireNew(timeLeft)
             : connections.acquire(timeLeft);
     BlockingTcpConnection wire = connection.wire();
-    SlowRequestAborter stragglers = request.verb == Verb.PUT ? slowPuts : slowGets;
-    long began = System.nanoTime();
     SlowRequestAborter.InFlightRequest watched =
-        request.reissue == Reissue.NEVER
-            ? null
-            : stragglers.began(
-                request.objectBytes,
-                request.reissue == Reissue.IF_SLOW,
-                // Repeating a PUT that is still sending would only add load to a saturated uplink.
-                request.verb == Verb.PUT ? wire::lastProgressNanos : () -> began,
-                () -> wire.abort(new SlowRequestAborter.AbortedException()));
+        watch(request, wire::lastProgressNanos, wire::abort);
     boolean success = false;
     boolean reusable = false;
     try {
-      S3HttpResponse response =
+      TcpHttpResponse response =
           connection.send(request.method(), target, request.headers, request.body);
       if (response.status() / 100 == 2) {
         T result = handler.handle(response);
@@ -411,7 +447,7 @@ final class S3HttpClient {
       throw cause;
     } finally {
       if (watched != null) {
-        stragglers.ended(watched, success);
+        stragglers(request).ended(watched, success);
       }
       connections.release(connection, reusable);
     }

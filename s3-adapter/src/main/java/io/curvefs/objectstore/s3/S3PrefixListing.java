@@ -168,7 +168,7 @@ public final class S3PrefixListing implements PrefixListing, AutoCloseable {
               http.request(
                   "HEAD",
                   key,
-                  "",
+                  Map.of(),
                   Map.of(),
                   List.of(),
                   timeLeft,

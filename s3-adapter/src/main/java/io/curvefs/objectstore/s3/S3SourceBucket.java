@@ -136,8 +136,8 @@ final class S3SourceBucket implements AutoCloseable {
       prefersCurrent.set(true);
       if (e.statusCode() == 403 && !deniesVersions.getAndSet(true)) {
         log.warn(
-            "reading objects of bucket '{}' by version id is denied, so imported files become stale when"
-                + " their objects are replaced: allow s3:GetObjectVersion",
+            "reading objects of bucket '{}' by version id is denied, so imported files become stale"
+                + " when their objects are replaced: allow s3:GetObjectVersion",
             location.get().bucket());
       }
       return count;
@@ -181,7 +181,8 @@ final class S3SourceBucket implements AutoCloseable {
   private static boolean isDeleted(S3HttpClient http, String key, long deadline)
       throws IOException {
     try {
-      return http.request("HEAD", key, "", Map.of(), List.of(), until(deadline), found -> false);
+      return http.request(
+          "HEAD", key, Map.of(), Map.of(), List.of(), until(deadline), found -> false);
     } catch (AwsServiceException e) {
       return e.statusCode() == 404;
     }

@@ -113,7 +113,8 @@ public final class S3TargetBucket implements AutoCloseable {
     return data.upload(
         "writing '" + key + "'",
         stamp.bytes(),
-        (http, timeLeft) -> putVerified(http, key, "", headersOf(key, stamp), body, timeLeft));
+        (http, timeLeft) ->
+            putVerified(http, key, Map.of(), headersOf(key, stamp), body, timeLeft));
   }
 
   /** Returns the headers of the request that creates an object. Parts must not have them. */
@@ -135,7 +136,7 @@ public final class S3TargetBucket implements AutoCloseable {
   private static String putVerified(
       S3HttpClient http,
       String key,
-      String query,
+      Map<String, String> query,
       Map<String, String> headers,
       List<ByteBuffer> body,
       Duration timeLeft)
@@ -209,7 +210,8 @@ public final class S3TargetBucket implements AutoCloseable {
      * @param body at least 5 MiB, except in the last part
      */
     public CompletableFuture<Void> putPart(int number, List<ByteBuffer> body) {
-      String partQuery = "partNumber=" + number + "&uploadId=" + BucketUrl.encoded(id, false);
+      Map<String, String> partQuery =
+          Map.of("partNumber", Integer.toString(number), "uploadId", id);
       return data.upload(
           "writing part " + number + " of '" + key + "'",
           body.stream().mapToLong(ByteBuffer::remaining).sum(),

@@ -8,7 +8,9 @@ import software.amazon.awssdk.core.interceptor.ExecutionAttributes;
 import software.amazon.awssdk.core.interceptor.ExecutionInterceptor;
 import software.amazon.awssdk.core.interceptor.SdkExecutionAttribute;
 
-/** Counts and times each request that the SDK sends. */
+/**
+ * Counts and times each request that the SDK sends, except those that {@link S3HttpClient} counts.
+ */
 final class SdkMetricsInterceptor implements ExecutionInterceptor {
   /** The time at which the request was sent. */
   private static final ExecutionAttribute<Long> BEGUN = new ExecutionAttribute<>("curvefs.begun");
@@ -22,8 +24,10 @@ final class SdkMetricsInterceptor implements ExecutionInterceptor {
   @Override
   public void beforeTransmission(
       Context.BeforeTransmission context, ExecutionAttributes attributes) {
-    metrics.request(verb(attributes));
-    attributes.putAttribute(BEGUN, System.nanoTime());
+    if (attributes.getAttribute(SdkExchange.ATTRIBUTE) == null) {
+      metrics.request(verb(attributes));
+      attributes.putAttribute(BEGUN, System.nanoTime());
+    }
   }
 
   @Override

@@ -11,11 +11,15 @@ import software.amazon.awssdk.core.interceptor.Context;
 import software.amazon.awssdk.core.interceptor.ExecutionAttributes;
 import software.amazon.awssdk.core.interceptor.ExecutionInterceptor;
 import software.amazon.awssdk.services.s3.model.CompleteMultipartUploadRequest;
+import software.amazon.awssdk.services.s3.model.GetObjectRequest;
 
 /**
  * Receives a whole response before the SDK parses it. A store may send the status 200 at once, and
  * then blanks until it has finished. The SDK would reject blanks before the XML declaration, and
  * take an empty response for a completed upload.
+ *
+ * <p>The body of a successful {@link SdkExchange} goes to its handler instead, so that both clients
+ * share one parser for listings.
  */
 final class SdkResponseInterceptor implements ExecutionInterceptor {
   private static final int XML_BYTES_MAX = 16 << 20;
@@ -23,8 +27,19 @@ final class SdkResponseInterceptor implements ExecutionInterceptor {
   @Override
   public Optional<InputStream> modifyHttpResponseContent(
       Context.ModifyHttpResponse context, ExecutionAttributes attributes) {
+    SdkExchange exchange =
+        context.httpResponse().isSuccessful()
+            ? attributes.getAttribute(SdkExchange.ATTRIBUTE)
+            : null;
+    if (exchange != null && context.request() instanceof GetObjectRequest) {
+      return context.responseBody();
+    }
     try (InputStream body = context.responseBody().orElseGet(InputStream::nullInputStream)) {
-      String xml = new String(body.readNBytes(XML_BYTES_MAX), UTF_8).strip();
+      byte[] received = body.readNBytes(XML_BYTES_MAX);
+      if (exchange != null) {
+        exchange.setDocument(received);
+      }
+      String xml = exchange != null ? "<Result/>" : new String(received, UTF_8).strip();
       if (context.request() instanceof CompleteMultipartUploadRequest
           && context.httpResponse().isSuccessful()
           && !xml.contains("CompleteMultipartUploadResult")

@@ -93,8 +93,8 @@ public final class SourceBuckets implements AutoCloseable {
                 () ->
                     new ObjectStoreException(
                         Kind.REJECTED,
-                        ("the source of imported object '%s' is not registered: see `curvefs source list"
-                                + " %s`, and register it again with `curvefs source set`")
+                        ("the source of imported object '%s' is not registered: see `curvefs source"
+                             + " list %s`, and register it again with `curvefs source set`")
                             .formatted(object.getKey(), known.getName())));
     policy.require(known, source);
     return source;
@@ -140,7 +140,10 @@ public final class SourceBuckets implements AutoCloseable {
 
     CurrentLocation(ImportSource source) {
       this.key = BucketKey.of(source);
-      this.last = new Resolved(FileSystem.getDefaultInstance(), S3Location.of(source));
+      this.last =
+          new Resolved(
+              FileSystem.getDefaultInstance(),
+              S3Location.of(source, fileSystem.get().getObjectStore()));
     }
 
     @Override
@@ -154,7 +157,7 @@ public final class SourceBuckets implements AutoCloseable {
                 current,
                 ImportSources.find(current, key.source())
                     .filter(one -> BucketKey.of(one).equals(key) && policy.allows(current, one))
-                    .map(S3Location::of)
+                    .map(one -> S3Location.of(one, current.getObjectStore()))
                     .orElse(known.location));
         last = known;
       }

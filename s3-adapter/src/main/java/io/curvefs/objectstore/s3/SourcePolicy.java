@@ -61,7 +61,8 @@ public record SourcePolicy(List<String> tokens, List<String> profiles, List<Stri
     if (!endpoints.contains(ANY)
         && !endpoints.contains(ImportSources.normalizeEndpoint(endpoint))
         && !ImportSources.isSameEndpoint(endpoint, fileSystem.getObjectStore().getEndpoint())) {
-      return "the mount option source_endpoints does not allow " + S3Location.of(source).display();
+      return "the mount option source_endpoints does not allow "
+          + S3Location.of(source.getStore()).display();
     }
     if (!ImportSources.usesHostCredentials(source)) {
       return null;
@@ -81,11 +82,11 @@ public record SourcePolicy(List<String> tokens, List<String> profiles, List<Stri
       return null;
     }
     return ("this host does not use %s for a source at %s that another token (%s) registered: store"
-            + " keys with --store-keys or --access-key, or have an admin check the source in 'curvefs"
-            + " source list' and run 'curvefs source set %s s3://%s/PREFIX'")
+                + " keys with --store-keys or --access-key, or have an admin check the source in"
+                + " 'curvefs source list' and run 'curvefs source set %s s3://%s/PREFIX'")
         .formatted(
             credentials(source),
-            S3Location.of(source).display(),
+            S3Location.of(source.getStore()).display(),
             AccessToken.idText(source.getToken()),
             fileSystem.getName(),
             source.getStore().getBucket());

@@ -6,6 +6,7 @@ import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.ObjectVersion;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.ObjectStoreConfig;
 import java.time.Duration;
 import java.util.List;
 
@@ -23,13 +24,15 @@ public final class SourceReadProbe {
    * Reads the first byte of each sample until one read succeeds. Samples that turn out to be
    * archived, replaced or deleted do not count as failures.
    *
+   * @param own see {@link S3Location#of(ImportSource, ObjectStoreConfig)}
    * @param samples objects that are not empty
    * @param timeout of one read; the first read that exceeds it ends the probe
    * @throws ObjectStoreException with the credentials that were tried, and the fix
    */
-  public static void run(ImportSource source, List<ObjectVersion> samples, Duration timeout)
+  public static void run(
+      ImportSource source, ObjectStoreConfig own, List<ObjectVersion> samples, Duration timeout)
       throws ObjectStoreException {
-    S3Location location = S3Location.of(source);
+    S3Location location = S3Location.of(source, own);
     S3ConnectionLimits limits = S3ConnectionLimits.DEFAULTS.withTotalTimeout(timeout);
     ObjectStoreException failure = null;
     try (S3SourceBucket bucket =
@@ -94,9 +97,9 @@ public final class SourceReadProbe {
 
   private static String advice(ImportSource source, ObjectStoreException cause) {
     if (isNetworkFailure(cause)) {
-      return (". The mount does not see the variables of your shell: if the store needs a proxy, remount"
-              + " with https_proxy or http_proxy set; if it has a private CA, put that in %s, and remount"
-              + " if the file already existed")
+      return (". The mount does not see the variables of your shell: if the store needs a proxy,"
+                  + " remount with https_proxy or http_proxy set; if it has a private CA, put that"
+                  + " in %s, and remount if the file already existed")
           .formatted(CaBundle.OF_PROCESS.file());
     }
     if (cause.kind() != Kind.ACCESS_DENIED) {

@@ -21,9 +21,9 @@ enum UploadChecksum {
   /** Needs another pass over the body, so it is sent only to a store that demands it. */
   MD5;
 
-  /** The error codes of AWS and of MinIO for a body that does not match its checksum. */
+  /** The error codes for a body that does not match its checksum, or the hash in its signature. */
   private static final Set<String> MISMATCH_CODES =
-      Set.of("BadDigest", "XAmzContentChecksumMismatch");
+      Set.of("BadDigest", "XAmzContentChecksumMismatch", "XAmzContentSHA256Mismatch");
 
   /**
    * Returns the header for a body, if any.

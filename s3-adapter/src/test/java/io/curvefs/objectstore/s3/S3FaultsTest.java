@@ -14,6 +14,7 @@ import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
 import io.curvefs.objectstore.testing.HttpFaultProxy;
 import io.curvefs.objectstore.testing.HttpFaultProxy.Fault;
+import io.curvefs.objectstore.testing.S3ClientChoice;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -60,6 +61,10 @@ class S3FaultsTest {
   private HttpFaultProxy proxy;
   private S3ObjectStore store;
 
+  S3ClientChoice client() {
+    return S3ClientChoice.BUILTIN;
+  }
+
   @BeforeAll
   void startServer(@TempDir Path directory) throws Exception {
     server = EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "bucket"));
@@ -91,7 +96,7 @@ class S3FaultsTest {
     S3Location direct = server.location("bucket");
     S3Location damaged =
         new S3Location("bucket", proxy.endpoint(), direct.region(), direct.credentials());
-    return S3ObjectStore.open(damaged, limits(stall, bound));
+    return S3ObjectStore.open(client().at(damaged), limits(stall, bound));
   }
 
   private static boolean hangs(Fault fault) {
@@ -397,7 +402,7 @@ class S3FaultsTest {
     proxy.inject(Fault.HANG, HttpFaultProxy.ALWAYS);
     AtomicReference<Throwable> failure = new AtomicReference<>();
     AtomicBoolean interrupted = new AtomicBoolean();
-    try (S3ObjectStore patient = openWithin(Duration.ofSeconds(20), SHORT_STALL)) {
+    try (S3ObjectStore patient = openWithin(Duration.ofMinutes(10))) {
       Thread reader =
           new Thread(
               () -> {

@@ -10,6 +10,7 @@ import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
 import io.curvefs.objectstore.testing.ObjectStoreContract;
+import io.curvefs.objectstore.testing.S3ClientChoice;
 import java.nio.file.Path;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -21,6 +22,10 @@ class S3ObjectStoreTest extends ObjectStoreContract {
 
   private final ListAppender<ILoggingEvent> warnings = new ListAppender<>();
   private EmbeddedS3Server server;
+
+  S3ClientChoice client() {
+    return S3ClientChoice.BUILTIN;
+  }
 
   @BeforeAll
   void start(@TempDir Path directory) throws Exception {
@@ -46,6 +51,6 @@ class S3ObjectStoreTest extends ObjectStoreContract {
 
   @Override
   protected ObjectStore open() {
-    return S3ObjectStore.open(server.location("bucket"), S3ConnectionLimits.DEFAULTS);
+    return S3ObjectStore.open(client().at(server.location("bucket")), S3ConnectionLimits.DEFAULTS);
   }
 }

@@ -12,6 +12,7 @@ import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
+import io.curvefs.objectstore.testing.S3ClientChoice;
 import io.curvefs.objectstore.testing.TlsProxy;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -54,6 +55,10 @@ class SecureS3Test {
   private CaBundle noBundle;
 
   private CaBundle bundle;
+
+  S3ClientChoice client() {
+    return S3ClientChoice.BUILTIN;
+  }
 
   @BeforeAll
   void start(@TempDir Path directory) throws Exception {
@@ -134,7 +139,8 @@ class SecureS3Test {
   private S3ObjectStore open(String host, CaBundle trusted, S3ConnectionLimits limits) {
     S3Location location =
         new S3Location("bucket", "https://" + host + ":" + front.port(), "r1", KEYS);
-    return new S3ObjectStore(() -> location, trusted, limits, new ObjectStoreMetrics());
+    return new S3ObjectStore(
+        () -> client().at(location), trusted, limits, new ObjectStoreMetrics());
   }
 
   @Test

@@ -10,6 +10,7 @@ import io.curvefs.objectstore.testing.MemoryObject;
 import io.curvefs.objectstore.testing.MemoryS3Server;
 import io.curvefs.objectstore.testing.S3ErrorResponse;
 import io.curvefs.proto.ImportSource;
+import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.concurrent.CountDownLatch;
@@ -49,6 +50,7 @@ class SourceReadProbeTest {
   private void probe(MemoryObject... samples) throws IOException {
     SourceReadProbe.run(
         source.build(),
+        ObjectStoreConfig.getDefaultInstance(),
         Stream.of(samples)
             .map(one -> new ObjectVersion(one.key(), one.size(), one.etag(), ""))
             .toList(),

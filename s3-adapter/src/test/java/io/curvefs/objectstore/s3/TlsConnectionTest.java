@@ -164,7 +164,7 @@ class TlsConnectionTest {
       received.add(allocate(random, bytes));
       at += bytes;
     }
-    S3HttpResponse response = connection.send("PUT", Integer.toString(length), Map.of(), sent);
+    TcpHttpResponse response = connection.send("PUT", Integer.toString(length), Map.of(), sent);
     fill(response, received.toArray(new ByteBuffer[0]));
     received.forEach(ByteBuffer::flip);
     assertThat(received).isEqualTo(sent);

@@ -130,13 +130,16 @@ public final class OpenSourceImportJob implements TreeJob {
             threads * (TreeJobContext.TASK_BYTES / 2));
     try (S3PrefixListing bucket =
         S3PrefixListing.open(
-            S3Location.of(source), tree.getPrefix(), !request.getNoVersionIds(), threads)) {
+            S3Location.of(source, fileSystem.getObjectStore()),
+            tree.getPrefix(),
+            !request.getNoVersionIds(),
+            threads)) {
       if (!tree.getDelete() || tree.getNoDestination() || request.getNewDestination()) {
         ImportListing.requireObjects(bucket, new S3Prefix(request.getBucket(), tree.getPrefix()));
       }
       listing.start(bucket, threads);
       if (!tree.getDryRun() && !request.getNoReadCheck()) {
-        checkReading(job, source, listing);
+        checkReading(job, fileSystem, source, listing);
       }
       job.count(STARTED, 1);
       new ImportJob(vfs, tree).run(job, source, memory -> nextPage(job, listing, memory));
@@ -167,7 +170,8 @@ public final class OpenSourceImportJob implements TreeJob {
     };
   }
 
-  private void checkReading(TreeJobContext job, ImportSource source, ImportListing listing)
+  private void checkReading(
+      TreeJobContext job, FileSystem fileSystem, ImportSource source, ImportListing listing)
       throws IOException {
     Runnable progress =
         () -> {
@@ -178,6 +182,7 @@ public final class OpenSourceImportJob implements TreeJob {
         };
     SourceReadProbe.run(
         source,
+        fileSystem.getObjectStore(),
         listing.awaitSamples(progress).stream()
             .map(one -> new ObjectVersion(one.key(), one.bytes(), one.etag(), one.versionId()))
             .toList(),

@@ -22,6 +22,7 @@ public record SourceCheckJob(MetaClient meta, SourcePolicy sources, CheckSource 
     sources.require(meta.latestFileSystem(), source);
     SourceReadProbe.run(
         source,
+        meta.fileSystem().getObjectStore(),
         request.getSamplesList().stream()
             .map(
                 one ->
