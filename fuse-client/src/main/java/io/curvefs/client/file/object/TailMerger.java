@@ -54,8 +54,7 @@ public final class TailMerger {
   /**
    * A chunk is examined about once per this many extents. The file's data version selects the
    * commit, so that mounts that append to one file do not all merge it at once. The interval is
-   * prime, so that commits reach a multiple of it even if each advances the version by several. A
-   * write-back commit and its pending mark advance it by two.
+   * prime, so that commits reach a multiple of it even if each advances the version by several.
    */
   private static final int CHECK_INTERVAL = 7;
 
@@ -123,9 +122,12 @@ public final class TailMerger {
       return List.of(); // overwrites are left to the metaserver
     }
     int phase = Math.floorMod(after.dataVersion(), CHECK_INTERVAL);
+    // A pending mark may have taken the version before that of a write-back commit.
+    int marks = commit.getStagedCount() > 0 ? 1 : 0;
     List<Integer> due = new ArrayList<>();
     for (ChunkExtents chunk : commit.getChunksList()) {
-      if (chunk.getExtentsList().stream().filter(TailMerger::startsWithinBlock).count() > phase) {
+      long appended = chunk.getExtentsList().stream().filter(TailMerger::startsWithinBlock).count();
+      if (appended > 0 && appended + marks > phase) {
         due.add(chunk.getIndex());
       }
     }
