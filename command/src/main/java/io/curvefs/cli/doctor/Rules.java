@@ -177,7 +177,9 @@ final class Rules {
 
   /** Whether round trips alone explain much of the time that the job's requests took. */
   private boolean isDueToDistance(double roundTrips, double seconds) {
+    // The round trips of a mount without CPU time include its wait for a core.
     return roundTripSeconds() >= DISTANT_SECONDS_MIN
+        && !phase.isMountOutOfCpu()
         && roundTrips * roundTripSeconds() > TIER_SHARE_MIN * seconds;
   }
 

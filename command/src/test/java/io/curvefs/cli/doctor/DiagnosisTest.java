@@ -323,6 +323,15 @@ class DiagnosisTest {
   }
 
   @Test
+  void the_slow_heartbeats_of_a_starved_mount_are_not_taken_for_distance() {
+    metrics.put("curvefs.meta.rtt.seconds", 0.078);
+    metrics.put("curvefs.meta.requests{operation=LOOKUP}", 100.0);
+    metrics.put("process.cpu.seconds", 1.0);
+    metrics.put("process.cpu.wait.seconds", 40.0);
+    assertThat(findings(waitingFor(ServiceTier.METADATA))).containsExactly("mount_starved");
+  }
+
+  @Test
   void the_default_cache_size_is_noted_only_on_a_large_disk() {
     String note = "default size of 10.0 GiB, although its disks have room for 3.0 TiB";
     settings.put("cache_size", Long.toString(10L << 30));

@@ -194,11 +194,13 @@ class DoctorScenariosTest {
   @Tag("long")
   void a_cache_that_holds_a_third_of_the_dataset_is_too_small() {
     Mount mount = cluster.mount(FILE_SYSTEM, SMALL_MEMORY, "cache_size=36M", "cache_free=1M");
+    // The first heartbeats of a mount take tens of milliseconds if they all compete with the job.
+    Await.until("an idle round trip", TIMEOUT, () -> mount.counted("curvefs.meta.rtt.seconds") > 0);
     doctor(mount, train(WHOLE_EPOCH + " --epochs 2"))
         .assertStorageBound("The disk cache is too small", "full at 36", "option cache_size");
 
     mount.upgrade("cache_size=1G").ok();
-    Shell.bash(mount.root(), train(WHOLE_EPOCH));
+    warmUp(mount); // an epoch would not cache the blocks that overflow the disk's write queue
     doctor(mount, train(PACED)).assertNotStorageBound();
     mount.unmount();
   }
