@@ -22,6 +22,8 @@ record Phase(MountTotals mount, JobTotals job) {
   /** The threads of a starved mount wait for a core this many times as long as they run. */
   private static final double STARVED_WAIT_FACTOR_MIN = 6;
 
+  private static final int DEFAULT_REQUEST_THREADS = 32;
+
   Verdict verdict() {
     double waiting = waitSeconds() / mount.seconds();
     if (!Diagnosis.hasThreadTimes(job.key)) {
@@ -47,8 +49,18 @@ record Phase(MountTotals mount, JobTotals job) {
     boolean waitsInKernel =
         measured > NEGLIGIBLE_WAITING_SHARE * mount.seconds()
             && job.total().requests() > mount.usage().requests() / 2
-            && isMountOutOfCpu();
+            && (isMountAtCpuLimit() || (isMountStarved() && canRunQueueExplainIdleTime()));
     return waitsInKernel ? mount.seconds() - runnableSeconds() : measured;
+  }
+
+  /**
+   * Each request in the kernel's queue wakes a request thread, which then waits for a core. If too
+   * few of the mount's threads wait, the job is idle for a reason of its own, such as its GPU.
+   */
+  private boolean canRunQueueExplainIdleTime() {
+    double queuedMax = mountRunQueueSeconds() / Math.min(job.threads(), DEFAULT_REQUEST_THREADS);
+    return Rules.reaches(
+        job.perThread.waitSeconds() + queuedMax + runnableSeconds(), mount.seconds());
   }
 
   private double runnableSeconds() {

@@ -323,6 +323,19 @@ class DiagnosisTest {
   }
 
   @Test
+  void the_sleep_of_a_job_is_not_taken_for_waiting_on_a_starved_mount() {
+    JobActivity paced = job(COMMAND, ServiceTier.DISK, 7, 1.6, 0.3);
+    metrics.put("process.cpu.seconds", 3.4);
+    metrics.put("process.cpu.wait.seconds", 24.0);
+    assertThat(diagnose(paced).verdict()).isEqualTo(Verdict.NOT_STORAGE_BOUND);
+    assertThat(findings(paced)).isEmpty();
+
+    metrics.put("process.cpu.wait.seconds", 70.0);
+    assertThat(diagnose(paced).verdict()).isEqualTo(Verdict.STORAGE_BOUND);
+    assertThat(findings(paced)).containsExactly("mount_starved");
+  }
+
+  @Test
   void the_slow_heartbeats_of_a_starved_mount_are_not_taken_for_distance() {
     metrics.put("curvefs.meta.rtt.seconds", 0.078);
     metrics.put("curvefs.meta.requests{operation=LOOKUP}", 100.0);
