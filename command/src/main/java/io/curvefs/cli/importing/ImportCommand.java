@@ -226,8 +226,8 @@ public final class ImportCommand extends MetaServerRequestCommand {
     if (access.changesAccess()) {
       throw new IOException(
           ("options for the credentials, region or addressing of a source need a token: omit them,"
-               + " after an admin has opened the source with 'curvefs source set %s %s --allow-user"
-               + " USER'")
+                  + " after an admin has opened the source with 'curvefs source set %s %s --allow-user"
+                  + " USER'")
               .formatted(targetFileSystem(), ShellQuoter.quote(from.toString())));
     }
     if (patterns.getSerializedSize() > PATTERN_BYTES_MAX) {

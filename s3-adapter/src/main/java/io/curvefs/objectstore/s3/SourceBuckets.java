@@ -94,7 +94,7 @@ public final class SourceBuckets implements AutoCloseable {
                     new ObjectStoreException(
                         Kind.REJECTED,
                         ("the source of imported object '%s' is not registered: see `curvefs source"
-                             + " list %s`, and register it again with `curvefs source set`")
+                                + " list %s`, and register it again with `curvefs source set`")
                             .formatted(object.getKey(), known.getName())));
     policy.require(known, source);
     return source;

@@ -82,8 +82,8 @@ public record SourcePolicy(List<String> tokens, List<String> profiles, List<Stri
       return null;
     }
     return ("this host does not use %s for a source at %s that another token (%s) registered: store"
-                + " keys with --store-keys or --access-key, or have an admin check the source in"
-                + " 'curvefs source list' and run 'curvefs source set %s s3://%s/PREFIX'")
+            + " keys with --store-keys or --access-key, or have an admin check the source in"
+            + " 'curvefs source list' and run 'curvefs source set %s s3://%s/PREFIX'")
         .formatted(
             credentials(source),
             S3Location.of(source.getStore()).display(),

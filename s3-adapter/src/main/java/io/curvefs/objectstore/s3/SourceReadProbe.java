@@ -98,8 +98,8 @@ public final class SourceReadProbe {
   private static String advice(ImportSource source, ObjectStoreException cause) {
     if (isNetworkFailure(cause)) {
       return (". The mount does not see the variables of your shell: if the store needs a proxy,"
-                  + " remount with https_proxy or http_proxy set; if it has a private CA, put that"
-                  + " in %s, and remount if the file already existed")
+              + " remount with https_proxy or http_proxy set; if it has a private CA, put that"
+              + " in %s, and remount if the file already existed")
           .formatted(CaBundle.OF_PROCESS.file());
     }
     if (cause.kind() != Kind.ACCESS_DENIED) {
