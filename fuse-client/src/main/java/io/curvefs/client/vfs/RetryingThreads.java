@@ -27,9 +27,7 @@ final class RetryingThreads {
       Caffeine.newBuilder()
           .maximumSize(THREADS_MAX)
           .executor(Runnable::run)
-          .removalListener(
-              (@Nullable Integer thread, @Nullable StateRecord last, RemovalCause cause) ->
-                  removeAfterReply(last))
+          .removalListener(this::onRemoval)
           .build();
 
   private volatile long retryPeriodEnd;
@@ -42,6 +40,10 @@ final class RetryingThreads {
       threads.put((int) thread.get(0), thread);
       startRetryPeriod();
     }
+  }
+
+  private void onRemoval(@Nullable Integer thread, @Nullable StateRecord last, RemovalCause cause) {
+    removeAfterReply(last);
   }
 
   /** The retry may be resent until it has its reply. */
