@@ -39,7 +39,7 @@ public final class BatchDeletionDetector {
         store.putAndWait(key, List.of(ByteBuffer.allocate(1)));
       }
       String error = tryBatch(location, keys);
-      if (error.isEmpty() && !store.list(prefix, null, 1).objects().isEmpty()) {
+      if (error.isEmpty() && !store.listAll(prefix).isEmpty()) {
         error = "the objects remained";
       }
       if (!error.isEmpty()) {
