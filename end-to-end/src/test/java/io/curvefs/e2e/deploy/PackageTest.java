@@ -63,11 +63,11 @@ class PackageTest {
   void a_manual_with_a_dead_link_is_not_packaged() {
     String script =
         """
-        mkdir docs
-        echo '[a](a.md#top), [b](#top), [c](https://example.com) and [d](../gone.yaml)' > docs/a.md
+        mkdir pages
+        echo '[a](a.md#top), [b](#top), [c](https://example.com) and [d](../gone.yaml)' > pages/a.md
         "$checkout"/packaging/check-links .
         """;
-    assertThat(run(script).oneLineError()).contains("docs/a.md links to ../gone.yaml");
+    assertThat(run(script).oneLineError()).contains("pages/a.md links to ../gone.yaml");
   }
 
   @Test
