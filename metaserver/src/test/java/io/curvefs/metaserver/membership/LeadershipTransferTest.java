@@ -30,7 +30,9 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(60)
 class LeadershipTransferTest {
   private static final RaftGroupId GROUP = new RaftGroupId(1);
-  private static final RaftSettings SETTINGS = new RaftSettings(500, 3600, 0, 50);
+
+  /** No election is needed, and JRaft gives a new member only that timeout to respond. */
+  private static final RaftSettings SETTINGS = new RaftSettings(10_000, 3600, 0, 50);
 
   @TempDir private Path directory;
 
