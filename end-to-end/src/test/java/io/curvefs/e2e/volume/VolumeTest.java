@@ -489,6 +489,8 @@ class VolumeTest {
       mount.unmount();
       mount.mount();
       Shell.bash(mount.root(), onEach.formatted("test $(stat -c %s g) = 9437184"));
+      // A file that was open shortly before its removal is reclaimed in the background.
+      Await.until("the space", SETTLED_MAX, () -> cluster.usage("devices").used() == 3 * 9 * MIB);
       assertThat(settled("devices").used()).isEqualTo(3 * 9 * MIB);
       assertThat(cluster.volume("usage", "devices", "--json").ok().out())
           .contains("nbd", "iscsi", "loop");
