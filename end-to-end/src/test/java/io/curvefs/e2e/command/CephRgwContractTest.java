@@ -187,7 +187,7 @@ class CephRgwContractTest extends ThirdPartyS3Contract {
   /** Runs the manual's commands with other names, and returns their output. */
   private String restoreAsInTheManual(Path local, String bucket, String uuid, LocalDate since)
       throws IOException {
-    Shell.bash(Checkout.HOME, "bin/install-packages run awscli:aws jq:jq");
+    Shell.bash(Checkout.HOME, "flock bin bin/install-packages run awscli:aws jq:jq");
     // Debian 12's AWS CLI takes the endpoint only as an option.
     Files.writeString(
         local.resolve("aws"),
