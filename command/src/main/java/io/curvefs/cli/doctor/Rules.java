@@ -168,7 +168,8 @@ final class Rules {
         "Requests on this mount waited for files that are still in another host's write-back"
             + " journal.",
         "'curvefs writeback status DIR' names the files and the hosts. Disable write-back for files"
-            + " that other hosts read at once.");
+            + " that other hosts read at once, or bind a shared cache, which serves read-only"
+            + " opens before the upload.");
   }
 
   private double roundTripSeconds() {
