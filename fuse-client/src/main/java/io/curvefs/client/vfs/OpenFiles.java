@@ -82,7 +82,7 @@ final class OpenFiles {
     /** See {@link ControlXattrs#SHARE_IMPORTED}. A new worker forgets it, and copies the data. */
     volatile boolean sharesImportedData;
 
-    /** What readers last got from the shared cache in place of an upload, if it may still apply. */
+    /** The pending extents that readers last used. Each read revalidates them. */
     volatile @Nullable PendingContent pendingContent;
 
     final ReadProgressTracker.FileProgress progress;

@@ -161,7 +161,7 @@ final class SharedCacheCopier implements AutoCloseable {
     return manifest.build();
   }
 
-  /** One pass over a mark's blocks. Each batch queues anew, so files share the threads evenly. */
+  /** One pass over a mark's blocks. Each batch is a task, so files share the threads evenly. */
   private final class Copy {
     private final SharedCacheAccess cache;
     private final Journal journal;

@@ -19,7 +19,7 @@ record UploadTask(
     int unread,
     long goodReads,
     Priority priority) {
-  /** Who waits for a block's file, the most urgent first. */
+  /** The upload priority, highest first. It depends on the waiters for the block's file. */
   enum Priority {
     /** A caller on this host, possibly with a directory locked. */
     LOCAL,
