@@ -16,9 +16,10 @@ import org.junit.jupiter.api.Test;
 class IdleMountTest {
   private static final int THREADS = 2;
 
+  /** Ignores the exit status of grep, which fails if a listed thread has exited since. */
   private static int requestThreads(Path process) {
     return Integer.parseInt(
-        Shell.bash(process, "grep -shx 'fuse-[0-9]*' task/*/comm | wc -l").strip());
+        Shell.tryBash(process, "grep -shx 'fuse-[0-9]*' task/*/comm | wc -l").out().strip());
   }
 
   @Test
