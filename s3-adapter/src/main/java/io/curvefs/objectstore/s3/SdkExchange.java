@@ -18,7 +18,6 @@ import org.apache.hc.core5.http.TruncatedChunkException;
 import org.jspecify.annotations.Nullable;
 import software.amazon.awssdk.awscore.AwsRequestOverrideConfiguration;
 import software.amazon.awssdk.core.ResponseInputStream;
-import software.amazon.awssdk.core.exception.SdkClientException;
 import software.amazon.awssdk.core.interceptor.ExecutionAttribute;
 import software.amazon.awssdk.core.sync.RequestBody;
 import software.amazon.awssdk.http.ExecutableHttpRequest;
@@ -95,7 +94,8 @@ final class SdkExchange {
         case PUT -> handle(put(sdk, bucket, extras), handler);
         case LIST -> handle(list(sdk, bucket, extras), handler);
       };
-    } catch (IOException | SdkClientException e) {
+    } catch (IOException | RuntimeException e) {
+      // An abort takes the connection from Apache, which can then throw unchecked exceptions too.
       IOException why = abortReason;
       if (why != null) {
         throw why;
