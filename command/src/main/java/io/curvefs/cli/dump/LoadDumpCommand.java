@@ -19,9 +19,9 @@ import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.AddressingStyleDetector;
+import io.curvefs.objectstore.s3.BucketFeatureDetector;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
-import io.curvefs.objectstore.s3.UploadChecksumDetector;
 import io.curvefs.proto.ObjectStoreConfig;
 import io.curvefs.proto.Routing;
 import java.io.IOException;
@@ -139,7 +139,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
             same != null ? List.of() : header.sourcesWithoutKeys(store);
         boolean isBackedUp = false;
         if (!dryRun) {
-          ObjectStoreConfig probed = UploadChecksumDetector.probedConfig(store, header.uuid());
+          ObjectStoreConfig probed = BucketFeatureDetector.probedConfig(store, header.uuid());
           if (left != null && same == null) {
             loader.discard(left, json);
             notes.remove(left.bucket().token());
@@ -152,6 +152,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
           claim(whole, notes, ownership, hasBackups);
           new ObjectOwnershipClient(client, name)
               .takeOwnership(whole.bucket(), whole.fileSystem(), probed);
+          BucketRequestOptions.warnAboutBatchDeletion(name, probed);
           withoutKeys =
               loader.moveSources(header, probed, same == null ? null : same.fileSystem(), json);
           // This cluster holds no objects for the backups that the bucket already has.

@@ -15,9 +15,9 @@ import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.objectstore.S3RequestOptions;
+import io.curvefs.objectstore.s3.BucketFeatureDetector;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
-import io.curvefs.objectstore.s3.UploadChecksumDetector;
 import io.curvefs.proto.BackupManifest;
 import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.FileSystem;
@@ -162,8 +162,9 @@ public final class RecoverCommand extends MetaServerRequestCommand {
           S3RequestOptions.withOptions(
               BucketAccessOptions.config(location).setVirtualHost(location.virtualHost()).build(),
               headers.appliedTo(manifest.getFileSystem().getObjectStore().getOptions()));
-      this.config = dryRun ? given : UploadChecksumDetector.probedConfig(given, entry.uuid());
-      this.location = dryRun ? location : S3Location.of(config); // a config has no profile
+      this.config = dryRun ? given : BucketFeatureDetector.probedConfig(given, entry.uuid());
+      // A config has no profile.
+      this.location = dryRun ? location.withClientOf(config) : S3Location.of(config);
     }
 
     void run() throws IOException {
@@ -188,6 +189,7 @@ public final class RecoverCommand extends MetaServerRequestCommand {
             try (AdminClient client = connect()) {
               BucketRequestOptions.requireSupport(client, config.getOptions());
               printReport(recovery.run(new DumpLoader(RecoverCommand.this, client, name)));
+              BucketRequestOptions.warnAboutBatchDeletion(name, config);
             }
           }
         }

@@ -7,6 +7,7 @@ import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.BucketOptions;
+import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;
 import java.util.List;
 import java.util.Locale;
@@ -140,6 +141,17 @@ public final class BucketRequestOptions {
             "--s3-client sdk needs all metaservers to run this version: upgrade those with the ids "
                 + older);
       }
+    }
+  }
+
+  /** Warns if the test of a batch deletion has failed. */
+  public static void warnAboutBatchDeletion(String fileSystem, ObjectStoreConfig probed) {
+    if (!probed.getBatchDeleteError().isEmpty()) {
+      System.err.printf(
+          "curvefs: warning: a batch deletion failed (%s), so each object will be deleted with a"
+              + " request of its own. If a policy or gateway blocks DeleteObjects, allow it, and"
+              + " test again with 'curvefs fs set %s --addressing-style auto'%n",
+          TerminalEscaper.escape(probed.getBatchDeleteError()), fileSystem);
     }
   }
 

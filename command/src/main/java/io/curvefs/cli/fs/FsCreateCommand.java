@@ -7,7 +7,6 @@ import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.ServerVersions;
 import io.curvefs.cli.volume.VolumeFsCreateOptions;
 import io.curvefs.cli.volume.VolumeProvisioner;
-import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.BucketOptions;
@@ -149,25 +148,9 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
         resolver.inRegion(requested, false, location -> createAt(client, request, location));
     System.out.println("created '" + name + "' in bucket " + named + " at " + checked.display());
     warnAboutIgnoredSettings(client, request.build());
-    warnAboutBatchDeletion(client, name);
+    BucketRequestOptions.warnAboutBatchDeletion(
+        name, client.route(name, CommandTimeouts.LONG).getFileSystem().getObjectStore());
     BucketBackupClient.warnAboutEarlierBackups(client, name, request.getObjectStore());
-  }
-
-  /** Warns if the metaserver's test of a batch deletion has failed. */
-  static void warnAboutBatchDeletion(AdminClient client, String name) throws IOException {
-    String error =
-        client
-            .route(name, CommandTimeouts.LONG)
-            .getFileSystem()
-            .getObjectStore()
-            .getBatchDeleteError();
-    if (!error.isEmpty()) {
-      System.err.printf(
-          "curvefs: warning: a batch deletion failed (%s), so each object will be deleted with a"
-              + " request of its own. If a policy or gateway blocks DeleteObjects, allow it, and"
-              + " test again with 'curvefs fs set %s --addressing-style auto'%n",
-          TerminalEscaper.escape(error), name);
-    }
   }
 
   /** Warns about the requested settings that a new file system did not get. */

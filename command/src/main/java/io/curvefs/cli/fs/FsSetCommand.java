@@ -151,7 +151,8 @@ final class FsSetCommand extends FileSystemArgumentCommand {
       client.callCoordinator(
           CoordinateRequest.newBuilder().setSetBucket(request.setFileSystem(name)),
           CommandTimeouts.LONG);
-      FsCreateCommand.warnAboutBatchDeletion(client, name);
+      FileSystem moved = client.route(name, CommandTimeouts.LONG).getFileSystem();
+      BucketRequestOptions.warnAboutBatchDeletion(name, moved.getObjectStore());
       boolean isConfirmed = new SettingsWait(client).forServersAndMounts(name);
       if (headers != null) {
         System.out.println("'" + name + "' has new bucket options; existing objects are unchanged");
@@ -166,7 +167,6 @@ final class FsSetCommand extends FileSystemArgumentCommand {
           return;
         }
       }
-      FileSystem moved = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
       System.out.println(
           "the objects of '" + name + "' are now at " + FileSystemStatusReport.bucket(moved));
       if (sources != null) {
@@ -213,6 +213,8 @@ final class FsSetCommand extends FileSystemArgumentCommand {
       client.callCoordinator(
           CoordinateRequest.newBuilder().setSetBucketKeys(request), CommandTimeouts.LONG);
       new SettingsWait(client).forServersAndMounts(name);
+      BucketRequestOptions.warnAboutBatchDeletion(
+          name, client.route(name, CommandTimeouts.LONG).getFileSystem().getObjectStore());
     }
     System.out.println("'" + name + "' has new keys for its bucket");
   }

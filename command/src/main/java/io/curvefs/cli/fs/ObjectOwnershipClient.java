@@ -105,7 +105,8 @@ public final class ObjectOwnershipClient {
             .setSecretKey(store.getSecretKey())
             .setVirtualHost(store.getVirtualHost())
             .setOptions(store.getOptions())
-            .setUploadChecksum(store.getUploadChecksum());
+            .setUploadChecksum(store.getUploadChecksum())
+            .setBatchDeleteError(store.getBatchDeleteError());
     try {
       client.callCoordinator(
           CoordinateRequest.newBuilder().setSetBucket(request), CommandTimeouts.LONG);

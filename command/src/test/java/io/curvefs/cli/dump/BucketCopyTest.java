@@ -12,12 +12,14 @@ import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.objectstore.testing.MemoryBucket;
 import io.curvefs.objectstore.testing.MemoryObject;
 import io.curvefs.objectstore.testing.MemoryS3Server;
+import io.curvefs.objectstore.testing.S3ClientChoice;
 import io.curvefs.objectstore.testing.S3ErrorResponse;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -25,6 +27,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The checks of commands that are given a copy of a file system's bucket. */
 @Tag("extended")
@@ -57,6 +61,7 @@ class BucketCopyTest extends InspectionFixture {
   void createAndCopy() throws IOException {
     home.beforeRequest(request -> {});
     far.beforeRequest(request -> {});
+    far.beforeBatchDelete(keys -> Map.of());
     fileSystem += "-own";
     succeeds(
         command(
@@ -91,6 +96,55 @@ class BucketCopyTest extends InspectionFixture {
       assertThat(revocations(home)).isEmpty();
       assertThat(succeeds(recover(at(far), "--dry-run")).err()).doesNotContain("replication");
     }
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void load_and_recover_detect_a_store_that_denies_batch_deletions(boolean isRecovery)
+      throws IOException {
+    Path dump = scratch.resolve("dump");
+    succeeds(command("dump", fileSystem, dump));
+    far.beforeBatchDelete(
+        keys -> {
+          throw new S3ErrorResponse(403, "AccessDenied");
+        });
+    try (LocalCluster next = newCluster()) {
+      String meta = "--meta=" + next.addresses().get(0);
+      Said said =
+          isRecovery
+              ? recover(at(far), meta, "--force", "--no-replication")
+              : run(flat("load", fileSystem, dump, "--copy", meta, KEYS, at(far)));
+
+      assertThat(succeeds(said).err()).contains("batch deletion failed");
+      Said info = run(flat("fs", "info", fileSystem, "--json", meta));
+      assertThat(info.json().get("batch_deletes").asBoolean()).isFalse();
+    }
+  }
+
+  @Test
+  void a_move_that_selects_the_sdk_checks_the_old_bucket_through_it() {
+    home.clearRequests();
+
+    succeeds(command("fs", "set", fileSystem, at(far), "--s3-client=sdk"));
+
+    assertThat(home.requests())
+        .filteredOn(request -> ObjectKeys.marker(uuid).equals(request.query().get("prefix")))
+        .extracting(S3ClientChoice::of)
+        .containsOnly(S3ClientChoice.SDK);
+  }
+
+  @Test
+  void a_dry_run_reads_blocks_with_the_client_that_the_recovery_would_use() {
+    succeeds(command("fs", "set", fileSystem, "--s3-client=sdk"));
+    succeeds(command("fs", "backup", fileSystem));
+    home.clearRequests();
+
+    succeeds(recover(at(home), "--dry-run"));
+
+    assertThat(home.requests())
+        .filteredOn(request -> request.key().equals(block))
+        .extracting(S3ClientChoice::of)
+        .containsOnly(S3ClientChoice.SDK);
   }
 
   @Test

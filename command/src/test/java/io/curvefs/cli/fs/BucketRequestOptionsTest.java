@@ -150,6 +150,9 @@ class BucketRequestOptionsTest extends InspectionFixture {
         .containsExactly("DELETE", "DELETE");
     assertThat(s3.requests()).noneMatch(request -> request.method().equals("POST"));
 
+    assertThat(curvefs("fs", "set", name, "--access-key=c", "--secret-key=d").err())
+        .contains("batch deletion failed");
+
     s3.beforeBatchDelete(keys -> Map.of());
     assertThat(curvefs("fs", "set", name, "--addressing-style=auto").err()).isEmpty();
     assertThat(info(name).get("batch_deletes").asBoolean()).isTrue();

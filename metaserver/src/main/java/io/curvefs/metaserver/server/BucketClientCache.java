@@ -128,7 +128,8 @@ final class BucketClientCache
     String uuid = fileSystem.getUuid();
     try {
       ObjectStoreConfig found =
-          detectFeatures(factory.detectAddressingStyle(fileSystem.getObjectStore(), uuid), uuid);
+          factory.detectFeatures(
+              factory.detectAddressingStyle(fileSystem.getObjectStore(), uuid), uuid);
       // not cached, because the configuration may prove invalid
       try (ObjectStore store = open(found)) {
         String marker =
@@ -150,20 +151,19 @@ final class BucketClientCache
     String uuid = fileSystem.getUuid();
     try {
       ObjectStoreConfig found = factory.detectAddressingStyle(next, uuid);
+      ObjectStoreConfig.Builder before = fileSystem.getObjectStore().toBuilder();
+      if (found.getOptions().getSdkClient()) { // the built-in client may be unable to list it
+        before.getOptionsBuilder().setSdkClient(true);
+      }
       try (ObjectStore store = open(found)) {
         new BucketContentCheck(
                 fileSystem, S3Location.of(found).display() + "/" + found.getBucket(), store)
-            .requireObjectsOf(factory, fileSystem.getObjectStore());
+            .requireObjectsOf(factory, before.build());
       }
-      return detectFeatures(found, uuid);
+      return factory.detectFeatures(found, uuid);
     } catch (IllegalArgumentException e) {
       throw new IOException(e.getMessage(), e);
     }
-  }
-
-  private ObjectStoreConfig detectFeatures(ObjectStoreConfig config, String uuid)
-      throws IOException {
-    return factory.detectBatchDeletion(factory.detectUploadChecksum(config, uuid), uuid);
   }
 
   private static ObjectStoreConfig withKeys(FileSystem fileSystem, BucketKeys keys) {

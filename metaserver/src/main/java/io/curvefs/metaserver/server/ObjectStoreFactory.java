@@ -3,10 +3,9 @@ package io.curvefs.metaserver.server;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.AddressingStyleDetector;
-import io.curvefs.objectstore.s3.BatchDeletionDetector;
+import io.curvefs.objectstore.s3.BucketFeatureDetector;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
-import io.curvefs.objectstore.s3.UploadChecksumDetector;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;
 
@@ -30,15 +29,9 @@ public interface ObjectStoreFactory {
         }
 
         @Override
-        public ObjectStoreConfig detectUploadChecksum(ObjectStoreConfig config, String uuid)
+        public ObjectStoreConfig detectFeatures(ObjectStoreConfig config, String uuid)
             throws IOException {
-          return UploadChecksumDetector.probedConfig(config, uuid);
-        }
-
-        @Override
-        public ObjectStoreConfig detectBatchDeletion(ObjectStoreConfig config, String uuid)
-            throws IOException {
-          return BatchDeletionDetector.probedConfig(config, uuid);
+          return BucketFeatureDetector.probedConfig(config, uuid);
         }
 
         @Override
@@ -56,14 +49,8 @@ public interface ObjectStoreFactory {
     return config;
   }
 
-  /** See {@link UploadChecksumDetector#probedConfig}. */
-  default ObjectStoreConfig detectUploadChecksum(ObjectStoreConfig config, String uuid)
-      throws IOException {
-    return config;
-  }
-
-  /** See {@link BatchDeletionDetector#probedConfig}. */
-  default ObjectStoreConfig detectBatchDeletion(ObjectStoreConfig config, String uuid)
+  /** See {@link BucketFeatureDetector#probedConfig}. */
+  default ObjectStoreConfig detectFeatures(ObjectStoreConfig config, String uuid)
       throws IOException {
     return config;
   }

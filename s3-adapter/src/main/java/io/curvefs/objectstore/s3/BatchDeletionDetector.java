@@ -14,7 +14,7 @@ import software.amazon.awssdk.awscore.exception.AwsServiceException;
 import software.amazon.awssdk.services.s3.model.S3Error;
 
 /** Detects whether a store deletes objects in batches. */
-public final class BatchDeletionDetector {
+final class BatchDeletionDetector {
   /** Short, so that a store that never answers a batch does not make the command time out. */
   private static final S3ConnectionLimits LIMITS =
       S3ConnectionLimits.DEFAULTS.withTotalTimeout(Duration.ofSeconds(10));
@@ -29,7 +29,7 @@ public final class BatchDeletionDetector {
    * @param uuid the file system's UUID
    * @throws ObjectStoreException if a request other than the batch fails
    */
-  public static ObjectStoreConfig probedConfig(ObjectStoreConfig requested, String uuid)
+  static ObjectStoreConfig probedConfig(ObjectStoreConfig requested, String uuid)
       throws ObjectStoreException {
     String prefix = ObjectKeys.prefix(uuid) + "probe-" + UUID.randomUUID();
     List<String> keys = List.of(prefix + "-1", prefix + "-2");
@@ -79,7 +79,7 @@ public final class BatchDeletionDetector {
               .strip();
         }
       }
-      return "no valid response; see the metaserver's log";
+      return "no valid response";
     }
   }
 }

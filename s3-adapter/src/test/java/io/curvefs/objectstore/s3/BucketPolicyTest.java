@@ -105,12 +105,12 @@ class BucketPolicyTest {
 
   @Test
   void the_checksum_is_sent_where_the_probe_finds_it_accepted() throws IOException {
-    ObjectStoreConfig probed = UploadChecksumDetector.probedConfig(plain, UUID);
+    ObjectStoreConfig probed = BucketFeatureDetector.probedConfig(plain, UUID);
     try (S3ObjectStore store = open(probed)) {
       put(store, "k");
     }
 
-    assertThat(puts()).hasSize(2).allMatch(request -> request.headers().containsKey(CRC32C));
+    assertThat(puts()).hasSize(4).allMatch(request -> request.headers().containsKey(CRC32C));
   }
 
   @ParameterizedTest
@@ -124,7 +124,7 @@ class BucketPolicyTest {
           }
         });
 
-    assertThat(UploadChecksumDetector.probedConfig(plain, UUID)).isEqualTo(plain);
+    assertThat(BucketFeatureDetector.probedConfig(plain, UUID)).isEqualTo(plain);
   }
 
   @ParameterizedTest

@@ -155,6 +155,7 @@ public final class BucketRequestHandler {
             .setRegion(request.hasRegion() ? request.getRegion() : now.getRegion())
             .setAccessKey(request.hasAccessKey() ? request.getAccessKey() : now.getAccessKey())
             .setSecretKey(request.hasSecretKey() ? request.getSecretKey() : now.getSecretKey())
+            .setBatchDeleteError(request.getBatchDeleteError())
             .setUploadChecksum(
                 request.hasUploadChecksum()
                     ? request.getUploadChecksum()

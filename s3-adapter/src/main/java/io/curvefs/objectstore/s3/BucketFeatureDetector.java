@@ -8,13 +8,16 @@ import io.curvefs.objectstore.S3Location;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.util.Set;
 
-/** Runs the {@link BucketProbe}, and detects whether the store accepts a CRC32C with uploads. */
-public final class UploadChecksumDetector {
+/**
+ * Runs the {@link BucketProbe}, and detects whether the store accepts a CRC32C with uploads, and
+ * batch deletions.
+ */
+public final class BucketFeatureDetector {
   /** Stores reject an unknown checksum as a bad request, a bad signature or a wrong checksum. */
   private static final Set<Kind> REJECTIONS =
       Set.of(Kind.REJECTED, Kind.ACCESS_DENIED, Kind.CORRUPT);
 
-  private UploadChecksumDetector() {}
+  private BucketFeatureDetector() {}
 
   /**
    * Verifies that the bucket is usable, and returns its configuration with the result.
@@ -23,6 +26,11 @@ public final class UploadChecksumDetector {
    * @throws ObjectStoreException if the probe also fails without the checksum
    */
   public static ObjectStoreConfig probedConfig(ObjectStoreConfig requested, String uuid)
+      throws ObjectStoreException {
+    return BatchDeletionDetector.probedConfig(detectUploadChecksum(requested, uuid), uuid);
+  }
+
+  private static ObjectStoreConfig detectUploadChecksum(ObjectStoreConfig requested, String uuid)
       throws ObjectStoreException {
     try {
       return probe(requested.toBuilder().setUploadChecksum(true).build(), uuid);
