@@ -43,7 +43,9 @@ final class BucketCatchUp {
         && before.getEndpoint().equals(after.getEndpoint())) {
       return;
     }
-    S3Location from = S3Location.of(before).withClientOf(after);
+    // If either location selects the SDK, the built-in client may be unable to read the old one.
+    S3Location from =
+        S3Location.of(before).withClientOf(after.getOptions().getSdkClient() ? after : before);
     S3Location to = S3Location.of(after);
     String advice =
         "copy the missing objects under %s from %s/%s, and run 'curvefs fsck %s'"

@@ -134,6 +134,20 @@ class BucketCopyTest extends InspectionFixture {
   }
 
   @Test
+  void a_move_to_the_built_in_client_still_reads_the_old_bucket_through_the_sdk() {
+    succeeds(command("fs", "set", fileSystem, "--s3-client=sdk"));
+    home.clearRequests();
+
+    succeeds(command("fs", "set", fileSystem, at(far), "--s3-client=builtin"));
+
+    assertThat(home.requests())
+        .filteredOn(
+            request -> request.query().getOrDefault("prefix", "").startsWith(ObjectKeys.data(uuid)))
+        .extracting(S3ClientChoice::of)
+        .containsOnly(S3ClientChoice.SDK);
+  }
+
+  @Test
   void a_dry_run_reads_blocks_with_the_client_that_the_recovery_would_use() {
     succeeds(command("fs", "set", fileSystem, "--s3-client=sdk"));
     succeeds(command("fs", "backup", fileSystem));
