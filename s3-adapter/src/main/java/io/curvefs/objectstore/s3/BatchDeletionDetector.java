@@ -79,7 +79,7 @@ final class BatchDeletionDetector {
               .strip();
         }
       }
-      return "no valid response";
+      return "no valid response; the cause is above or in the metaserver's log";
     }
   }
 }
