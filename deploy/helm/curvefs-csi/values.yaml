@@ -139,7 +139,7 @@ mounter:
   # Divides the memory request among the node's mounts. If false, each sizes itself from the memory of the node.
   fitMountsToRequest: true
   # Covers all mounts on the node. With a memory limit, the kernel may kill all of them at once.
-  # On a busy node the mounts get only the CPU that is requested here. Request 2 cores for each GB/s, and set no CPU limit.
+  # On a busy node the mounts get only the CPU that is requested here. Request 2 to 4 cores for each GB/s, and set no CPU limit.
   resources:
     requests: {cpu: 1000m, memory: 4Gi}
 
