@@ -12,9 +12,10 @@ stop() {
   kill "${pids[@]}" || true; wait
   rm -rf "$work"
 }
-attach() { # FILE-SYSTEM [OPTIONS]
-  mkdir -p "$work/$1"
-  "$home/bin/mount.curvefs" "$CURVEFS_META/$1" "$work/$1" -o "cache_dir=$work/cache,cache_size=1G,mount_wait=60,log_file=$work/$1.log${2:+,$2}"
+attach() { # FILE-SYSTEM [OPTIONS [MOUNT-POINT]]
+  local at=$work/${3:-$1}
+  mkdir -p "$at"
+  "$home/bin/mount.curvefs" "$CURVEFS_META/$1" "$at" -o "cache_dir=$work/cache,cache_size=1G,mount_wait=60,log_file=$at.log${2:+,$2}"
 }
 list() ( # what a file system holds, but for what write-back has not sent yet
   cd "$1"

@@ -41,6 +41,9 @@ class StoredDataCompatibilityTest {
   private static final List<String> WITHOUT_FORMAT_9 =
       List.of(FIRST_RELEASE, "42136e6f", "01bde676", "494074ab", "0e2e0457");
 
+  private static final List<String> WITHOUT_FORMAT_10 =
+      List.of(FIRST_RELEASE, "42136e6f", "01bde676", "494074ab", "0e2e0457", "acc89400");
+
   // The stored metadata refers to this directory and these ports.
   private static final Path ROOT = Path.of("/var/tmp/curvefs-sample");
   private static final int S3_PORT = 26900;
@@ -103,6 +106,10 @@ class StoredDataCompatibilityTest {
         }
         if (!WITHOUT_FORMAT_9.contains(release)) {
           checkWritebackDirectoryAndSnapshotLimit();
+        }
+        if (!WITHOUT_FORMAT_10.contains(release)) {
+          checkUploadedJournalAndOverwrittenContent();
+          checkFormatHoldAndS3Client();
         }
         curvefs("umount", work.resolve("train")).ok(); // waits for the journal's upload
         curvefs("umount", work.resolve("fast")).ok();
@@ -170,6 +177,24 @@ class StoredDataCompatibilityTest {
     assertThat(curvefs("writeback", "status", work.resolve("train/tree/deep"), "--json").ok().out())
         .containsIgnoringWhitespaces("\"enabled\":true");
     assertThat(asAdmin("quota", "get", "train", "/tree")).containsPattern("limit 3(\\.0+)? GiB");
+  }
+
+  private void checkUploadedJournalAndOverwrittenContent() throws IOException {
+    Path train = work.resolve("train");
+    curvefs("writeback", "wait", train.resolve("unsent"), "--timeout", "2m").ok();
+    Shell.bash(train, "sha256sum -c " + ROOT.resolve("journal.list"));
+    Path former = Files.createDirectory(train.resolve("former"));
+    for (String name : List.of("rewrite-marked", "rewrite-unmarked")) {
+      asAdmin("trash", "restore", "train", "/unsent/" + name, "--to", "/former");
+      assertThat(former.resolve(name)).hasContent("%065535d\n%065535d\n".formatted(0, 1));
+    }
+  }
+
+  private void checkFormatHoldAndS3Client() {
+    assertThat(asAdmin("cluster", "format-version", "--json"))
+        .containsIgnoringWhitespaces("\"format_hold\":10");
+    assertThat(asAdmin("fs", "info", "sdk", "--json"))
+        .containsIgnoringWhitespaces("\"s3_client\":\"sdk\"");
   }
 
   private Path mountAndCompare(String name, String... more) throws IOException {
