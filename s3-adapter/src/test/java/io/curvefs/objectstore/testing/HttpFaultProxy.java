@@ -5,6 +5,7 @@ import java.io.ByteArrayOutputStream;
 import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.InterruptedIOException;
 import java.io.OutputStream;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -91,6 +92,7 @@ public final class HttpFaultProxy implements AutoCloseable {
   private final Map<Fault, Integer> fired = new EnumMap<>(Fault.class);
   private Fault fault;
   private int times;
+  private boolean holdsUploads;
   private int forwarded;
   private int delayed;
   private int peakDelayed;
@@ -161,9 +163,27 @@ public final class HttpFaultProxy implements AutoCloseable {
     peakDelayed = Math.max(peakDelayed, delayed);
   }
 
+  /** Forwards no request with a body until {@link #heal}, as behind an endless backlog. */
+  public synchronized void holdUploads() {
+    holdsUploads = true;
+  }
+
+  private synchronized void awaitUploadsReleased() throws InterruptedIOException {
+    try {
+      while (holdsUploads) {
+        wait();
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new InterruptedIOException("the proxy is closing");
+    }
+  }
+
   /** Lets everything pass again. */
   public synchronized void heal() {
     times = 0;
+    holdsUploads = false;
+    notifyAll();
   }
 
   /** How many requests a fault has hit. */
@@ -255,6 +275,9 @@ public final class HttpFaultProxy implements AutoCloseable {
       byte[] body = takeBody(in, request.length());
       if (upload && hit == Fault.FLIP_A_BIT) {
         body[body.length / 2] ^= 1;
+      }
+      if (upload) {
+        awaitUploadsReleased();
       }
       byte[] response = forward(request, body);
       reply(client, response, upload && hit == Fault.FLIP_A_BIT ? null : hit);

@@ -1,0 +1,121 @@
+package io.curvefs.e2e.workflows;
+
+import static io.curvefs.e2e.workflows.Failure.Effect.KILLS_JOBS;
+import static io.curvefs.e2e.workflows.Failure.Effect.LOSES_UNFLUSHED;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.Shell;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Function;
+import java.util.function.Supplier;
+
+/** One workflow in one scenario: its jobs, and the problems that its user has seen. */
+final class Cell {
+  private static final Duration JOB_MAX = Duration.ofMinutes(2);
+
+  final Workflow workflow;
+  final Job victim;
+  final Job survivor;
+
+  private final Function<String, Job> launcher;
+  private final List<String> problems = new CopyOnWriteArrayList<>();
+  private volatile String resumeOutput = "";
+
+  /**
+   * Starts the workflow on both hosts.
+   *
+   * @param launcher starts a role
+   */
+  Cell(Workflow workflow, Function<String, Job> launcher) {
+    this.workflow = workflow;
+    this.launcher = launcher;
+    victim = launcher.apply("victim");
+    survivor = launcher.apply("survivor");
+  }
+
+  /** Runs a step, and records its failure instead of throwing it. */
+  void attempt(Runnable step) {
+    try {
+      step.run();
+    } catch (AssertionError e) {
+      problems.add(e.getMessage());
+    }
+  }
+
+  void announce(Phase phase) {
+    victim.announce(phase);
+    survivor.announce(phase);
+  }
+
+  /** Waits for both hosts' work in a phase before the failure, unless one is stuck already. */
+  void awaitEndOf(Phase phase, Duration timeout) {
+    if (problems.isEmpty()) {
+      Await.until(
+          "the jobs' work in the phase " + phase,
+          timeout,
+          () -> victim.hasFinished(phase) && survivor.hasFinished(phase));
+      requireNoError("before the failure, the job", victim);
+    }
+  }
+
+  /** Lets the job finish, on the other host if it has died, and checks its result. */
+  void finish(Failure failure, Supplier<Shell.Result> resume) {
+    Await.until("the surviving host's job", JOB_MAX, () -> survivor.hasFinished(Phase.DETECTED));
+    // A scheduler cannot wait for a process that hangs in its exit.
+    if (!failure.has(KILLS_JOBS) || !failure.has(LOSES_UNFLUSHED)) {
+      Await.until("the end of the job", JOB_MAX, victim::hasEnded);
+    }
+    if (!failure.has(KILLS_JOBS) && !failure.has(LOSES_UNFLUSHED)) {
+      requireNoError("the job that stayed alive", victim);
+    }
+    if (failure.has(KILLS_JOBS) || victim.hasFailed()) {
+      attempt(() -> restart(resume));
+    }
+    survivor.announce(Phase.RESTARTED);
+    awaitSuccess("the surviving host's job", survivor);
+    verify("the check");
+  }
+
+  private void restart(Supplier<Shell.Result> resume) {
+    if (workflow.resumes()) {
+      Shell.Result result = resume.get();
+      resumeOutput = result.out();
+      if (result.exit() != 0) {
+        throw new AssertionError("resume exited with " + result.exit());
+      }
+    }
+    awaitSuccess("the restarted job", launcher.apply("restart"));
+  }
+
+  /** Checks the result, unless there is none to expect. */
+  void verify(String what) {
+    if (problems.isEmpty()) {
+      awaitSuccess(what, launcher.apply("verify"));
+    }
+  }
+
+  private static void awaitSuccess(String what, Job job) {
+    Await.until(what, JOB_MAX, job::hasEnded);
+    requireNoError(what, job);
+  }
+
+  private static void requireNoError(String what, Job job) {
+    if (job.hasFailed()) {
+      throw new AssertionError(what + " failed: " + job.output());
+    }
+  }
+
+  /**
+   * @param logs where the mounts' logs are
+   */
+  void assertPassed(String name, String logs) {
+    assertThat(problems)
+        .withFailMessage(
+            "%s: %s%nThe first job printed: %s%nresume printed: %s%n%s",
+            name, String.join("\n", problems), victim.output(), resumeOutput.strip(), logs)
+        .isEmpty();
+  }
+}
