@@ -86,13 +86,21 @@ public final class WriteOrder {
 
   /**
    * Whether the file was truncated after an unmarked block of an ended session or process. That is
-   * the only conflict of appended data: the rest of an interrupted save must not extend a newer
-   * one.
+   * the only conflict of a live writer's appends: the rest of an interrupted save must not extend a
+   * newer one.
    */
   public static boolean isTruncatedAfter(InodeOrBuilder file, BlockOrigin block) {
     long version = markedAt(file, block).isPresent() ? AT_COMMIT : version(file, block);
     return file.getHistory().getTruncationsList().stream()
         .anyMatch(truncation -> truncation.getVersion() > version);
+  }
+
+  /** Whether another writer has set a mark after a block. */
+  public static boolean isMarkedAfter(InodeOrBuilder file, BlockOrigin block) {
+    return file.getPendingList().stream()
+        .filter(mark -> PendingWrites.committer(mark) != block.getWriter())
+        .flatMap(mark -> mark.getStepsList().stream())
+        .anyMatch(step -> step.getVersion() > version(file, block));
   }
 
   /** Returns the parts of a block's extents, which are in file order, outside the holes. */

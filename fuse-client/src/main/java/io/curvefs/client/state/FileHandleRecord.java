@@ -4,6 +4,8 @@ import io.curvefs.id.InodeId;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -55,6 +57,15 @@ public record FileHandleRecord(StateRecord record) {
     }
     dirty.forEach(StateRecord::remove); // last, because this worker may be killed too
     return handles;
+  }
+
+  /** Returns the files that earlier workers have left open for writing. */
+  public static Set<InodeId> inheritedWritable(MountState state) {
+    return state.inherited(RecordKind.FILE_HANDLE).stream()
+        .map(FileHandleRecord::new)
+        .filter(FileHandleRecord::isWritable)
+        .map(FileHandleRecord::inode)
+        .collect(Collectors.toSet());
   }
 
   public InodeId inode() {

@@ -6,13 +6,11 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.lease.EntryName;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.pagecache.CachedFile;
-import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.concurrent.Executor;
-import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -70,14 +68,7 @@ final class AppendConflictLog {
               log.warn(
                   "{}: an append has probably overwritten data of another host: append under a"
                       + " lock, or in a bucket with O_WRONLY | O_APPEND and without O_DIRECT",
-                  describe(inode, name)));
+                  Objects.requireNonNullElse(paths.pathOf(name), "inode " + inode)));
     }
-  }
-
-  private String describe(InodeId inode, @Nullable EntryName name) {
-    String directory = name == null ? null : paths.pathOf(name.parent());
-    return name == null || directory == null
-        ? "inode " + inode
-        : TerminalEscaper.escape(directory + "/" + FileNameCodec.of(name.name()));
   }
 }

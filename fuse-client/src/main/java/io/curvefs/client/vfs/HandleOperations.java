@@ -1,6 +1,7 @@
 package io.curvefs.client.vfs;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
@@ -17,6 +18,7 @@ import io.curvefs.proto.FileType;
 import java.io.IOException;
 import java.util.List;
 import java.util.function.Consumer;
+import java.util.function.IntPredicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -98,6 +100,9 @@ public final class HandleOperations {
       namespace.close(inode);
       throw new ErrorCodeException(ErrorCode.EROFS);
     }
+    if (access != OpenMode.READ) {
+      dropLateData(opened);
+    }
     PendingContent content = null;
     if (access != OpenMode.WRITE && pending.isPending(opened.attributes())) {
       AwaitedOpen awaited = awaitUploads(opened, access);
@@ -119,6 +124,40 @@ public final class HandleOperations {
     }
     PageCache.CacheValidity caches = pageCache.recordOpen(reported);
     return new OpenResult(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
+  }
+
+  /**
+   * A new writer takes over a dead one's data, unless it is obsolete. Closes the file on failure.
+   */
+  private void dropLateData(OpenedInode opened) throws ErrorCodeException {
+    FileIo file = files.find(opened.attributes().id());
+    try {
+      if (file != null) {
+        file.withUncommitted(opened::attributes);
+      }
+    } catch (ErrorCodeException | RuntimeException e) {
+      namespace.close(opened.attributes().id());
+      throw e;
+    }
+  }
+
+  /** Sets the test of whether a fatal signal has reached a thread. It must not block. */
+  public void setKillDetector(IntPredicate isKilled) {
+    files.isKilled = isKilled;
+  }
+
+  /** Records the thread that writes through a handle. */
+  public void onWrite(long handle, int thread) throws ErrorCodeException {
+    files.get(handle).programs().threads.replace(handle, thread);
+  }
+
+  /** Call it when a killed program is gone, although its write or flush is still in progress. */
+  public void onAbandoned(long handle) {
+    try {
+      files.get(handle).programs().threads.remove(handle);
+    } catch (ErrorCodeException e) {
+      log.debug("handle {} has no data left: {}", handle, e.getMessage());
+    }
   }
 
   /**

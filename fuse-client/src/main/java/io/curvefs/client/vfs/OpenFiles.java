@@ -31,6 +31,8 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
+import java.util.function.Function;
+import java.util.function.IntPredicate;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -51,6 +53,11 @@ final class OpenFiles {
   private final AtomicLong losses = new AtomicLong();
 
   private final ReadProgressTracker reads;
+
+  private final Function<InodeId, @Nullable String> paths;
+
+  /** See {@link HandleOperations#setKillDetector}. */
+  volatile IntPredicate isKilled = thread -> false;
 
   /** Set before the final flush of the mount. */
   private volatile boolean refusesWrites;
@@ -86,8 +93,10 @@ final class OpenFiles {
     volatile @Nullable PendingContent pendingContent;
 
     final ReadProgressTracker.FileProgress progress;
+    final OpenWriters programs;
 
-    SharedFileState(FileIo data, ReadProgressTracker.FileProgress progress) {
+    SharedFileState(FileIo data, ReadProgressTracker.FileProgress progress, OpenWriters programs) {
+      this.programs = programs;
       this.progress = progress;
       this.data = data;
     }
@@ -144,6 +153,14 @@ final class OpenFiles {
       if (saved != null && saved.hasWritten()) {
         file.writers.add(this);
       }
+      if (saved != null && saved.isWritable()) {
+        file.programs.threads.put(saved.handle(), 0);
+        data.setWriters(file.programs);
+      }
+    }
+
+    OpenWriters programs() {
+      return file.programs;
     }
 
     /** Whether a program has opened the handle for writing. */
@@ -294,7 +311,9 @@ final class OpenFiles {
       FileIoProvider data,
       PageCache pageCache,
       PendingDataGate pending,
+      WritebackSelector names,
       long readAheadBytesMax) {
+    this.paths = inode -> pending.log().pathOf(names.nameOf(inode));
     this.pageCache = pageCache;
     this.reads = new ReadProgressTracker(pageCache::mayHavePages);
     this.pending = pending;
@@ -340,7 +359,11 @@ final class OpenFiles {
     synchronized (stripes.of(inode)) {
       SharedFileState shared = files.get(inode);
       if (shared == null) {
-        shared = new SharedFileState(data.open(inode), reads.track(inode));
+        shared =
+            new SharedFileState(
+                data.open(inode),
+                reads.track(inode),
+                new OpenWriters(thread -> isKilled.test(thread), paths));
         files.put(inode, shared);
       }
       shared.handles++;
@@ -581,6 +604,7 @@ final class OpenFiles {
         }
       }
     } finally {
+      released.file.programs.threads.remove(handle); // after the flush of its mapped pages
       released.file.writers.remove(released);
       SharedFileState shared = released.file;
       boolean last;

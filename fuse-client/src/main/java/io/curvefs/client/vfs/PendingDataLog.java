@@ -4,11 +4,13 @@ import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.lease.EntryName;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.namespace.UploadWaiter.Upload;
 import io.curvefs.client.paths.DirectoryPathResolver;
 import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -102,7 +104,15 @@ final class PendingDataLog {
         file, CheckpointNames.runDirectory(mountPoint, file.substring(mountPoint.length())));
   }
 
-  @Nullable String pathOf(InodeId directory) {
+  /** Returns the path of an entry for a message, or null if it is unknown. */
+  @Nullable String pathOf(@Nullable EntryName entry) {
+    String directory = entry == null ? null : pathOf(entry.parent());
+    return entry == null || directory == null
+        ? null
+        : TerminalEscaper.escape(directory + "/" + FileNameCodec.of(entry.name()));
+  }
+
+  private @Nullable String pathOf(InodeId directory) {
     try {
       DirectoryPathResolver paths = new DirectoryPathResolver(namespace);
       ByteString top = paths.of(root);

@@ -55,12 +55,13 @@ public final class Vfs {
     this.namespace = namespace;
     Scheduler scheduler = namespace.meta().scheduler();
     PendingDataGate pending = new PendingDataGate(namespace, data.manifests(), options.root());
-    this.files = new OpenFiles(namespace, data, pageCache, pending, options.readAheadBytesMax());
+    WritebackSelector writeback = new WritebackSelector(namespace, options.writeback());
+    this.files =
+        new OpenFiles(namespace, data, pageCache, pending, writeback, options.readAheadBytesMax());
     SiblingReadAhead siblings = data.siblings();
     this.pageCache = pageCache;
     this.quotas = new QuotaEnforcer(namespace, files::find);
     this.staleReads = new StaleReadGuard(namespace, pageCache, pending);
-    WritebackSelector writeback = new WritebackSelector(namespace, options.writeback());
     this.attributes =
         new AttributeOperations(namespace, files, quotas, staleReads, writeback, options);
     this.nodes =

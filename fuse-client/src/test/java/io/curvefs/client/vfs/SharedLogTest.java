@@ -262,7 +262,8 @@ class SharedLogTest extends WritebackFixture {
 
   @ParameterizedTest
   @ValueSource(booleans = {false, true})
-  void journaled_appends_are_added_after_a_crash(boolean isSynced) throws Exception {
+  void journaled_appends_are_added_after_a_crash_unless_they_are_late(boolean isSynced)
+      throws Exception {
     Appender theirs = new Appender(other);
     theirs.append("theirs\n");
     objects.hold(Operation.PUT);
@@ -275,7 +276,11 @@ class SharedLogTest extends WritebackFixture {
       assertThat(mount.data.flushAll()).isEmpty();
     }
     theirs.commit();
-    crash(false);
+    if (isSynced) {
+      crash(false);
+    } else {
+      crashWorker();
+    }
     awaitUploaded();
 
     assertEndsWith(0, "theirs\n".getBytes(UTF_8), journaled);

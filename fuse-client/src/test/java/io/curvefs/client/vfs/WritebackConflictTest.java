@@ -91,7 +91,7 @@ class WritebackConflictTest extends WritebackFixture {
     assertEndsAs(NEW);
     assertThat(other.meta.reads().chunks(file, 0, 1).getInodes(0).getMtime())
         .isEqualTo(saved.getMtime());
-    assertThat(staged().damaged()).isEmpty();
+    assertThat(staged().damaged()).singleElement().asString().contains("5000000 bytes");
   }
 
   @ParameterizedTest
@@ -162,10 +162,10 @@ class WritebackConflictTest extends WritebackFixture {
   }
 
   @Test
-  void unmarked_data_heals_beside_that_of_another_rank() throws Exception {
+  void unmarked_data_of_a_live_rank_heals_beside_that_of_another() throws Exception {
     journalWithoutFsync();
     writeElsewhere(false, OLD.length);
-    crash(false);
+    crashWorker();
     assertEndsAs(both(OLD.length));
   }
 

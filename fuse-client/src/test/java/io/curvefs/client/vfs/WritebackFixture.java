@@ -6,6 +6,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.UncommittedFileWrites;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LossySegments;
@@ -111,6 +112,21 @@ abstract class WritebackFixture {
     mount.crash();
     segments = left;
     mount = mounted(shut);
+  }
+
+  /** Only the worker dies, so programs keep their handles. */
+  void crashWorker() throws IOException {
+    MountState left = mount.vfs.state().afterCrash();
+    segments = segments.copy();
+    mount.meta.detach();
+    mount.crash();
+    mount =
+        new LocalMount(
+            cluster,
+            fileSystem,
+            store -> objects = new FaultyObjectStore(store, 1),
+            segments,
+            left);
   }
 
   /** The process dies; a new one finds the journal as it was before. */

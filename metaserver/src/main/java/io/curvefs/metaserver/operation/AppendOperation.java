@@ -7,10 +7,8 @@ import io.curvefs.metaserver.state.InodeRowUpdater;
 import io.curvefs.proto.BlockOrigin;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.CommitExtents;
-import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SliceCopy;
 import io.curvefs.slice.AppendPlacement;
 import io.curvefs.slice.ChunkLayout;
@@ -70,14 +68,7 @@ final class AppendOperation {
         .addAllChunks(placed.chunks())
         .setLength(placed.end())
         .setKnownVersion(file.getDataVersion());
-    SetAttributes.Builder condition =
-        SetAttributes.newBuilder().setInode(id.value()).setBasedOn(file.getDataVersion());
-    return MutationPlan.builder()
-        .step(id, Effect.newBuilder().setSetAttributes(condition))
-        .step(id, Effect.newBuilder().setCommitExtents(append))
-        .reply(id, null)
-        .time(file.getCtime()) // so that the condition changes no timestamp
-        .build();
+    return CommitObjectDataOperation.unlessChanged(file, append);
   }
 
   /** A slice of several blocks could have earlier ones in another chunk. */

@@ -10,6 +10,7 @@ import io.curvefs.proto.Effect;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.SetAttributes;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.WriteOrder;
 
@@ -18,7 +19,7 @@ import io.curvefs.slice.WriteOrder;
  * fsync or close. Fails with CHANGED for write-back journal blocks that were already committed or
  * dropped, so that a commit whose response was lost is not applied twice. A commit retried in
  * another session also fails with CHANGED if it might undo later changes, as do journaled blocks
- * that would violate the {@link WriteOrder}.
+ * that would violate the {@link WriteOrder}, and the late data of a dead writer.
  */
 final class CommitObjectDataOperation {
   private CommitObjectDataOperation() {}
@@ -41,6 +42,7 @@ final class CommitObjectDataOperation {
     OperationChecks.requireValidJournalBlocks(commit.getStagedList());
     if (JournalCommitWatermarks.areAlreadyApplied(
             inode.getJournalMarksList(), commit.getStagedList())
+        || (commit.hasIfVersion() && commit.getIfVersion() != inode.getDataVersion())
         || (commit.getRepeated() && !commit.getAppend() && !context.isSafeToRetry(inode, commit))) {
       throw new ErrorCodeException(ErrorCode.CHANGED);
     }
@@ -55,7 +57,8 @@ final class CommitObjectDataOperation {
           commit.getInlineBlocksList(),
           commit.getChunksList().stream().map(ChunkExtents::getExtentsList).toList());
     }
-    CommitExtents.Builder planned = commit.toBuilder().setOrdered(context.ordersWrites(inode));
+    CommitExtents.Builder planned =
+        commit.toBuilder().clearIfVersion().setOrdered(context.ordersWrites(inode));
     for (ChunkExtents.Builder chunk : planned.getChunksBuilderList()) {
       resolveOrigins(chunk, session);
     }
@@ -65,7 +68,22 @@ final class CommitObjectDataOperation {
     if (context.undoesLaterChange(inode, planned.build())) {
       throw new ErrorCodeException(ErrorCode.CHANGED);
     }
-    return MutationPlan.of(id, Effect.newBuilder().setCommitExtents(planned));
+    return commit.hasIfVersion()
+        ? unlessChanged(inode, planned)
+        : MutationPlan.of(id, Effect.newBuilder().setCommitExtents(planned));
+  }
+
+  /** Plans a commit that applies only to the data version that it was planned on. */
+  static MutationPlan unlessChanged(Inode file, CommitExtents.Builder commit) {
+    InodeId id = new InodeId(file.getId());
+    SetAttributes.Builder condition =
+        SetAttributes.newBuilder().setInode(id.value()).setBasedOn(file.getDataVersion());
+    return MutationPlan.builder()
+        .step(id, Effect.newBuilder().setSetAttributes(condition))
+        .step(id, Effect.newBuilder().setCommitExtents(commit))
+        .reply(id, null)
+        .time(file.getCtime()) // so that the condition changes no timestamp
+        .build();
   }
 
   private static void resolveOrigins(ChunkExtents.Builder chunk, int session)

@@ -24,11 +24,6 @@ public interface BlockSink {
    */
   void awaitDurable() throws IOException;
 
-  /** Whether blocks may go through a journal, and so need their {@link WriteBasis}. */
-  default boolean hasJournal() {
-    return false;
-  }
-
   /** Makes other mounts see the durable blocks, or wait for them. */
   default void announce() throws IOException {}
 
@@ -37,9 +32,7 @@ public interface BlockSink {
 
   /** Drops the blocks that these attributes show to be obsolete; returns whether there were any. */
   @CanIgnoreReturnValue
-  default boolean dropObsolete(Attributes file) throws ErrorCodeException {
-    return false;
-  }
+  boolean dropObsolete(Attributes file) throws ErrorCodeException;
 
   /** Waits until all blocks queued before the call are committed and visible to other mounts. */
   void awaitCommitted() throws IOException;

@@ -1,5 +1,6 @@
 package io.curvefs.client.file.object;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.client.file.PageChanges;
@@ -229,7 +230,12 @@ public final class BlockUploader implements BlockSink {
       throws ErrorCodeException, AppendCopier.CopyFailedException {
     for (int attempt = 1; ; attempt++) {
       try {
-        return store.namespace().commit(commit.request(), commit.attributes());
+        return store
+            .namespace()
+            .commit(
+                commit.request(),
+                commit.attributes(),
+                request -> state.setCondition(request, commit, state.isLate()));
       } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.SPANS_CHUNKS) {
           throw e;
@@ -252,6 +258,9 @@ public final class BlockUploader implements BlockSink {
     if (condition != null && refused.errorCode() == ErrorCode.CHANGED && isCurrent(session)) {
       state.commitOutdated(condition);
       return commitUploaded();
+    }
+    if (refused.errorCode() == ErrorCode.CHANGED && commit.isWriteThrough() && state.isLate()) {
+      dropLate(Long.MAX_VALUE);
     }
     if (refused.errorCode() == ErrorCode.INLINE_DECLINED) {
       List<PendingBlock> journaled = state.commitDeclined(commit);
@@ -288,6 +297,23 @@ public final class BlockUploader implements BlockSink {
     } catch (ErrorCodeException e) {
       return false;
     }
+  }
+
+  @Override
+  public boolean dropObsolete(Attributes file) {
+    return state.isLate() && !state.hasOpenRequest() && dropLate(file.dataVersion());
+  }
+
+  /** Drops the late data that is in memory, if the file has reached this version without it. */
+  @CanIgnoreReturnValue
+  public boolean dropLate(long version) {
+    boolean hasDropped = state.dropLate(version);
+    if (hasDropped) {
+      log.warn(
+          "{}: the last writes of a killed program are dropped, because another host has changed the file since",
+          state.describeFile());
+    }
+    return hasDropped;
   }
 
   @Override

@@ -6,8 +6,8 @@ import io.curvefs.slice.WriteOrder;
 import java.util.List;
 
 /**
- * Tracks what one file's journaled blocks know of other mounts' changes, and cuts them accordingly.
- * Guarded by the file's lock.
+ * Tracks what one file's uncommitted blocks know of other mounts' changes, and cuts them
+ * accordingly. Guarded by the file's lock.
  */
 final class ConflictState {
   private WriteBasis latest = WriteBasis.UNKNOWN;
@@ -18,16 +18,26 @@ final class ConflictState {
   /** The data version up to which the blocks reflect all changes. */
   private long checkedVersion = -1;
 
+  /** The data version up to which no other mount has followed any unacknowledged write. */
+  private long ownVersion = -1;
+
   private boolean isContested;
 
   /** The number in the commit order of the last block that was abandoned. */
   private long abandonedUpTo;
 
-  void beforeWrite(WriteBasis basis, boolean hasDirtyData) {
+  void beforeWrite(WriteBasis basis, boolean hasDirtyData, boolean hasUnacknowledged) {
     latest = basis;
-    if (!hasDirtyData) {
-      dirty = basis;
-    }
+    dirty = hasDirtyData ? dirty : basis;
+    ownVersion = hasUnacknowledged ? ownVersion : basis.version();
+  }
+
+  WriteBasis dirtyBasis() {
+    return dirty;
+  }
+
+  long ownVersion() {
+    return ownVersion;
   }
 
   /**
@@ -47,9 +57,8 @@ final class ConflictState {
 
   /** A commit or mark of this mount has led to a data version. */
   void changedLocally(long version) {
-    if (version == checkedVersion + 1) {
-      checkedVersion = version;
-    }
+    checkedVersion = version == checkedVersion + 1 ? version : checkedVersion;
+    ownVersion = version == ownVersion + 1 ? version : ownVersion;
   }
 
   boolean isChecked(long version) {
@@ -59,6 +68,7 @@ final class ConflictState {
   /** Cuts the marked blocks, and returns whether any has changed. */
   boolean cut(LaterChanges changes, List<PendingBlock> journaled) {
     checkedVersion = Math.max(checkedVersion, changes.version());
+    ownVersion = changes.isLate() ? changes.version() : ownVersion;
     isContested |= changes.isContested();
     boolean hasCut = false;
     for (PendingBlock block : journaled) {
@@ -93,8 +103,9 @@ final class ConflictState {
    * Adds the condition for a mark that newly covers the blocks from this one on. Returns false if
    * it would cover abandoned blocks, which the next mount would then take for acknowledged.
    */
-  boolean addCondition(MarkPending.Builder mark, PendingBlock first) {
-    mark.setWrittenIn(first.basis().session()).setCheckedVersion(isContested ? -1 : checkedVersion);
+  boolean addCondition(MarkPending.Builder mark, PendingBlock first, boolean isLate) {
+    mark.setWrittenIn(isLate ? 0 : first.basis().session())
+        .setCheckedVersion(isLate ? ownVersion : isContested ? -1 : checkedVersion);
     return first.sequence() > abandonedUpTo;
   }
 }

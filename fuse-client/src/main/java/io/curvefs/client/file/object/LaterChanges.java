@@ -13,10 +13,12 @@ import java.util.Map;
  * @param overwritten the ranges that marked blocks lose, as holes
  * @param abandoned the unmarked blocks that are given up, oldest first, with all later writes
  * @param isContested whether unmarked blocks overlap a change that their mount had not seen
+ * @param isLate whether they were judged as late data, which yields to a change anywhere
  */
 public record LaterChanges(
     long version,
     Timestamp mtime,
     Map<JournalPosition, List<Extent>> overwritten,
     List<PendingBlock> abandoned,
-    boolean isContested) {}
+    boolean isContested,
+    boolean isLate) {}

@@ -7,6 +7,7 @@ import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.FileWriters;
 import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.file.ReadPatternTracker;
@@ -101,6 +102,11 @@ public final class ObjectBackedFileIo implements FileIo {
   @Override
   public void setDurabilityListener(DurabilityListener listener) {
     written.setDurabilityListener(listener);
+  }
+
+  @Override
+  public void setWriters(FileWriters writers) {
+    written.setWriters(writers);
   }
 
   @Override

@@ -6,6 +6,7 @@ import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.PageChanges;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.CommitExtents;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -59,11 +60,8 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
       long failuresSeen)
       throws IOException {
     state.awaitRecovered();
-    if (sink.hasJournal()) {
-      state.setBasis(
-          new WriteBasis(
-              store.namespace().meta().pendingWrites().session(), chunks.knownVersion()));
-    }
+    state.setBasis(
+        new WriteBasis(store.namespace().meta().pendingWrites().session(), chunks.knownVersion()));
     long at = offset;
     while (src.hasRemaining()) {
       int within = (int) (at % DirtyBlock.BYTES);
@@ -138,6 +136,20 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
   void flushOlderThan(Duration age) {
     if (state.tryBeginBackgroundFlush(age)) {
       store.background().execute(this::flushOld);
+    } else if (state.hasAppended() && !state.isLate() && state.tryBeginEmptyCommit()) {
+      store.background().execute(this::commitNothing);
+    }
+  }
+
+  private void commitNothing() {
+    CommitExtents.Builder empty = CommitExtents.newBuilder().setInode(inode.value());
+    chunks.passGenerationTo(empty::setGeneration);
+    try {
+      state.emptyCommitApplied(store.namespace().commit(empty));
+    } catch (ErrorCodeException e) {
+      log.debug("inode {}: cannot advance the data version: {}", inode, e.getMessage());
+    } finally {
+      state.endRequest();
     }
   }
 

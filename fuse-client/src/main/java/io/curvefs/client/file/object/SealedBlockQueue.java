@@ -107,6 +107,10 @@ final class SealedBlockQueue {
     return queue.peekFirst();
   }
 
+  @Nullable PendingBlock last() {
+    return queue.peekLast();
+  }
+
   /** Returns the most recently added block, or null if it may already be part of a commit. */
   @Nullable PendingBlock lastUnsent() {
     PendingBlock last = queue.peekLast();

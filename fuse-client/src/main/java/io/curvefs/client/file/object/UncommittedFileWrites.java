@@ -9,12 +9,14 @@ import io.curvefs.client.file.DirtyDataRetryPolicy;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.FileWriters;
 import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SliceId;
+import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MarkPending;
@@ -164,12 +166,18 @@ public final class UncommittedFileWrites {
   @GuardedBy("this")
   private boolean hasMovedAppends;
 
+  /** Whether other mounts can tell from the data version that this one has been writing. */
+  @GuardedBy("this")
+  private boolean hasChangedVersion;
+
   /** The number of accepted writes. */
   @GuardedBy("this")
   private long writes;
 
   @GuardedBy("this")
   private DurabilityListener durability = DurabilityListener.NONE;
+
+  private volatile FileWriters writers = FileWriters.ALIVE;
 
   /** Incremented whenever the pending blocks change in a way that readers can see. */
   @GuardedBy("this")
@@ -257,9 +265,9 @@ public final class UncommittedFileWrites {
 
   // ---- writing ----
 
-  /** Precedes each write on a mount with a journal. */
+  /** Precedes each write. */
   synchronized void setBasis(WriteBasis basis) {
-    conflicts.beforeWrite(basis, !active.isEmpty());
+    conflicts.beforeWrite(basis, !active.isEmpty(), hasUnacknowledged());
   }
 
   /**
@@ -328,8 +336,8 @@ public final class UncommittedFileWrites {
     if (active.isEmpty()) { // an explicitly set mtime applies to all data written so far
       block.setMtime(mtime);
     }
+    conflicts.sealed(block, pending.isEmpty(), active.count());
     if (journal != null && !isWriteThrough()) {
-      conflicts.sealed(block, pending.isEmpty(), active.count());
       block.offeredToJournal(
           bypassesJournal || block.continuesInNext() || pending.hasWriteThrough()
               ? journal.bypass()
@@ -616,6 +624,7 @@ public final class UncommittedFileWrites {
       chunks.committed(after, commit.request().getChunksList());
     }
     conflicts.changedLocally(after.dataVersion());
+    hasChangedVersion = true;
     if (commit.request().getRepeated()) {
       chunks.invalidate(); // newer extents may hide those of the first attempt
     }
@@ -890,19 +899,21 @@ public final class UncommittedFileWrites {
    * Completes the mark for the blocks up to this one with their length and its condition. Returns
    * false if they must be committed instead.
    */
-  public synchronized boolean prepareMark(MarkPending.Builder mark, PendingBlock last) {
+  public synchronized boolean prepareMark(
+      MarkPending.Builder mark, PendingBlock last, boolean isLate) {
     mark.getWriteBuilder().setLength(pending.endUpTo(last.sequence()));
     for (PendingBlock block : pending.journaledPrefix()) {
       if (!marks.cover(block)) {
-        return conflicts.addCondition(mark, block);
+        return conflicts.addCondition(mark, block, isLate);
       }
     }
     return true;
   }
 
   /** Returns the journaled blocks, unless they reflect all changes up to a data version. */
-  public synchronized List<PendingBlock> blocksToCheck(long version) {
-    return conflicts.isChecked(version) ? List.of() : pending.journaledPrefix();
+  public synchronized List<PendingBlock> blocksToCheck(long version, boolean isLate) {
+    boolean isChecked = conflicts.isChecked(version) && !(isLate && isChangedAt(version));
+    return isChecked ? List.of() : pending.journaledPrefix();
   }
 
   /**
@@ -1113,6 +1124,80 @@ public final class UncommittedFileWrites {
     }
     onBlocksRemoved();
     return toUpload;
+  }
+
+  // ---- late data; see FileWriters ----
+
+  public void setWriters(FileWriters current) {
+    writers = current;
+  }
+
+  public String describeFile() {
+    return writers.describe(inode);
+  }
+
+  /** Whether the unacknowledged data is late. The caller must not hold the lock. */
+  public boolean isLate() {
+    return writers.areDead(oldestSession() != store.namespace().meta().pendingWrites().session());
+  }
+
+  private synchronized int oldestSession() {
+    PendingBlock first = pending.first();
+    return (first != null ? first.basis() : conflicts.dirtyBasis()).session();
+  }
+
+  @GuardedBy("this")
+  private boolean hasUnacknowledged() {
+    return !active.isEmpty() || isUnacknowledged(pending.last());
+  }
+
+  private synchronized boolean isUnacknowledged(@Nullable PendingBlock block) {
+    return block != null && !block.isSuperseded() && !marks.cover(block);
+  }
+
+  /** Whether a data version may include another mount's change after an unacknowledged write. */
+  @GuardedBy("this")
+  private boolean isChangedAt(long version) {
+    return version > conflicts.ownVersion() && hasUnacknowledged();
+  }
+
+  /** Whether a request may have changed the data version without this class's knowledge. */
+  synchronized boolean hasOpenRequest() {
+    return requestInFlight || marking || unanswered != null || journalInDoubt;
+  }
+
+  /** Makes a commit of late data fail if another mount has changed the file. */
+  synchronized void setCondition(
+      CommitExtents.Builder request, PendingCommit commit, boolean isLate) {
+    request.clearIfVersion();
+    if (isLate && commit.blocks().stream().anyMatch(this::isUnacknowledged)) {
+      request.setIfVersion(conflicts.ownVersion());
+    }
+  }
+
+  /**
+   * Returns whether the caller must send an empty commit, and then call {@link #endRequest}. While
+   * the first appends wait for the store, a dead predecessor's late data would land before them.
+   */
+  synchronized boolean tryBeginEmptyCommit() {
+    boolean begins = flushingOld && hasAppended && !hasChangedVersion && !hasOpenRequest();
+    hasChangedVersion |= begins;
+    requestInFlight |= begins;
+    return begins;
+  }
+
+  synchronized void emptyCommitApplied(Attributes after) {
+    chunks.committed(after, List.of());
+    conflicts.changedLocally(after.dataVersion());
+  }
+
+  /** Drops late data that is not durable, if the file has changed. Returns whether it did. */
+  synchronized boolean dropLate(long version) {
+    boolean drops = hasUndurable() && isChangedAt(version);
+    if (drops) {
+      dropUndurable();
+    }
+    return drops;
   }
 
   // ---- failures ----

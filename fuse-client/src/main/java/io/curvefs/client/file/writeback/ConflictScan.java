@@ -15,6 +15,7 @@ import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.WriteOrder;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -29,15 +30,21 @@ import java.util.stream.Collectors;
 /**
  * One comparison of a file's journaled blocks with its metadata, by the {@link WriteOrder}. A
  * marked block loses exactly what was changed after it. The unmarked ones are abandoned together if
- * one conflicts, because the rest of an interrupted save must not extend a newer one.
+ * one conflicts, because the rest of an interrupted save must not extend a newer one. If they are
+ * {@linkplain io.curvefs.client.file.FileWriters late}, a change anywhere in the file conflicts.
  */
 final class ConflictScan {
   private static final int CHUNKS_PER_REQUEST = 16;
+
+  /** Bounds the scan of a sparse file. Beyond 4 TiB, it reads the last chunk and its own. */
+  private static final int CHUNKS_MAX = 1 << 16;
+
   private static final Comparator<Timestamp> BY_TIME =
       Comparator.comparingLong(Timestamp::getSeconds).thenComparingInt(Timestamp::getNanos);
 
   private final MetaClient meta;
   private final List<PendingBlock> blocks;
+  private final boolean isLate;
 
   /** Taken before the reads, so that no block is abandoned that its session has marked since. */
   private final int session;
@@ -51,7 +58,8 @@ final class ConflictScan {
   /**
    * @param blocks oldest first; not empty
    */
-  ConflictScan(MetaClient meta, List<PendingBlock> blocks) {
+  ConflictScan(MetaClient meta, List<PendingBlock> blocks, boolean isLate) {
+    this.isLate = isLate;
     this.meta = meta;
     this.blocks = blocks;
     this.session = meta.pendingWrites().session();
@@ -74,13 +82,40 @@ final class ConflictScan {
       file = reply.getInodes(0);
       version = Math.min(version, file.getDataVersion());
     } while (!left.isEmpty());
+    List<PendingBlock> unmarked = unmarked(file);
+    if (isLate && !abandons && !unmarked.isEmpty() && unmarked.get(0).basis().version() >= 0) {
+      abandons = isChangedAfter(unmarked.get(0).journalOrigin(), file);
+    }
     for (PendingBlock block : blocks) {
       if (block.basis().version() < 0) { // the metaserver detects conflicts from here on
         block.setBasis(new WriteBasis(0, version));
       }
     }
     return new LaterChanges(
-        version, file.getMtime(), overwritten, abandons ? unmarked(file) : List.of(), isContested);
+        version,
+        file.getMtime(),
+        overwritten,
+        abandons ? unmarked : List.of(),
+        isContested,
+        isLate);
+  }
+
+  /** Whether another writer has marked, truncated or written any part of the file after a block. */
+  private boolean isChangedAfter(BlockOrigin block, Inode file) throws ErrorCodeException {
+    boolean isChanged =
+        WriteOrder.isTruncatedAfter(file, block) || WriteOrder.isMarkedAfter(file, block);
+    int last = ChunkLayout.chunkIndex(file.getLength());
+    for (int first = 0; first <= last && !isChanged; first += CHUNKS_PER_REQUEST) {
+      first = first < CHUNKS_MAX ? first : Math.max(first, last - 1);
+      for (IndexedChunk found :
+          meta.reads()
+              .chunks(new InodeId(file.getId()), first, CHUNKS_PER_REQUEST)
+              .getChunksList()) {
+        isChanged |=
+            !WriteOrder.changedAfter(file, found.getIndex(), found.getChunk(), block).isEmpty();
+      }
+    }
+    return isChanged;
   }
 
   private List<PendingBlock> unmarked(Inode file) {
@@ -102,21 +137,17 @@ final class ConflictScan {
             .findFirst()
             .orElse(Chunk.getDefaultInstance());
     BlockOrigin origin = block.journalOrigin();
-    if (block.isAppend()) {
-      boolean isTruncated =
-          block.basis().version() >= 0 && WriteOrder.isTruncatedAfter(file, origin);
-      isContested |= isTruncated;
-      abandons |= isTruncated && WriteOrder.inSession(origin, session).hasKnownVersion();
-      return;
-    }
     List<Extent> holes = WriteOrder.changedAfter(file, block.chunk(), chunk, origin);
-    boolean overlaps = WriteOrder.overlap(block.survivingExtents(), holes);
+    boolean overlaps =
+        block.isAppend()
+            ? WriteOrder.isTruncatedAfter(file, origin)
+            : WriteOrder.overlap(block.survivingExtents(), holes);
     if (WriteOrder.markedAt(file, origin).isPresent()) {
       if (overlaps) {
         overwritten.put(block.position(), holes);
       }
     } else if (block.basis().version() < 0) {
-      abandons |= seemsChangedAfter(block, file, chunk);
+      abandons |= (isLate || !block.isAppend()) && seemsChangedAfter(block, file, chunk);
     } else if (overlaps) {
       isContested = true;
       abandons |= WriteOrder.inSession(origin, session).hasKnownVersion();

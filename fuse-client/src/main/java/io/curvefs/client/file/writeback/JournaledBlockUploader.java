@@ -85,9 +85,6 @@ final class JournaledBlockUploader
   /** The blocks of an earlier mount, until they are checked for missing predecessors. */
   private volatile List<StagedBlock> unchecked = List.of();
 
-  /** Whether an earlier mount has left blocks from before format version 10. */
-  private volatile boolean hasUnversionedBlocks;
-
   /**
    * @param drained notified when the file may have nothing left to commit
    */
@@ -229,11 +226,6 @@ final class JournaledBlockUploader
   }
 
   @Override
-  public boolean hasJournal() {
-    return true;
-  }
-
-  @Override
   public void throttle() {
     if (!state.isWriteThrough()) {
       uploads.throttle();
@@ -299,36 +291,29 @@ final class JournaledBlockUploader
 
   @Override
   public boolean dropObsolete(Attributes file) throws ErrorCodeException {
-    return dropCovered(file) || yieldToLaterChanges(state.blocksToCheck(file.dataVersion()));
+    boolean isLate = state.isLate();
+    return dropCovered(file)
+        || bucket.dropObsolete(file)
+        || yieldToLaterChanges(state.blocksToCheck(file.dataVersion(), isLate), isLate);
   }
 
   /** Takes from the blocks what other mounts have changed since; returns whether they lost any. */
   @CanIgnoreReturnValue
-  private boolean yieldToLaterChanges(List<PendingBlock> blocks) throws ErrorCodeException {
+  private boolean yieldToLaterChanges(List<PendingBlock> blocks, boolean isLate)
+      throws ErrorCodeException {
     if (blocks.isEmpty()) {
       return false;
     }
-    LaterChanges changes = new ConflictScan(store.namespace().meta(), blocks).run(inode);
+    LaterChanges changes = new ConflictScan(store.namespace().meta(), blocks, isLate).run(inode);
     if (!changes.abandoned().isEmpty()) {
-      reportAbandoned(changes.abandoned());
+      journal.setAsideUnused(
+          changes.abandoned().stream().map(PendingBlock::id).toList(),
+          "another mount has changed " + state.describeFile() + " since");
     }
-    boolean hasLost = state.yieldTo(changes);
+    boolean hasLost = isLate && bucket.dropLate(changes.version());
+    hasLost |= state.yieldTo(changes);
     scheduleCommitIfDue();
     return hasLost;
-  }
-
-  /** Keeps a copy if an older release or a recovery may have left fsynced data without a mark. */
-  private void reportAbandoned(List<PendingBlock> blocks) {
-    String cause = "another mount has changed the file since";
-    if (hasUnversionedBlocks || store.namespace().meta().fileSystem().getHasEarlierHistory()) {
-      journal.setAsideUnused(blocks.stream().map(PendingBlock::id).toList(), cause);
-    } else {
-      log.warn(
-          "write-back: {} bytes of inode {} that were never fsynced are discarded, because {}",
-          blocks.stream().mapToLong(block -> block.id().length()).sum(),
-          inode,
-          cause);
-    }
   }
 
   private boolean dropCovered(Attributes file) throws ErrorCodeException {
@@ -497,7 +482,6 @@ final class JournaledBlockUploader
   void recover(Journal source, List<StagedBlock> blocks) {
     place(source);
     unchecked = blocks;
-    hasUnversionedBlocks = blocks.stream().anyMatch(block -> block.knownVersion() < 0);
     blocks.forEach(block -> chunks.setGeneration(block.generation()));
     state.recover(blocks.stream().map(JournaledBlockUploader::recovered).toList());
   }
@@ -552,7 +536,8 @@ final class JournaledBlockUploader
       unchecked = List.of();
       CommitReconciler.CommitOutcome outcome =
           CommitReconciler.of(blocks, this::readChunkAndAdoptMarks);
-      yieldToLaterChanges(blocks.subList(outcome.committed(), blocks.size()));
+      boolean isLate = state.isLate();
+      yieldToLaterChanges(blocks.subList(outcome.committed(), blocks.size()), isLate);
       // Always refresh: the file may be gone, and its length has changed if any block is committed.
       state.adoptMarks(store.namespace().freshAttributes(inode));
       Map<PendingBlock, PendingBlock> replacements = new HashMap<>();
@@ -561,11 +546,23 @@ final class JournaledBlockUploader
       }
       requests.watch(inode, this);
       applyReconciliation(blocks.subList(0, outcome.committed()), replacements);
+      if (isLate && blocks.stream().anyMatch(PendingBlock::isAppend)) {
+        store.background().execute(this::markLateAppends);
+      }
     } catch (ErrorCodeException e) {
       onInDoubt(e);
     } catch (RuntimeException | Error e) {
       onInDoubt(null);
       throw e;
+    }
+  }
+
+  /** Shows their whole length at once, or a job would resume from one that is still growing. */
+  private void markLateAppends() {
+    try {
+      tryAnnounce();
+    } catch (IOException e) {
+      log.info("inode {}: its journaled appends stay unmarked: {}", inode, e.getMessage());
     }
   }
 

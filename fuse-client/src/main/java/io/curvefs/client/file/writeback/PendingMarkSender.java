@@ -59,7 +59,7 @@ record PendingMarkSender(
                     .newMark()
                     .setWriter(last.position().writer())
                     .setSequence(last.position().sequence()));
-    if (!state.prepareMark(mark, last)) {
+    if (!state.prepareMark(mark, last, state.isLate())) {
       return false;
     }
     chunks.passGenerationTo(mark::setGeneration);

@@ -2,6 +2,7 @@ package io.curvefs.client.file.writeback;
 
 import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.client.file.FileDataListener;
+import io.curvefs.client.file.FileWriters;
 import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.BlockSink;
 import io.curvefs.client.file.object.BlockSinkProvider;
@@ -12,6 +13,7 @@ import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.client.meta.session.PendingWriteClient;
+import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.FormatHold;
@@ -25,6 +27,7 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -50,6 +53,9 @@ public final class Writeback implements BlockSinkProvider {
   /** Blocks left by an earlier mount, until their file adopts them. */
   private final Map<InodeId, List<Leftover>> recovered = new ConcurrentSkipListMap<>();
 
+  /** The files whose writers have survived the previous worker. */
+  private final Set<InodeId> stillWritten;
+
   /** One file's blocks in one journal, oldest first. */
   private record Leftover(Journal journal, List<StagedBlock> blocks) {
     Instant staged() {
@@ -69,6 +75,7 @@ public final class Writeback implements BlockSinkProvider {
       Consumer<InodeId> drained) {
     this.store = store;
     this.drained = drained;
+    this.stillWritten = FileHandleRecord.inheritedWritable(store.namespace().state());
     this.requests = new UploadRequestPoller(store.namespace().meta());
     this.copier = new SharedCacheCopier(store);
     this.uploads =
@@ -174,10 +181,15 @@ public final class Writeback implements BlockSinkProvider {
     if (parts != null) {
       parts.sort(Comparator.comparing(Leftover::staged));
       Leftover newest = parts.remove(parts.size() - 1);
+      state.setWriters(writersOf(inode));
       commits.recover(newest.journal, newest.blocks);
       uploads.reconcile(() -> commitEarlier(inode, parts.iterator(), commits::reconcile));
     }
     return commits;
+  }
+
+  private FileWriters writersOf(InodeId inode) {
+    return stillWritten.contains(inode) ? FileWriters.ALIVE : FileWriters.DEAD;
   }
 
   /**
@@ -197,6 +209,7 @@ public final class Writeback implements BlockSinkProvider {
     JournaledBlockUploader commits =
         new JournaledBlockUploader(
             store, inode, chunks, state, uploads, requests, copier, same -> {});
+    state.setWriters(writersOf(inode));
     commits.recover(part.journal, part.blocks);
     try {
       commits.reconcile();

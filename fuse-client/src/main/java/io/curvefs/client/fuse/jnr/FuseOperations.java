@@ -303,6 +303,7 @@ final class FuseOperations {
     if (FuseReplies.isMmapWriteback(fileInfo)) {
       vfs.writes().writePages(handle, offset, data, size <= NativeMemory.PAGE_BYTES);
     } else {
+      vfs.handles().onWrite(handle, replies.callerThread(request));
       written = vfs.requests().write(io(inode, offset, fileInfo), data);
     }
     metrics.written(written);

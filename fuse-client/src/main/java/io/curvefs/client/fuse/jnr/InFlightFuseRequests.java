@@ -7,6 +7,7 @@ import io.curvefs.client.state.RequestScope;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.runtime.libc.NativeMemory;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
@@ -27,11 +28,17 @@ import org.slf4j.LoggerFactory;
  * discarded. The kernel then releases its locks and closes the file, so requests that must not
  * overtake the abandoned one wait here instead. Signals that the caller handles have no effect.
  * Thread-safe.
+ *
+ * <p>A killed program's data is thus either acknowledged before its exit, which precedes any job
+ * that continues its work, or it is {@linkplain io.curvefs.client.file.FileWriters late}.
  */
 final class InFlightFuseRequests {
   private static final Logger log = LoggerFactory.getLogger(InFlightFuseRequests.class);
   private static final ThreadLocal<InFlightRequest> CURRENT = new ThreadLocal<>();
   private static final long LOG_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+  /** How long a killed program's closes may delay its exit, so that its last lines arrive. */
+  static final long LAST_FLUSH_NANOS = TimeUnit.SECONDS.toNanos(5);
 
   /** FUSE_UNIQUE_RESEND: the bit that the kernel sets in the id of a request that it resends. */
   static final long RESENT = 1L << 63;
@@ -39,13 +46,14 @@ final class InFlightFuseRequests {
   // Opcodes of linux/fuse.h.
   private static final int WRITE = 16;
   private static final int RELEASE = 18;
+  private static final int FLUSH = 25;
   private static final int RELEASEDIR = 29;
   private static final int SETLK = 32;
   private static final int SETLKW = 33;
   private static final int COPY_FILE_RANGE = 47;
 
   /** FSYNC and FLUSH. */
-  private static final Set<Integer> FLUSHES = Set.of(20, 25);
+  private static final Set<Integer> FLUSHES = Set.of(20, FLUSH);
 
   /** RENAME and RENAME2. */
   private static final Set<Integer> RENAMES = Set.of(12, 45);
@@ -54,25 +62,25 @@ final class InFlightFuseRequests {
   private static final Set<Integer> MUTATIONS =
       Set.of(4, 6, 8, 9, 10, 11, 12, 13, WRITE, SETLK, SETLKW, 35, 43, 45, COPY_FILE_RANGE);
 
-  // Offsets in struct fuse_in_header, and in the bodies that name a second inode.
+  // Offsets in struct fuse_in_header, and in the bodies that name a handle or a second inode.
   private static final int OPCODE = 4;
   private static final int UNIQUE = 8;
   private static final int NODE = 16;
   private static final int PID = 32;
+  private static final int RELEASED_HANDLE = 40;
   private static final int RENAME_TARGET = 40;
   private static final int COPY_TARGET = 64;
 
   private final IntPredicate isKilled;
   private final LongConsumer interrupt;
+  private final LongConsumer onWriterGone;
   private final LongSupplier nanoTime;
   private final MountState state;
   private final Set<InFlightRequest> requests = ConcurrentHashMap.newKeySet();
   private final Set<InFlightRequest> abandoned = ConcurrentHashMap.newKeySet();
 
-  /**
-   * Killed threads. One that is closing many files must not wait for a check after each of them.
-   */
-  private final Set<Integer> dying = ConcurrentHashMap.newKeySet();
+  /** When each killed thread was noticed. One that is closing many files must not wait for each. */
+  private final Map<Integer, Long> dying = new ConcurrentHashMap<>();
 
   private long loggedAt;
 
@@ -208,9 +216,15 @@ final class InFlightFuseRequests {
    *
    * @param isKilled whether a fatal signal has reached the thread with this id
    * @param interrupt replies with EINTR to the request with this id
+   * @param onWriterGone gets a handle whose release must wait for an abandoned write or flush
    */
   InFlightFuseRequests(
-      IntPredicate isKilled, LongConsumer interrupt, LongSupplier nanoTime, MountState state) {
+      IntPredicate isKilled,
+      LongConsumer interrupt,
+      LongConsumer onWriterGone,
+      LongSupplier nanoTime,
+      MountState state) {
+    this.onWriterGone = onWriterGone;
     this.state = state;
     this.isKilled = isKilled;
     this.interrupt = interrupt;
@@ -230,8 +244,13 @@ final class InFlightFuseRequests {
         abandoned.isEmpty() ? List.of() : abandoned.stream().filter(request::mustFollow).toList();
     requests.add(request);
     CURRENT.set(request);
-    if (!dying.isEmpty() && dying.contains(request.thread)) {
+    if (!dying.isEmpty() && dying.containsKey(request.thread)) {
       abandonIfKilled(request);
+    }
+    if (request.opcode == RELEASE
+        && earlier.stream()
+            .anyMatch(each -> each.opcode == WRITE || FLUSHES.contains(each.opcode))) {
+      onWriterGone.accept(NativeMemory.getLong(header + RELEASED_HANDLE));
     }
     try {
       for (InFlightRequest each : earlier) {
@@ -276,9 +295,13 @@ final class InFlightFuseRequests {
   }
 
   private void abandonIfKilled(InFlightRequest request) {
-    if (isKilled.test(request.thread) && request.abandon()) {
+    if (!isKilled.test(request.thread)) {
+      return;
+    }
+    long now = nanoTime.getAsLong();
+    long since = dying.computeIfAbsent(request.thread, thread -> now);
+    if ((request.opcode != FLUSH || now - since >= LAST_FLUSH_NANOS) && request.abandon()) {
       log.debug("thread {} was killed; its request continues in the background", request.thread);
-      dying.add(request.thread);
       interrupt.accept(request.unique);
       request.removeCopy();
     }
@@ -287,7 +310,7 @@ final class InFlightFuseRequests {
   /** Abandons the requests of killed callers and logs long waits. One thread calls it regularly. */
   void check() {
     long now = nanoTime.getAsLong();
-    dying.removeIf(isKilled.negate()::test);
+    dying.keySet().removeIf(isKilled.negate()::test);
     int waiting = 0;
     InFlightRequest oldest = null;
     for (InFlightRequest request : requests) {

@@ -128,7 +128,12 @@ public final class JnrFuseMount {
                 libFuse.fuse_chan_fd(channel), metrics, state, vfs.handles().openInodes());
     this.inFlight =
         new InFlightFuseRequests(
-            FatalSignalDetector::isKilled, kernel::interrupt, System::nanoTime, state);
+            FatalSignalDetector::isKilled,
+            kernel::interrupt,
+            vfs.handles()::onAbandoned,
+            System::nanoTime,
+            state);
+    vfs.handles().setKillDetector(FatalSignalDetector::isKilled);
     this.threads =
         new FuseRequestThreadPool(
             options.threads(),

@@ -583,9 +583,9 @@ public final class NamespaceClient implements FileAttributeCache {
         changes.change(new InodeId(punch.getInode()), mutation().setPunchHole(punch)));
   }
 
-  /** {@link #commit(CommitExtents.Builder, SetAttributes)} without attributes. */
+  /** Commits slices to a file, without attributes or a condition. */
   public Attributes commit(CommitExtents.Builder commit) throws ErrorCodeException {
-    return commit(commit, SetAttributes.getDefaultInstance());
+    return commit(commit, SetAttributes.getDefaultInstance(), request -> {});
   }
 
   /**
@@ -593,18 +593,24 @@ public final class NamespaceClient implements FileAttributeCache {
    *
    * @param attributes attributes to change atomically with the commit: only mode, owner and access
    *     time
+   * @param condition sets the request's {@code if_version}, in each session that sends it
    * @throws ErrorCodeException CHANGED if the session was lost and later changes to the file make
    *     it impossible to determine whether this commit was applied; for journaled slices, if the
    *     commit was already applied
    */
-  public Attributes commit(CommitExtents.Builder commit, SetAttributes attributes)
+  public Attributes commit(
+      CommitExtents.Builder commit,
+      SetAttributes attributes,
+      Consumer<CommitExtents.Builder> condition)
       throws ErrorCodeException {
     if (!commit.getRepeated()) { // a retry keeps the version that its first attempt knew
       Attributes last = inodeCache.lastAttributes(new InodeId(commit.getInode()));
       commit.setKnownVersion(last == null ? 0 : last.dataVersion());
     }
     MutateRequest.Builder request = with(attributes, commit.getChanged()).setCommit(commit);
-    return ownChunks.commit(commit, () -> changes.change(new InodeId(commit.getInode()), request));
+    InodeId inode = new InodeId(commit.getInode());
+    Runnable update = () -> condition.accept(request.getCommitBuilder());
+    return ownChunks.commit(commit, () -> changes.change(inode, request, update));
   }
 
   /**

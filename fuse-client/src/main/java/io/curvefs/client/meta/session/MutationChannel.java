@@ -12,6 +12,12 @@ public record MutationChannel(MutationSender sender, boolean isSnapshotJob) {
     return sender.change(where, request.setSnapshotJob(isSnapshotJob));
   }
 
+  public MutationSender.MutationResult change(
+      InodeId where, MutateRequest.Builder request, Runnable beforeAttempt)
+      throws ErrorCodeException {
+    return sender.change(where, request.setSnapshotJob(isSnapshotJob), beforeAttempt);
+  }
+
   public MutationSender.MutationResult changeOnce(InodeId where, MutateRequest.Builder request)
       throws ErrorCodeException {
     return sender.changeOnce(where, request.setSnapshotJob(isSnapshotJob));

@@ -241,6 +241,14 @@ public final class MutationSender {
     return new RetryingMutation(where, request, locked.get(where), null).run();
   }
 
+  /** Like {@link #change}, and lets the caller update the request in each session that sends it. */
+  MutationResult change(InodeId where, MutateRequest.Builder request, Runnable beforeAttempt)
+      throws ErrorCodeException {
+    RetryingMutation mutation = new RetryingMutation(where, request, locked.get(where), null);
+    mutation.beforeAttempt = beforeAttempt;
+    return mutation.run();
+  }
+
   /**
    * Sends the mutation that the current FUSE request asks for. If the request is resent and an
    * earlier worker's mutation was applied, returns the result of that instead. Not for mutations
@@ -293,6 +301,8 @@ public final class MutationSender {
     /** Whether a successor must be able to find the result. */
     private boolean isNoted;
 
+    private Runnable beforeAttempt = () -> {};
+
     RetryingMutation(
         InodeId where,
         MutateRequest.Builder request,
@@ -339,6 +349,7 @@ public final class MutationSender {
                 ErrorCode.ENOENT, "the lock on inode %s was lost with the session".formatted(where))
             : claim.lostError();
       }
+      beforeAttempt.run();
       return change(group, session, request, deadline, isNoted ? where : null);
     }
 

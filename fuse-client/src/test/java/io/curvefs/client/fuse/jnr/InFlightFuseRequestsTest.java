@@ -20,14 +20,22 @@ class InFlightFuseRequestsTest {
   private static final int GETATTR = 3;
   private static final int WRITE = 16;
   private static final int RELEASE = 18;
+  private static final int FLUSH = 25;
+  private static final long HANDLE = 77;
   private static final int KILLED = 100;
   private static final int ALIVE = 101;
 
   private final List<Long> interrupted = new CopyOnWriteArrayList<>();
   private final List<Long> served = new CopyOnWriteArrayList<>();
+  private final List<Long> gone = new CopyOnWriteArrayList<>();
+  private long nanos;
   private final InFlightFuseRequests requests =
       new InFlightFuseRequests(
-          thread -> thread == KILLED, interrupted::add, System::nanoTime, MountState.inMemory());
+          thread -> thread == KILLED,
+          interrupted::add,
+          gone::add,
+          () -> nanos,
+          MountState.inMemory());
 
   private static long header(int opcode, long unique, long node, int thread) {
     long header = NativeMemory.allocate(128);
@@ -35,14 +43,20 @@ class InFlightFuseRequestsTest {
     NativeMemory.putLong(header + 8, unique);
     NativeMemory.putLong(header + 16, node);
     NativeMemory.putInt(header + 32, thread);
+    NativeMemory.putLong(header + 40, HANDLE);
     return header;
   }
 
   private InFlightFuseRequests.InFlightRequest waiting(long unique, long node, int thread)
       throws InterruptedException {
+    return waiting(WRITE, unique, node, thread);
+  }
+
+  private InFlightFuseRequests.InFlightRequest waiting(
+      int opcode, long unique, long node, int thread) throws InterruptedException {
     List<InFlightFuseRequests.InFlightRequest> deferred = new ArrayList<>();
     requests.serve(
-        header(WRITE, unique, node, thread), false, () -> deferred.add(requests.defer()));
+        header(opcode, unique, node, thread), false, () -> deferred.add(requests.defer()));
     return deferred.get(0);
   }
 
@@ -73,6 +87,27 @@ class InFlightFuseRequestsTest {
     assertThat(interrupted).containsExactly(1L);
     waiting(4, 8, KILLED);
     assertThat(interrupted).as("its next request, without another check").containsExactly(1L, 4L);
+  }
+
+  @Test
+  void a_killed_program_exits_only_after_its_flush_or_is_reported_as_gone()
+      throws InterruptedException {
+    InFlightFuseRequests.InFlightRequest flush = waiting(FLUSH, 1, 5, KILLED);
+    requests.check();
+    requests.check();
+    assertThat(interrupted).isEmpty();
+    nanos += InFlightFuseRequests.LAST_FLUSH_NANOS;
+    requests.check();
+    InFlightFuseRequests.InFlightRequest ofNextFile = waiting(FLUSH, 2, 6, KILLED);
+    assertThat(interrupted).containsExactly(1L, 2L);
+
+    ofNextFile.end();
+    serve(RELEASE, 3, 6).join();
+    assertThat(gone).isEmpty();
+    Thread release = serve(RELEASE, 4, 5);
+    assertThat(gone).containsExactly(HANDLE);
+    flush.end();
+    release.join();
   }
 
   @Test

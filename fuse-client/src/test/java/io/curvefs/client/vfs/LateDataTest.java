@@ -1,0 +1,210 @@
+package io.curvefs.client.vfs;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
+
+import com.google.common.primitives.Bytes;
+import io.curvefs.client.file.object.PeriodicFlush;
+import io.curvefs.client.testing.FaultyLink;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.id.InodeId;
+import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
+import io.curvefs.slice.ChunkLayout;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.util.Arrays;
+import java.util.List;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** A dead writer's unacknowledged data does not change a file that another mount has changed. */
+@Tag("extended")
+class LateDataTest extends WritebackFixture {
+  private static final byte[] FIRST = random(1, 100_000);
+  private static final byte[] LATE = random(2, 200_000);
+  private static final byte[] THEIRS = random(3, 300_000);
+  private static final int THREAD = 4242;
+
+  private InodeId file;
+
+  @BeforeEach
+  void create() throws Exception {
+    file = write("download", new byte[0]);
+    awaitThat(
+        "the leader knows of format version 10",
+        () -> {
+          other.vfs.attributes().set(set(file).setLength(0));
+          return other.meta.reads().chunks(file, 0, 1).getInodes(0).hasHistory();
+        });
+  }
+
+  private static void append(LocalMount where, long handle, byte[] data) throws IOException {
+    where.vfs.handles().onWrite(handle, THREAD);
+    where.vfs.writes().append(handle, ByteBuffer.wrap(data));
+  }
+
+  /** Returns a handle with committed data, and more that waits for the store. */
+  private long startDownload(boolean usesJournal) throws IOException {
+    long handle = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
+    mount.data.find(file).setBypassesJournal(!usesJournal);
+    append(mount, handle, FIRST);
+    mount.data.find(file).drain();
+    objects.hold(Operation.PUT);
+    append(mount, handle, LATE);
+    if (usesJournal) {
+      mount.data.find(file).makeDurable();
+    }
+    return handle;
+  }
+
+  private void finishElsewhere() throws IOException {
+    long handle = other.vfs.handles().open(file, OpenMode.WRITE).handle();
+    append(other, handle, THEIRS);
+    other.vfs.handles().release(handle);
+  }
+
+  /** Continues the flush that the killed program has left behind. */
+  private void drainQuietly() throws Exception {
+    objects.heal();
+    var unused = catchThrowable(() -> mount.data.find(file).drain());
+    awaitUploaded();
+  }
+
+  private void expireSession() throws IOException {
+    try (FaultyLink link = new FaultyLink(cluster)) {
+      link.expire(mount.meta.session(), mount.meta.fileSystem());
+    }
+  }
+
+  private void assertEndsAs(byte[]... parts) throws IOException {
+    for (LocalMount where : List.of(other, mount)) {
+      assertThat(Arrays.mismatch(read(where, file), Bytes.concat(parts))).isEqualTo(-1);
+    }
+  }
+
+  @Test
+  void a_rebooted_host_leaves_a_finished_download_alone_and_keeps_a_copy() throws Exception {
+    startDownload(true);
+    finishElsewhere();
+    crash(false);
+    awaitUploaded();
+
+    assertEndsAs(FIRST, THEIRS);
+    assertThat(staged().damaged())
+        .singleElement()
+        .asString()
+        .contains("200000 bytes", "-inum " + file);
+  }
+
+  @Test
+  void a_rebooted_host_shows_the_whole_length_of_an_unchanged_file_at_once() throws Exception {
+    startDownload(true);
+    crash(true);
+    awaitThat("the length shows", () -> lengthElsewhere(file) == FIRST.length + LATE.length);
+    awaitUploaded();
+
+    assertEndsAs(FIRST, LATE);
+    assertThat(staged().damaged()).isEmpty();
+  }
+
+  @Test
+  void a_rebooted_host_yields_to_a_write_in_another_chunk() throws Exception {
+    long far = 20L * ChunkLayout.CHUNK_BYTES;
+    long theirs = other.vfs.handles().open(file, OpenMode.WRITE).handle();
+    long ours = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
+    objects.hold(Operation.PUT);
+    mount.vfs.writes().writeFully(ours, 0, ByteBuffer.wrap(LATE));
+    mount.data.find(file).makeDurable();
+    other.vfs.writes().writeFully(theirs, far, ByteBuffer.wrap(THEIRS));
+    other.vfs.handles().release(theirs);
+    crash(false);
+    awaitUploaded();
+
+    assertThat(read(other, file, 0, LATE.length)).containsOnly(0);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"false,false", "false,true", "true,false", "true,true"})
+  void the_flush_of_a_killed_program_succeeds_only_in_an_unchanged_file(
+      boolean usesJournal, boolean isChanged) throws Exception {
+    mount.vfs.handles().onAbandoned(startDownload(usesJournal));
+    if (isChanged) {
+      finishElsewhere();
+    }
+    drainQuietly();
+
+    assertEndsAs(FIRST, isChanged ? THEIRS : LATE);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"false,false", "false,true", "true,false", "true,true"})
+  void after_a_partition_only_a_live_program_adds_its_lines(boolean usesJournal, boolean isKilled)
+      throws Exception {
+    long handle = startDownload(usesJournal);
+    mount.vfs.handles().setKillDetector(thread -> isKilled && thread == THREAD);
+    expireSession();
+    finishElsewhere();
+    objects.heal();
+    Throwable failure = catchThrowable(() -> mount.vfs.writes().flushOnClose(handle));
+    awaitUploaded();
+
+    assertThat(failure != null).isEqualTo(isKilled);
+    assertEndsAs(FIRST, THEIRS, isKilled ? new byte[0] : LATE);
+  }
+
+  @Test
+  void late_data_yields_to_a_successor_that_also_waits_for_the_store() throws Exception {
+    long killed = other.vfs.handles().open(file, OpenMode.WRITE).handle();
+    append(other, killed, LATE);
+    other.vfs.handles().onAbandoned(killed);
+    long successor = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
+    mount.data.find(file).setBypassesJournal(true);
+    objects.hold(Operation.PUT);
+    append(mount, successor, THEIRS);
+    long version = other.namespace.freshAttributes(file).dataVersion();
+    PeriodicFlush.tick(mount.data.find(file));
+    PeriodicFlush.tick(mount.data.find(file));
+    awaitThat(
+        "the version advances",
+        () -> other.namespace.freshAttributes(file).dataVersion() > version);
+
+    assertThatThrownBy(other.data.find(file)::drain).isInstanceOf(IOException.class);
+    objects.heal();
+    mount.vfs.writes().flushOnClose(successor);
+    assertEndsAs(THEIRS);
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void a_killed_rank_adds_its_last_lines_before_it_exits(boolean usesJournal) throws Exception {
+    long handle = startDownload(usesJournal);
+    mount.vfs.handles().setKillDetector(thread -> true);
+    finishElsewhere();
+    objects.heal();
+    mount.vfs.writes().flushOnClose(handle);
+    mount.vfs.handles().release(handle);
+    awaitUploaded();
+
+    assertEndsAs(FIRST, THEIRS, LATE);
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void the_next_job_on_the_same_host_neither_adopts_late_data_nor_fails(boolean usesJournal)
+      throws Exception {
+    mount.vfs.handles().onAbandoned(startDownload(usesJournal));
+    finishElsewhere();
+    long next = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
+    objects.heal();
+    append(mount, next, FIRST);
+    mount.vfs.writes().flushOnClose(next);
+    awaitUploaded();
+
+    assertEndsAs(FIRST, THEIRS, FIRST);
+  }
+}
