@@ -257,7 +257,7 @@ class SharedLog(Workflow):
             yield log
 
     def victim(self):
-        await_note("opened")
+        await_note("started")
         with self.open_log("victim") as log:
             log(syncs=True)
             note("synced")
@@ -271,11 +271,14 @@ class SharedLog(Workflow):
             await_phase("FAILURE")
             log()
 
+    def start_victim(self):
+        note("started")
+
     def survivor(self):
         with self.open_log("survivor") as log:
-            note("opened")
-            await_note("synced")
             log()
+            self.start_victim()
+            await_note("synced")
             for phase in "BACKLOG", "OUTAGE", "FAILURE", "DETECTED":
                 await_phase(phase)
                 log()
@@ -301,6 +304,11 @@ class SharedLog(Workflow):
 
 class FollowedLog(SharedLog):
     """'tail -f' follows a shared log on a host that appends to it."""
+
+    def start_victim(self):
+        """The follower prints this host's lines before the other host's arrive."""
+        await_condition("the follower's first lines", lambda: os.path.getsize("followed"))
+        super().start_victim()
 
     def survivor(self):
         write(path("train.log"), b"")
