@@ -63,6 +63,16 @@ final class ThrottledObjectStore extends ForwardingObjectStore {
     return result;
   }
 
+  /**
+   * At most one second of the limit. More would only wait here in the order of arrival, where the
+   * caller can no longer put an awaited block first.
+   */
+  @Override
+  public long uploadWindowBytes() {
+    long window = store.uploadWindowBytes();
+    return uploads.isUnlimited() ? window : Math.min(window, uploads.bytesPerSecond());
+  }
+
   private void admitAndPut(
       String key, List<ByteBuffer> content, long bytes, CompletableFuture<Void> result) {
     if (result.isDone() && !result.isCancelled()) {

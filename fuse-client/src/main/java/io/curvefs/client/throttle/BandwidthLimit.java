@@ -63,6 +63,10 @@ public final class BandwidthLimit {
     return rate.isUnlimited();
   }
 
+  public long bytesPerSecond() {
+    return rate.bytesPerSecond();
+  }
+
   /** Waits until a transfer of this size may start. */
   public void admit(long bytes) throws InterruptedException {
     admit(bytes, null);

@@ -48,6 +48,10 @@ public final class ByteRateLimiter {
     return bytesPerSecond == 0;
   }
 
+  long bytesPerSecond() {
+    return bytesPerSecond;
+  }
+
   /** Accounts for the bytes of a transfer, and sleeps as long as the rate requires. */
   public void throttle(long bytes) throws InterruptedException {
     if (isUnlimited() || bytes == 0) {

@@ -11,6 +11,8 @@ import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.tier.TieredBlockCache;
 import io.curvefs.cache.tier.TieredCacheOptions;
 import io.curvefs.client.throttle.ByteRateLimiter;
+import io.curvefs.objectstore.ForwardingObjectStore;
+import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.testing.MemoryObjectStore;
 import io.curvefs.proto.ImportedObject;
@@ -29,6 +31,8 @@ import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 @Timeout(120)
 class ThrottledObjectStoreTest {
@@ -66,6 +70,23 @@ class ThrottledObjectStoreTest {
     }
     assertThat(up).hasValue(2_500_000_000L);
     assertThat(down).hasValue(4_000_000_000L);
+  }
+
+  /** A caller offers twice the window, and cannot reorder the puts that wait for the limit. */
+  @ParameterizedTest
+  @CsvSource({"8, 8", "500, 128", "0, 128"})
+  void the_upload_window_is_at_most_one_second_of_the_limit(long limitMib, long windowMib) {
+    ObjectStore fast =
+        new ForwardingObjectStore(bucket) {
+          @Override
+          public long uploadWindowBytes() {
+            return 128 * MIB;
+          }
+        };
+    try (ThrottledObjectStore store =
+        new ThrottledObjectStore(fast, ByteRateLimiter.of(limitMib * MIB), ByteRateLimiter.of(0))) {
+      assertThat(store.uploadWindowBytes()).isEqualTo(windowMib * MIB);
+    }
   }
 
   @Test
