@@ -6,6 +6,7 @@ import io.curvefs.cache.queue.AbandonableCallRunner.WorkTimeoutException;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.file.writeback.journal.JournalSet;
+import io.curvefs.client.mount.MountControlClient.BacklogStatus;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.WritebackOptions;
 import io.curvefs.proto.FileSystem;
@@ -102,6 +103,33 @@ final class JournalOpener {
       throw e;
     }
     return opened.isEmpty() ? null : new JournalSet(List.copyOf(opened.values()), lacksJournal);
+  }
+
+  /**
+   * Checks, while the previous worker can still upload its backlog, that {@link #open} will get all
+   * of its journals. The backlog does not say which of them have data.
+   */
+  void requireTakeOver(BacklogStatus backlog) throws IOException {
+    if (backlog.files() == 0) {
+      return;
+    }
+    List<Path> known = new ArrayList<>(registered());
+    known.addAll(writeback.journalDirectories(fileSystem.getUuid()));
+    for (Path directory : JournalSet.directoriesIn(backlog.directory())) {
+      try {
+        if (!known.contains(directory)) {
+          throw new IOException("it is neither registered nor in cache_dir");
+        }
+        callWithTimeout(directory, () -> JournalSegmentDirectory.requireOpenable(directory));
+      } catch (IOException e) {
+        throw new IOException(
+            ("pending files could be lost, because the new worker cannot open the write-back journal"
+                    + " %s (%s): repair it, or try again when 'curvefs writeback status' lists no"
+                    + " file of this host")
+                .formatted(directory, e.getMessage()),
+            e);
+      }
+    }
   }
 
   /** Returns a line for each disk that {@link #open} has left out. */

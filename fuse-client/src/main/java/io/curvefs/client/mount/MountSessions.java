@@ -72,7 +72,7 @@ final class MountSessions {
    *
    * @return the UUID of the file system
    */
-  static String rehearse(MountSourceAddress spec, Path mountPoint, MountOptions options)
+  static FileSystem rehearse(MountSourceAddress spec, Path mountPoint, MountOptions options)
       throws IOException {
     MountPointOperations.requireOutside(mountPoint, options);
     try (MetaClient meta =
@@ -88,7 +88,7 @@ final class MountSessions {
       if (!fileSystem.hasVolumeStorage()) {
         ObjectDataPath.checkedLocation(meta::fileSystem, options);
       }
-      return fileSystem.getUuid();
+      return fileSystem;
     }
   }
 

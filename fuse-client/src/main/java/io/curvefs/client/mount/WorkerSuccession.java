@@ -3,12 +3,14 @@ package io.curvefs.client.mount;
 import io.curvefs.cache.queue.AbandonableCallRunner;
 import io.curvefs.client.fuse.jnr.FuseConnection;
 import io.curvefs.client.fuse.jnr.JnrFuseMount;
+import io.curvefs.client.mount.MountControlClient.BacklogStatus;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.FileSystem;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -94,11 +96,17 @@ public final class WorkerSuccession {
         MountTable.at(mountPoint)
             .filter(mounted -> mounted.isCurveFs() && mounted.isRootMount())
             .orElseThrow(() -> new IOException(mountPoint + " is not a CurveFS mount point"));
-    String fileSystem = MountSessions.rehearse(spec, entry.point(), options);
+    FileSystem fileSystem = MountSessions.rehearse(spec, entry.point(), options);
     progress.run();
-    HandoverReceiver receiver = new HandoverReceiver(MountControlClient.containing(entry.point()));
-    receiver.identity().requireFileSystem(fileSystem);
+    MountControlClient mount = MountControlClient.containing(entry.point());
+    HandoverReceiver receiver = new HandoverReceiver(mount);
+    receiver.identity().requireFileSystem(fileSystem.getUuid());
     receiver.identity().requireSameOptions(options);
+    BacklogStatus backlog = mount.backlog().orElse(null);
+    if (backlog != null) {
+      Path point = receiver.identity().entry().point();
+      new JournalOpener(options, fileSystem, point, device -> 0, progress).requireTakeOver(backlog);
+    }
     MemoryFile file = receiver.stateFile();
     if (!supervisor.hasState()) {
       FuseConnection.attach(SupervisorLink.FUSE, receiver.fuseDescriptors().get(0));

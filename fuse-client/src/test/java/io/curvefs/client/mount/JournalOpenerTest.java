@@ -7,6 +7,7 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.file.writeback.journal.JournalSet;
+import io.curvefs.client.mount.MountControlClient.BacklogStatus;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.BlockPlacement;
@@ -19,6 +20,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
@@ -26,6 +28,8 @@ import java.util.UUID;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class JournalOpenerTest {
   private static final FileSystem FILE_SYSTEM =
@@ -142,6 +146,33 @@ class JournalOpenerTest {
           .asString()
           .contains(journalsIn("a"))
           .contains("count as lost");
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"unwritable", "deleted", "shared", "unknown"})
+  void an_upgrade_that_would_drop_a_journal_is_refused_until_the_backlog_is_uploaded(String fault)
+      throws IOException {
+    try (JournalSet journals = opener("writeback,cache_dir=~/a:~/b").open()) {
+      BacklogStatus pending = new BacklogStatus(1, 1, journals.name(), "", List.of());
+      JournalOpener successor = opener("writeback,cache_dir=~/a");
+      successor.requireTakeOver(pending);
+
+      Path second = Path.of(journals.names().get(1));
+      switch (fault) {
+        case "unwritable" -> { // even for root
+          Files.delete(second.resolve("lock"));
+          Files.createDirectory(second.resolve("lock"));
+        }
+        case "deleted" -> Files.move(second, home.resolve("removed"));
+        case "shared" ->
+            Files.setPosixFilePermissions(second, PosixFilePermissions.fromString("rwxrwxrwx"));
+        default -> register().unregister(second);
+      }
+
+      assertThatThrownBy(() -> successor.requireTakeOver(pending))
+          .hasMessageContainingAll("pending files could be lost", second.toString());
+      successor.requireTakeOver(new BacklogStatus(0, 0, journals.name(), "", List.of()));
     }
   }
 

@@ -7,6 +7,7 @@ import static java.nio.file.StandardOpenOption.READ;
 import static java.nio.file.StandardOpenOption.TRUNCATE_EXISTING;
 import static java.nio.file.StandardOpenOption.WRITE;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -137,6 +138,23 @@ public final class JournalSegmentDirectory implements JournalSegmentStore {
         channel.close();
       }
     }
+  }
+
+  /**
+   * Checks that {@link #open} can take over another process's directory once that has released it.
+   * Changes nothing.
+   *
+   * @return the total size of its segments
+   */
+  @CanIgnoreReturnValue
+  public static long requireOpenable(Path directory) throws IOException {
+    try {
+      requirePrivate(directory);
+      FileChannel.open(directory.resolve("lock"), READ, WRITE).close();
+    } catch (NoSuchFileException | AccessDeniedException e) { // their message is only the path
+      throw new IOException(e.getFile() + " is missing or inaccessible", e);
+    }
+    return bytesIn(directory);
   }
 
   /**
