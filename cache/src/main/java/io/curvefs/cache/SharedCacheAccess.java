@@ -1,5 +1,6 @@
 package io.curvefs.cache;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Collection;
@@ -23,6 +24,10 @@ public interface SharedCacheAccess {
 
   /** Stores a block. The caller keeps the buffers, whose positions do not change. */
   void put(SliceBlockId id, List<ByteBuffer> content) throws IOException;
+
+  /** Deletes a block, and returns whether any of it was cached. */
+  @CanIgnoreReturnValue
+  boolean evict(SliceBlockId id) throws IOException;
 
   /** Returns a copy of a block, or null. Neither counts in the hit rate. */
   @Nullable ByteBuffer get(SliceBlockId id) throws IOException;

@@ -112,6 +112,14 @@ final class SimulatedSharedCache {
     }
 
     @Override
+    public boolean evict(SliceBlockId id) throws IOException {
+      transfer();
+      boolean wasCached = values.remove(id) != null;
+      transfer();
+      return wasCached;
+    }
+
+    @Override
     public @Nullable ByteBuffer get(SliceBlockId id) throws IOException {
       transfer();
       ByteBuffer value = find(id);

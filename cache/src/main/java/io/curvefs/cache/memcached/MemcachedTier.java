@@ -539,11 +539,7 @@ public final class MemcachedTier implements SharedCacheAccess, AutoCloseable {
     return present;
   }
 
-  /**
-   * Deletes the block from its server.
-   *
-   * @return whether any part of it was cached
-   */
+  @Override
   public boolean evict(SliceBlockId id) throws IOException {
     return serverOf(id)
         .withConnection(connection -> connection.delete(format.keys(id)))

@@ -39,6 +39,11 @@ public final class InMemorySharedCache implements SharedCacheAccess {
   }
 
   @Override
+  public boolean evict(SliceBlockId id) {
+    return values.remove(id) != null;
+  }
+
+  @Override
   public @Nullable ByteBuffer get(SliceBlockId id) {
     byte[] value = values.get(id);
     return value == null ? null : ByteBuffer.wrap(value.clone());

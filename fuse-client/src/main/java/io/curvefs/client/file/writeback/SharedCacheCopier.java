@@ -2,6 +2,7 @@ package io.curvefs.client.file.writeback;
 
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.SharedCacheAccess;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagedBytes;
@@ -21,6 +22,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -41,6 +43,9 @@ import org.slf4j.LoggerFactory;
  * PendingManifests manifest}. It does so only while a mount with the same cache waits to read them,
  * so data that nobody reads evicts nothing. A reader that misses a block asks again, and a failure
  * only leaves it waiting for the upload. Thread-safe.
+ *
+ * <p>Copies bypass the cache's admission, so they take the place of this mount's earlier copies
+ * that have left the journal. Together they need no more room than was once pending at one time.
  */
 final class SharedCacheCopier implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(SharedCacheCopier.class);
@@ -69,9 +74,13 @@ final class SharedCacheCopier implements AutoCloseable {
   private final Cache<JournalMark, AtomicLong> budgets =
       Caffeine.newBuilder().maximumSize(REMEMBERED_MAX).executor(Runnable::run).build();
 
-  /** The blocks that their upload must not store a second time. */
-  private final Cache<SliceBlockId, Boolean> copied =
-      Caffeine.newBuilder().maximumSize(REMEMBERED_MAX).executor(Runnable::run).build();
+  /** The copied blocks, oldest first. Their upload must not store them a second time. */
+  @GuardedBy("this")
+  private final Map<SliceBlockId, Journal> copied = new LinkedHashMap<>();
+
+  /** The room that replaced copies have left, and that no new one has taken. */
+  @GuardedBy("this")
+  private long spareBytes;
 
   SharedCacheCopier(ObjectIoContext store) {
     this.store = store;
@@ -83,9 +92,11 @@ final class SharedCacheCopier implements AutoCloseable {
    * Like {@link ObjectIoContext#upload}, but leaves the shared cache to a copy, if there is one.
    */
   CompletableFuture<Void> upload(SliceBlockId id, List<ByteBuffer> content) {
-    return copied.asMap().remove(id) != null
-        ? store.objects().put(store.key(id), content)
-        : store.upload(id, content);
+    return isCopied(id) ? store.objects().put(store.key(id), content) : store.upload(id, content);
+  }
+
+  private synchronized boolean isCopied(SliceBlockId id) {
+    return copied.containsKey(id);
   }
 
   /**
@@ -120,9 +131,29 @@ final class SharedCacheCopier implements AutoCloseable {
             capacity);
       }
     } else if (budget.get() > 0 && running.add(inode)) {
-      blocks.forEach(block -> copied.put(block.id(), true));
-      new Copy(cache, journal, inode, mark, blocks, budget).start();
+      new Copy(cache, journal, inode, mark, blocks, addCopies(journal, blocks), budget).start();
     }
+  }
+
+  /** Records blocks as copied, and returns the earlier copies that they replace. */
+  private synchronized List<SliceBlockId> addCopies(Journal journal, List<PendingBlock> blocks) {
+    for (PendingBlock block : blocks) {
+      if (copied.putIfAbsent(block.id(), journal) == null) {
+        spareBytes -= block.id().length();
+      }
+    }
+    List<SliceBlockId> replaced = new ArrayList<>();
+    for (var all = copied.entrySet().iterator(); all.hasNext(); all.remove()) {
+      Map.Entry<SliceBlockId, Journal> oldest = all.next();
+      if (spareBytes < 0 && !oldest.getValue().contains(oldest.getKey())) {
+        replaced.add(oldest.getKey());
+        spareBytes += oldest.getKey().length();
+      } else if (copied.size() <= REMEMBERED_MAX) {
+        break;
+      }
+    }
+    spareBytes = Math.max(0, spareBytes);
+    return replaced;
   }
 
   /**
@@ -168,6 +199,7 @@ final class SharedCacheCopier implements AutoCloseable {
     private final InodeId inode;
     private final JournalMark mark;
     private final List<PendingBlock> blocks;
+    private final List<SliceBlockId> replaced;
     private final AtomicLong budget;
     private final AtomicInteger next = new AtomicInteger();
     private final AtomicInteger workers = new AtomicInteger();
@@ -179,12 +211,14 @@ final class SharedCacheCopier implements AutoCloseable {
         InodeId inode,
         JournalMark mark,
         List<PendingBlock> blocks,
+        List<SliceBlockId> replaced,
         AtomicLong budget) {
       this.cache = cache;
       this.journal = journal;
       this.inode = inode;
       this.mark = mark;
       this.blocks = blocks;
+      this.replaced = replaced;
       this.budget = budget;
     }
 
@@ -207,7 +241,7 @@ final class SharedCacheCopier implements AutoCloseable {
     private void runBatch() {
       int from = next.getAndAdd(BATCH_BLOCKS);
       if (from < blocks.size()) {
-        attempt(() -> copy(blocks.subList(from, Math.min(blocks.size(), from + BATCH_BLOCKS))));
+        attempt(() -> copy(from, Math.min(blocks.size(), from + BATCH_BLOCKS)));
       }
       if (!hasFailed && next.get() < blocks.size()) {
         queueBatch();
@@ -231,7 +265,13 @@ final class SharedCacheCopier implements AutoCloseable {
       }
     }
 
-    private void copy(List<PendingBlock> batch) throws IOException {
+    /** Copies a range of the blocks, after deleting its share of the replaced ones. */
+    private void copy(int from, int to) throws IOException {
+      long count = replaced.size();
+      for (long i = count * from / blocks.size(); i < count * to / blocks.size(); i++) {
+        cache.evict(replaced.get((int) i));
+      }
+      List<PendingBlock> batch = blocks.subList(from, to);
       List<SliceBlockId> ids = new ArrayList<>(batch.stream().map(PendingBlock::id).toList());
       ids.removeAll(cache.present(ids));
       for (SliceBlockId id : ids) {

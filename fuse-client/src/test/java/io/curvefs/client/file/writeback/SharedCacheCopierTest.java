@@ -240,6 +240,36 @@ class SharedCacheCopierTest {
     assertThat(cache.values).isEmpty();
   }
 
+  /** Requests a newer mark of the file, whose only block is the third. */
+  private void requestThirdBlock() {
+    AwaitUploads.File.Builder request = AwaitUploads.File.newBuilder().setInode(file.value());
+    request.addMarks(MARK.toBuilder().setSequence(3)).setSharedCache(cache.clusterId());
+    copier.start(request.build(), journal, () -> blocks.subList(2, 3));
+  }
+
+  @Test
+  void a_copy_replaces_as_many_bytes_of_earlier_copies_that_have_left_the_journal() {
+    request(cache.clusterId());
+    CompletableFuture<Void> done = new CompletableFuture<>();
+    journal.done(file, 2, failure -> done.complete(null));
+    done.join();
+
+    requestThirdBlock();
+
+    assertThat(blocks)
+        .extracting(block -> cache.values.get(block.id()))
+        .containsExactly(null, DATA, DATA);
+  }
+
+  @Test
+  void a_copy_replaces_no_block_that_is_still_pending() {
+    request(cache.clusterId());
+
+    requestThirdBlock();
+
+    assertThat(cache.values).containsKeys(blocks.get(0).id(), blocks.get(1).id());
+  }
+
   @Test
   void evicted_data_is_stored_four_times_however_often_it_is_requested() {
     int copies = 0;

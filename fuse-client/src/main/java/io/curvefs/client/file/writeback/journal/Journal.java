@@ -506,6 +506,11 @@ public final class Journal implements Closeable {
 
   // ---- reading ----
 
+  /** Whether a block is here, and neither committed nor obsolete. */
+  public boolean contains(SliceBlockId id) {
+    return find(id) != null;
+  }
+
   /**
    * Reads a block's data and verifies its checksum. Fills each buffer and advances its position to
    * its limit.
