@@ -31,7 +31,17 @@ public final class PendingWrites {
   /** How far the clocks of two metaservers, which date marks and removals, may differ. */
   public static final long CLOCK_SKEW_MILLIS = 60_000;
 
+  /**
+   * The writer of the mark that gives up a file's lost data. No journal has it, so the file stays
+   * unreadable, but none of its marks holds the trash any more.
+   */
+  public static final long DISCARDED = -1;
+
   private PendingWrites() {}
+
+  public static boolean isDiscarded(InodeOrBuilder file) {
+    return file.getPendingList().stream().anyMatch(mark -> committer(mark) == DISCARDED);
+  }
 
   /** Returns how long at most a mark keeps other users' removed files in the trash. */
   public static Duration retention(FileSystem fileSystem) {

@@ -8,6 +8,7 @@ import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.PendingWrite;
+import io.curvefs.slice.PendingWrites;
 import java.util.ArrayDeque;
 import java.util.Comparator;
 import java.util.Deque;
@@ -32,7 +33,9 @@ final class HeldTrash {
     while (!page.isEmpty()) {
       for (Inode file : marks.files(page)) {
         for (PendingWrite mark : file.getPendingList()) {
-          sinceMillis = Math.min(sinceMillis, mark.getAge().getTime());
+          if (!PendingWrites.isDiscarded(file)) {
+            sinceMillis = Math.min(sinceMillis, mark.getAge().getTime());
+          }
         }
       }
       page = marks.scan(page.get(page.size() - 1).key(), MARKS_PER_PAGE);

@@ -26,8 +26,8 @@ import picocli.CommandLine.Parameters;
     name = "discard",
     description = {
       "Give up the lost data of a file, or of all files below a directory.",
-      "Each file is renamed to NAME.lost, and keeps only what had reached the bucket. Its name becomes a"
-          + " dangling link, which you can remove. This is final: the data is not uploaded even if its host returns.",
+      "Each file is renamed to NAME.lost, and stays unreadable even if its host returns. Its name becomes a"
+          + " dangling link, which you can remove.",
       "Needs write permission on each file and its directory, and skips what a mount is still uploading.",
       "For checkpoints, use 'curvefs writeback resume' instead: after a discard, their predecessors are purged."
     })
@@ -37,7 +37,8 @@ final class WritebackDiscardCommand implements Callable<Integer> {
 
   @Option(
       names = "--keep-partial",
-      description = "Leave each file under its name, where programs may read zeros or old data.")
+      description =
+          "Leave each file under its name, and make its uploaded part readable, also after an earlier discard or resume. Programs may read zeros or old data.")
   private boolean keepsNames;
 
   private long discarded;
@@ -141,11 +142,13 @@ final class WritebackDiscardCommand implements Callable<Integer> {
     }
   }
 
-  private static String remainder(PendingFile file) {
-    String name = file.getLostName().isEmpty() ? "the file" : FileNameCodec.of(file.getLostName());
+  private String remainder(PendingFile file) {
+    if (!keepsNames) {
+      return FileNameCodec.of(file.getLostName()) + " is unreadable without --keep-partial";
+    }
     return file.getCommittedLength() == 0
-        ? name + " is now empty, instead of " + ByteSize.text(file.getLength())
-        : "%s keeps %d of %d bytes, which may include old data or zeros"
-            .formatted(name, file.getCommittedLength(), file.getLength());
+        ? "the file is now empty, instead of " + ByteSize.text(file.getLength())
+        : "the file keeps %d of %d bytes, which may include old data or zeros"
+            .formatted(file.getCommittedLength(), file.getLength());
   }
 }

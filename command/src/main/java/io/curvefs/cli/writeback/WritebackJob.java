@@ -209,6 +209,9 @@ final class WritebackJob {
     if (file.getErrno() == ErrorCode.EBUSY.code()) {
       return hostsOf(file) + " is still uploading it; see 'curvefs writeback wait'";
     }
+    if (file.getErrno() == ErrorCode.E2BIG.code()) {
+      return "it has had too many writers; remove it, or use 'curvefs writeback discard --keep-partial'";
+    }
     return file.getErrno() == ErrorCode.EMLINK.code()
         ? "it has other hard links; remove them, or name a directory that has them all"
         : TreeJobHandle.reason(TreeProblem.newBuilder().setErrno(file.getErrno()).build());

@@ -5,6 +5,7 @@ import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.proto.PendingFile;
 import io.curvefs.proto.ResumeAfterLoss;
 import io.curvefs.proto.ResumeEvent;
 import io.curvefs.proto.TreeRequest;
@@ -27,7 +28,7 @@ import picocli.CommandLine.Parameters;
       "Return a directory to its newest complete checkpoint.",
       "Run it at the start of a job. It waits for pending uploads. If a host was lost with some, it"
           + " moves the incomplete steps to .curvefs-lost, restores what they replaced, and gives up"
-          + " the data that was not uploaded.",
+          + " the data that was not uploaded. Whatever else you have removed since is put there too.",
       "It changes nothing in a healthy or missing directory. You can interrupt it, repeat it, and"
           + " run it on all ranks at once.",
       "Exit status: 0 if the job can start, 3 if no earlier checkpoint exists, 4 after the timeout,"
@@ -52,12 +53,16 @@ final class WritebackResumeCommand implements Callable<Integer> {
       description = "Move lost steps aside even if the job must then start from the beginning.")
   private boolean allowsEmpty;
 
+  @Option(names = "--dry-run", description = "Print the changes without making them.")
+  private boolean isDryRun;
+
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
   private final List<JsonObject> moved = new ArrayList<>();
   private final List<String> restored = new ArrayList<>();
   private final List<String> irreplaceable = new ArrayList<>();
+  private final List<String> truncated = new ArrayList<>();
 
   @Override
   public Integer call() throws IOException {
@@ -70,8 +75,10 @@ final class WritebackResumeCommand implements Callable<Integer> {
               .with("ready", status == 0)
               .with("moved", moved)
               .with("restored", restored)
+              .with("truncated", truncated)
+              .with("dry_run", isDryRun)
               .with("irreplaceable", irreplaceable));
-    } else if (status == 0 && moved.isEmpty() && restored.isEmpty()) {
+    } else if (status == 0 && moved.isEmpty() && restored.isEmpty() && truncated.isEmpty()) {
       System.out.println(TerminalEscaper.escape(directory + " has no lost checkpoint"));
     }
     return status;
@@ -93,10 +100,12 @@ final class WritebackResumeCommand implements Callable<Integer> {
   private int resume(UploadWait wait) throws IOException {
     WritebackJob job = new WritebackJob(directory);
     job.onResumeEvent(event -> report(job, event));
+    ResumeAfterLoss.Builder resume = ResumeAfterLoss.newBuilder().setAllowEmpty(allowsEmpty);
     TreeRequest.Builder request =
-        TreeRequest.newBuilder()
-            .setResumeAfterLoss(ResumeAfterLoss.newBuilder().setAllowEmpty(allowsEmpty));
-    if (!wait.run(job, request, job::warnIfNotDiscarded)) {
+        isDryRun
+            ? TreeRequest.newBuilder().setPreviewResume(resume)
+            : TreeRequest.newBuilder().setResumeAfterLoss(resume);
+    if (!wait.run(job, request, file -> report(job, file))) {
       job.warn(wait.timeoutMessage());
       return UploadWait.EXIT_TIMEOUT;
     }
@@ -110,6 +119,19 @@ final class WritebackResumeCommand implements Callable<Integer> {
     return job.unreadableDirectories() == 0 ? 0 : 1;
   }
 
+  private void report(WritebackJob job, PendingFile file) {
+    job.warnIfNotDiscarded(file);
+    if (file.getErrno() == 0 && file.getLostName().isEmpty() && !file.getRemoved()) {
+      String path = job.pathOf(file.getPath());
+      truncated.add(path);
+      print(
+          job,
+          "gave up",
+          "give up",
+          "the end of %s, after %d bytes".formatted(path, file.getCommittedLength()));
+    }
+  }
+
   private void report(WritebackJob job, ResumeEvent event) {
     String path = job.pathOf(event.getPath());
     if (event.getIrreplaceable()) {
@@ -117,18 +139,23 @@ final class WritebackResumeCommand implements Callable<Integer> {
       job.warn(path + " is from a lost save, and no earlier version of yours was kept");
     } else if (event.getRestored()) {
       restored.add(path);
-      print(job, "restored " + path);
+      print(job, "restored", "restore", path);
     } else {
       String target = job.pathOf(event.getMovedTo());
-      moved.add(new JsonObject().with("path", path).with("to", target));
-      print(job, "moved %s to %s".formatted(path, target));
+      moved.add(
+          new JsonObject()
+              .with("path", path)
+              .with("to", target)
+              .with("removed", event.getRemoved()));
+      print(job, "moved", "move", path + (event.getRemoved() ? " (removed) to " : " to ") + target);
     }
   }
 
-  private void print(WritebackJob job, String line) {
+  private void print(WritebackJob job, String done, String planned, String object) {
     if (!json) {
       job.progress().clear();
-      System.out.println(TerminalEscaper.escape(line));
+      System.out.println(
+          TerminalEscaper.escape((isDryRun ? "would " + planned : done) + " " + object));
     }
   }
 }

@@ -14,20 +14,26 @@ import io.curvefs.client.tree.snapshot.SnapshotCreateJob;
 import io.curvefs.client.tree.snapshot.SnapshotDirectory;
 import io.curvefs.client.tree.snapshot.SnapshotLayout;
 import io.curvefs.client.tree.writeback.RestoreAfterLossJob;
+import io.curvefs.client.tree.writeback.ResumeJob;
 import io.curvefs.client.tree.writeback.UploadsJob;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.RemoveTree;
+import io.curvefs.proto.ResumeAfterLoss;
 import io.curvefs.proto.SnapshotTree;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.DataMount;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.StoredFile;
 import io.curvefs.simulation.Workload;
 import io.curvefs.simulation.views.Snapshots;
+import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -208,7 +214,10 @@ public final class CheckpointWorkload implements Workload {
     files.checkStored();
     SimulatedMount observer = scenario.observer();
     for (TrainingJob job : jobs) {
-      if (readCheckpoints(observer, job, job.directory, scenario.journals().hasLost()) == 0) {
+      if (scenario.journals().hasLost() && simulation.chance(0.7)) {
+        resume(observer, job);
+      } else if (readCheckpoints(observer, job, job.directory, scenario.journals().hasLost())
+          == 0) {
         assertThat(scenario.journals().hasLost()).as("a disk is lost").isTrue();
         runCommand(
             job.directory, context -> new RestoreAfterLossJob(trees(observer), context).run());
@@ -218,6 +227,70 @@ public final class CheckpointWorkload implements Workload {
         simulation.count("checkpoints.restored");
       }
     }
+  }
+
+  /**
+   * No complete checkpoint that was linked or held is destroyed, and none from after the loss
+   * moves.
+   */
+  private void resume(SimulatedMount mount, TrainingJob job) throws IOException {
+    Checkpoint later = null;
+    if (simulation.chance(0.3)) {
+      mount.meta().scheduler().pause(Duration.ofMinutes(4)); // beyond the offsets of the clocks
+      later = job.saveAgain();
+    }
+    long since = oldestLostMark(job);
+    List<Checkpoint> complete =
+        job.published.stream()
+            .filter(save -> save.files().stream().allMatch(files::isSafe))
+            .filter(
+                save ->
+                    stored(save).stream()
+                        .allMatch(
+                            file -> file.getNlink() > 0 || file.getTrashed().getTime() > since))
+            .toList();
+
+    ResumeAfterLoss request = ResumeAfterLoss.getDefaultInstance();
+    runCommand(job.directory, context -> new ResumeJob(trees(mount), context, request).run());
+
+    assertThat(readCheckpoints(mount, job, job.directory, false))
+        .as("the complete checkpoints in %s after 'writeback resume'", job.style)
+        .isPositive();
+    for (Checkpoint save : complete) {
+      assertThat(stored(save))
+          .as("the files of %s after 'writeback resume'", save)
+          .hasSameSizeAs(save.files())
+          .allMatch(file -> file.getNlink() > 0);
+    }
+    if (later != null) {
+      boolean isFile = job.style == TrainingJob.Style.REPLACE;
+      assertThat(child(mount, job.directory, later.name()))
+          .as("%s, which was saved after the loss", later)
+          .isEqualTo(isFile ? later.files().get(0).inode : later.directory());
+    }
+    simulation.count(
+        since == Long.MAX_VALUE ? "checkpoints.resumed-intact" : "checkpoints.resumed");
+  }
+
+  private long oldestLostMark(TrainingJob job) {
+    long oldest = Long.MAX_VALUE;
+    for (SavedFile saved : job.published.stream().flatMap(save -> save.files().stream()).toList()) {
+      Inode file =
+          files.find(saved.inode).map(StoredFile::inode).orElse(Inode.getDefaultInstance());
+      if (file.getNlink() > 0
+          && file.getPendingCount() > 0
+          && scenario.journals().isLost(saved.disk, file)) {
+        oldest = Math.min(oldest, PendingWrites.oldest(file).getAge().getTime());
+      }
+    }
+    return oldest;
+  }
+
+  private List<Inode> stored(Checkpoint save) {
+    return save.files().stream()
+        .flatMap(file -> files.find(file.inode).stream())
+        .map(StoredFile::inode)
+        .toList();
   }
 
   /** Runs the job of a {@code curvefs writeback} command. */

@@ -69,6 +69,18 @@ final class TrainingJob {
     }
   }
 
+  /** Saves a checkpoint as a job that has outlived all losses, and returns it. */
+  Checkpoint saveAgain() throws IOException {
+    hasEnded = false;
+    saving = null;
+    running = null;
+    int before = published.size();
+    while (published.size() == before) {
+      step(scenario.observer());
+    }
+    return published.get(before);
+  }
+
   /** Takes the next step, unless another host is taking one. */
   void step(SimulatedMount mount) throws IOException {
     if (hasEnded || (running != null && running.isAlive())) {
@@ -89,7 +101,7 @@ final class TrainingJob {
   }
 
   private void replace(SimulatedMount mount) throws IOException {
-    String temporary = "temporary-" + saves++;
+    String temporary = "tmp-" + saves++;
     SavedFiles.BeforeClose rename =
         file -> {
           // An earlier rename that failed may still take effect, and replace this file.

@@ -211,8 +211,8 @@ class WritebackTest {
       assertThat(lost.exit()).as(lost.out()).isEqualTo(3);
       assertThat(lost.out()).contains("shard is lost", "curvefs writeback resume");
       assertThat(writeback(reader, "discard", there.resolve("step/shard")).ok().out())
-          .contains("shard.lost is now empty");
-      reader.sh("cd %s/step && ! cat shard && rm shard".formatted(there)).ok();
+          .contains("shard.lost is unreadable");
+      reader.sh("cd %s/step && ! cat shard && ! cat shard.lost && rm shard".formatted(there)).ok();
       assertThat(writeback(reader, "discard", there, "--keep-partial").ok().out())
           .contains("keeps 4 of 8 bytes");
       writeback(reader, "wait", there).ok();
@@ -309,6 +309,9 @@ class WritebackTest {
                   .ok()
                   .out())
           .contains(command);
+
+      assertThat(writeback(owner, "resume", run, "--dry-run").ok().out())
+          .contains("would move " + run + "/step-2 to", "would restore " + run + "/step-1");
 
       try (OrdinaryUser rank = new OrdinaryUser(61001, 61001, homes.resolve("r"), cluster, other)) {
         writeback(rank, "status", run).ok(); // its JVM has started

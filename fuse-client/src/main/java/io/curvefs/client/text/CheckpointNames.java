@@ -19,25 +19,28 @@ public final class CheckpointNames {
   private static final Pattern PADDED_NUMBER = pattern("^0\\d{3,}$");
   private static final Pattern ORBAX_STEP = pattern("^\\d+($|\\.orbax-)");
   private static final Pattern ORBAX_CONTENT = pattern("ocdbt|^default$|^_.*METADATA$");
-  private static final Pattern LAST = pattern("^(last|latest)($|[-_.])");
-  private static final Pattern BEST = pattern("^best($|[-_.])");
+  private static final Pattern ALIAS = pattern("^(last|latest|best)($|[-_.])");
   private static final Pattern TENSORS = pattern("\\.(ckpt|pth?|pth\\.tar|safetensors)$");
   private static final Pattern POINTER = pattern("^(latest[a-z_]*|last_checkpoint)(\\.txt)?$");
   private static final Pattern TEMPORARY = pattern("^\\.?tmp|[-_.](tmp|temp$|partial$)");
   private static final Pattern UNFINISHED = pattern("[-_.]?(unfinished|incomplete|in.?progress)$");
-  private static final Pattern FINISHED = pattern("done|complete|finished|success|commit");
   private static final Pattern LOST = pattern("\\.lost(\\.\\d+)?$");
   private static final Pattern TRANSIENT =
       Pattern.compile("(^|/)(\\.git/|\\.curvefs-)|(\\.lock|\\.pid|-journal|-wal|-shm)$");
-  private static final Pattern LOG_OR_CODE =
+  private static final Pattern LOG =
       pattern(
-          "tfevents|(^|[-_.])(log|stdout|stderr)([-_.]?(rank)?[-_]?\\d+)?(\\.txt)?$"
-              + "|\\.(out|err|csv|jsonl|wandb|py|sh|sbatch|md|ipynb)$");
+          "tfevents|(^|[-_.])(log|stdout|stderr)([-_.]?(rank)?[-_]?\\d+)?(\\.txt)?$|\\.(out|err)$");
+  private static final Pattern TABLE_OR_CODE =
+      pattern("\\.(csv|jsonl|wandb|py|sh|sbatch|md|ipynb)$");
+  private static final Pattern RANK =
+      pattern(
+          "[-_.]?((rank|shard|part|process|worker|host|node)[-_=.]?\\d+|\\d+-of-\\d+|[\\d_]+(?=\\.distcp))");
+  private static final Pattern STEP_AND_RANK =
+      pattern("^(|\\D*[-_=.])(\\d{1,7})[-_](\\d{1,7})(\\D*)$");
 
-  /** Group 1 is a number that tells the files of one save apart. */
+  /** Group 1 is a number that tells jobs apart. */
   private static final Pattern NUMBER =
-      pattern(
-          "((?:rank|shard|part|process|worker|host|node)[-_=.]?\\d+|\\d+-of-\\d+|[\\d_]+\\.distcp)|\\d+");
+      pattern("((?:seed|run|job|fold|trial)[-_=.]?\\d+)|\\d{1,18}");
 
   private CheckpointNames() {}
 
@@ -87,9 +90,38 @@ public final class CheckpointNames {
     return step == 0 ? mountPoint : mountPoint + "/" + String.join("/", path.subList(0, step));
   }
 
+  /** Returns a name without its rank, which is what the entries of one save have in common. */
+  public static String save(String name) {
+    String rest = RANK.matcher(name).replaceAll("");
+    Matcher pair = STEP_AND_RANK.matcher(rest);
+    long[] numbers = numbersIn(rest);
+    return numbers.length == 2 && pair.matches()
+        ? pair.group(1) + pair.group(numbers[0] < numbers[1] ? 3 : 2) + pair.group(4)
+        : rest;
+  }
+
   /** Returns what the names of successive saves have in common. */
   public static String series(String name) {
-    return NUMBER.matcher(name).replaceAll(number -> number.group(1) == null ? "/" : "$1");
+    return NUMBER.matcher(save(name)).replaceAll(number -> number.group(1) == null ? "/" : "$1");
+  }
+
+  /** Returns the numbers that order the saves of a series. */
+  public static long[] step(String name) {
+    return numbersIn(save(name));
+  }
+
+  private static long[] numbersIn(String name) {
+    return NUMBER
+        .matcher(name)
+        .results()
+        .filter(number -> number.group(1) == null)
+        .mapToLong(number -> Long.parseLong(number.group()))
+        .toArray();
+  }
+
+  /** Like {@link #save}, but also without the extension. */
+  public static String stem(String name) {
+    return save(name).replaceFirst("\\.[a-zA-Z.]+$", "");
   }
 
   /** Whether a name is that of a checkpoint, or is derived from one. */
@@ -101,11 +133,7 @@ public final class CheckpointNames {
   }
 
   private static boolean isAlias(String name) {
-    return isLast(name) || isBest(name);
-  }
-
-  public static boolean isBest(String name) {
-    return BEST.matcher(name).find();
+    return ALIAS.matcher(name).find();
   }
 
   /** Whether a job loads a file of this name, unlike a log that it keeps open. */
@@ -115,7 +143,7 @@ public final class CheckpointNames {
 
   /** Whether a job resumes from this name, and starts again without it. */
   public static boolean isLast(String name) {
-    return LAST.matcher(name).find();
+    return isAlias(name) && !name.regionMatches(true, 0, "best", 0, 4);
   }
 
   /** Whether a file of this name only says which checkpoint is the newest. */
@@ -133,15 +161,6 @@ public final class CheckpointNames {
     return UNFINISHED.matcher(name).find();
   }
 
-  /** Returns how the name of the checkpoint that has an "unfinished" marker begins. */
-  public static String markedName(String marker) {
-    return UNFINISHED.matcher(marker).replaceFirst("");
-  }
-
-  public static boolean isFinishedMarker(String name) {
-    return FINISHED.matcher(name).find() && !isUnfinishedMarker(name);
-  }
-
   /** Whether a name already says that the data is incomplete. */
   public static boolean isLost(String name) {
     return LOST.matcher(name).find();
@@ -155,8 +174,15 @@ public final class CheckpointNames {
     return TRANSIENT.matcher(path).find() || isUnfinishedMarker(path);
   }
 
+  public static boolean isLog(String name) {
+    return LOG.matcher(name).find();
+  }
+
   /** Whether an entry beside the checkpoints plays no part in resuming. */
   public static boolean isUnrelated(String name) {
-    return LOG_OR_CODE.matcher(name).find() || TRANSIENT.matcher(name).find() || isLost(name);
+    return isLog(name)
+        || TABLE_OR_CODE.matcher(name).find()
+        || TRANSIENT.matcher(name).find()
+        || isLost(name);
   }
 }

@@ -37,9 +37,12 @@ class CheckpointNamesTest {
   }
 
   @Test
-  void steps_form_a_series_but_shards_do_not() {
-    assertThat(CheckpointNames.series("step9-rank0.pt"))
-        .isEqualTo(CheckpointNames.series("step10-rank0.pt"))
-        .isNotEqualTo(CheckpointNames.series("step9-rank1.pt"));
+  void the_ranks_of_a_step_are_one_save_but_its_seeds_are_not() {
+    assertThat(CheckpointNames.save("step9-rank0.pt"))
+        .isEqualTo(CheckpointNames.save("step9-rank1.pt"));
+    assertThat(CheckpointNames.save("ckpt_9_0.pt")).isEqualTo(CheckpointNames.save("ckpt_9_1.pt"));
+    assertThat(CheckpointNames.series("seed_1_9.pt"))
+        .isEqualTo(CheckpointNames.series("seed_1_10.pt"))
+        .isNotEqualTo(CheckpointNames.series("seed_2_9.pt"));
   }
 }

@@ -3,6 +3,7 @@ package io.curvefs.metaserver.membership;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.JournalHolders;
 import io.curvefs.proto.PendingWrite;
+import io.curvefs.slice.PendingWrites;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -29,9 +30,13 @@ record HeldJournals(
   /** Returns the writers of the marks that no session could commit. */
   Set<Long> lostWriters(int fileSystem, List<PendingWrite> marks) {
     return marks.stream()
-        .filter(mark -> mark.getWriter() == 0 || !mayBeHeld(fileSystem, mark))
+        .filter(mark -> hasNoJournal(mark.getWriter()) || !mayBeHeld(fileSystem, mark))
         .map(PendingWrite::getWriter)
         .collect(Collectors.toSet());
+  }
+
+  private static boolean hasNoJournal(long writer) {
+    return writer == 0 || writer == PendingWrites.DISCARDED;
   }
 
   private boolean mayBeHeld(int fileSystem, PendingWrite mark) {

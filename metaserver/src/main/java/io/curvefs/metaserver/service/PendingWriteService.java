@@ -127,6 +127,7 @@ public record PendingWriteService(SessionLivenessQuery sessions, Executor reader
                     .addAllInodes(
                         status.getInodesList().stream()
                             .filter(inode -> inode.getPendingCount() > 0)
+                            .filter(inode -> !PendingWrites.isDiscarded(inode))
                             .toList())
                     .setScanAfter(after)
                     .build());

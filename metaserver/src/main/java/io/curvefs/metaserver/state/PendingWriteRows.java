@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * A group's index of the files with pending marks. Invariant: each such file has one row, under the
- * age of its oldest mark.
+ * age of its oldest mark. The ages that it reports ignore {@link PendingWrites#DISCARDED} files.
  */
 public record PendingWriteRows(RowView rows, int fileSystem) {
   private static final byte[] EMPTY_VALUE = new byte[0];
@@ -53,8 +53,17 @@ public record PendingWriteRows(RowView rows, int fileSystem) {
 
   /** Returns the age of the oldest mark, or null if there is none. The view must be a snapshot. */
   public @Nullable PendingAge oldest() {
-    List<Row> first = scan(null, 1);
-    return first.isEmpty() ? null : age(first.get(0));
+    return oldestAfter(null);
+  }
+
+  private @Nullable PendingAge oldestAfter(byte @Nullable [] after) {
+    for (List<Row> next = scan(after, 1); !next.isEmpty(); next = scan(next.get(0).key(), 1)) {
+      Inode file = files(next).get(0);
+      if (!PendingWrites.isDiscarded(file)) {
+        return PendingWrites.oldest(file).getAge();
+      }
+    }
+    return null;
   }
 
   /**
@@ -73,8 +82,10 @@ public record PendingWriteRows(RowView rows, int fileSystem) {
       if (next.isEmpty()) {
         return ages.setOldest(applied + 1).build();
       }
-      PendingAge age = age(next.get(0));
-      if (age.getTime() > ignoredUntil || (ignored >= IGNORED_MAX && age.getIndex() > from)) {
+      Inode file = files(next).get(0);
+      PendingAge age = PendingWrites.oldest(file).getAge();
+      boolean counts = age.getTime() > ignoredUntil && !PendingWrites.isDiscarded(file);
+      if (counts || (ignored >= IGNORED_MAX && age.getIndex() > from)) {
         return ages.setOldest(age.getIndex()).build();
       }
       after = next.get(0).key();
@@ -87,11 +98,10 @@ public record PendingWriteRows(RowView rows, int fileSystem) {
     long overdueUntil = ignoredUntil + PendingWrites.CLOCK_SKEW_MILLIS;
     PendingAges.Builder ages = ages(ask.getFrom(), ignoredUntil).toBuilder();
     byte[] start = RowKeys.pendingWrite(fileSystem, ask.getFirst(), 0);
-    List<Row> first = scan(start, 1);
-    if (first.isEmpty()) {
+    PendingAge age = oldestAfter(start);
+    if (age == null) {
       return ages.setFirst(ages.getNewest() + 1).build();
     }
-    PendingAge age = age(first.get(0));
     if (ask.getSpans()) {
       addSpans(ages, start, overdueUntil);
     }
@@ -104,7 +114,7 @@ public record PendingWriteRows(RowView rows, int fileSystem) {
     List<Row> page = scan(start, FILES_PER_SCAN);
     while (!page.isEmpty()) {
       for (Inode file : files(page)) {
-        if (file.getNlink() == 0 && !file.hasTrashed()) {
+        if ((file.getNlink() == 0 && !file.hasTrashed()) || PendingWrites.isDiscarded(file)) {
           continue;
         }
         Map<Integer, MarkSpan.Builder> latest = file.hasTrashed() ? removed : linked;
@@ -124,10 +134,6 @@ public record PendingWriteRows(RowView rows, int fileSystem) {
       }
       page = scan(page.get(page.size() - 1).key(), FILES_PER_SCAN);
     }
-  }
-
-  private PendingAge age(Row index) {
-    return PendingWrites.oldest(files(List.of(index)).get(0)).getAge();
   }
 
   /** Returns the key of a file that has marks. */

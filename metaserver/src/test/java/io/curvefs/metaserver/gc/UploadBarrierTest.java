@@ -181,6 +181,23 @@ class UploadBarrierTest {
   }
 
   @Test
+  void a_discarded_file_keeps_its_marks_but_holds_nothing() throws Exception {
+    for (Duration age : List.of(Duration.ofHours(2), BEYOND_LIMIT)) {
+      expiry = newLeader();
+      long lost = markedFile(age);
+      long removed = removedFile(age.minusMinutes(1));
+      expire();
+      assertThat(isKept(removed)).isTrue();
+
+      MarkPending.Builder mark = MarkPending.newBuilder().setInode(lost);
+      mark.getWriteBuilder().setWriter(PendingWrites.DISCARDED).setSequence(1);
+      second.apply(Effect.newBuilder().setMarkPending(mark));
+      expire();
+      assertThat(isKept(removed)).isFalse();
+    }
+  }
+
+  @Test
   void a_mark_outlasts_a_short_retention_its_own_removal_and_the_leader() throws Exception {
     fileSystem.setTrashSeconds(60);
     long lost = markedFile(Duration.ofHours(2));

@@ -18,6 +18,7 @@ import io.curvefs.proto.NewEntry;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.ImportedExtents;
+import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -142,6 +143,9 @@ final class CloneBatch {
     List<PlannedCopy> copies = new ArrayList<>(pending.size());
     for (BatchEntry entry : pending) {
       InodeContents source = sources.get(entry.source.value());
+      if (source != null && !mode.isLive() && PendingWrites.isDiscarded(source.getInode())) {
+        continue; // or no snapshot would succeed until the file is removed
+      }
       if (source != null
           && source.getInode().getPendingCount() > 0
           && mayClone(source.getInode())) {

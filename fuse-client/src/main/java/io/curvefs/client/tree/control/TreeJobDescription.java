@@ -70,6 +70,7 @@ public record TreeJobDescription(MountJob job, InodeId directory, ByteString nam
           DISCARD_UPLOADS,
           RESTORE_AFTER_LOSS,
           RESUME_AFTER_LOSS,
+          PREVIEW_RESUME,
           FIND_OWN_LOSSES ->
           "writeback";
       case KIND_NOT_SET -> "unknown";

@@ -186,7 +186,10 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
 
     RunningJob(CallerProcess caller, InodeId directory, TreeRequest request, TreeJob job) {
       this.caller = caller;
-      this.isRestartable = request.getFindUploads().getWait() || request.hasResumeAfterLoss();
+      this.isRestartable =
+          request.getFindUploads().getWait()
+              || request.hasResumeAfterLoss()
+              || request.hasPreviewResume();
       this.context =
           new TreeJobContext(
               caller.credentials(),
@@ -398,6 +401,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
           job -> new UploadsJob(mount, job).discard(request.getDiscardUploads().getKeepNames());
       case RESUME_AFTER_LOSS ->
           job -> new ResumeJob(mount, job, request.getResumeAfterLoss()).run();
+      case PREVIEW_RESUME -> job -> new ResumeJob(mount, job, request.getPreviewResume()).preview();
       case FIND_OWN_LOSSES -> job -> new UploadsJob(mount, job).listOwnLosses();
       case KIND_NOT_SET -> throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     };
@@ -521,6 +525,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
         || request.hasDescribeInode()
         || request.hasFindUploads()
         || request.hasFindOwnLosses()
+        || request.hasPreviewResume()
         || request.hasFindQuota();
   }
 

@@ -20,6 +20,8 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.ResumeEvent;
+import io.curvefs.proto.WritebackResult;
 import java.io.IOException;
 import java.util.List;
 import java.util.function.Consumer;
@@ -142,13 +144,18 @@ record CallerTree(TreeServices mount, TreeJobContext job) {
   /** Renames an entry to NAME.lost or NAME.lost.N in a directory, and returns that name. */
   @CanIgnoreReturnValue
   ByteString renameToLost(EntryVersion entry, InodeId directory) throws ErrorCodeException {
-    ByteString name = bytes(entry.name());
-    ByteString stem = name.substring(0, Math.min(name.size(), STEM_BYTES_MAX));
-    ByteString free = stem.concat(bytes(".lost"));
-    for (int number = 2; mount.namespace().fetchChildOrNull(directory, free) != null; number++) {
-      free = stem.concat(bytes(".lost." + number));
-    }
+    ByteString free = freeName(directory, entry.name(), ".lost");
     move(entry, directory, free);
+    return free;
+  }
+
+  /** Returns a name with a suffix, and with a number too if the directory has that name. */
+  ByteString freeName(InodeId directory, String name, String suffix) throws ErrorCodeException {
+    ByteString stem = bytes(name).substring(0, Math.min(bytes(name).size(), STEM_BYTES_MAX));
+    ByteString free = stem.concat(bytes(suffix));
+    for (int number = 2; mount.namespace().fetchChildOrNull(directory, free) != null; number++) {
+      free = stem.concat(bytes(suffix + "." + number));
+    }
     return free;
   }
 
@@ -175,6 +182,10 @@ record CallerTree(TreeServices mount, TreeJobContext job) {
       throw new ErrorCodeException(
           ErrorCode.EACCES, "permission denied: you may not rename " + entry.path().substring(1));
     }
+  }
+
+  void send(ResumeEvent.Builder event) throws ErrorCodeException {
+    job.sendResult(WritebackResult.newBuilder().setResume(event).build());
   }
 
   private void rename(InodeId source, ByteString from, InodeId target, ByteString to)

@@ -2,11 +2,11 @@ package io.curvefs.client.tree.writeback;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.inspect.UncachedInodeReader;
+import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.PendingWrite;
 import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -24,22 +24,21 @@ final class DirectoryHistory {
   private static final int ENTRY_BYTES = 1024;
 
   private final CallerTree tree;
-  private final PendingUploadScan scan;
   private final TrashPathFinder trash;
+  private final long skewMillis;
 
   /** By inode. Includes the {@link InterruptedOverwrites}, which have no mark. */
   private final Map<Long, Long> lostSince = new HashMap<>();
-
-  /** Each writer is checked once, so that a returning host cannot make the results inconsistent. */
-  private final Map<Long, Boolean> isWriterLost = new HashMap<>();
 
   /**
    * The sums over an entry and its contents.
    *
    * @param removed how many of the entries are in the trash
+   * @param files those that have data, or have lost it
+   * @param changedMillis the latest ctime of these
    * @param lostMillis the time of the oldest lost mark, or {@link #NEVER}
    */
-  record Totals(long entries, long removed, long bytes, long lostMillis) {
+  record Totals(long entries, long removed, long files, long changedMillis, long lostMillis) {
     boolean isLost() {
       return lostMillis != NEVER;
     }
@@ -48,18 +47,36 @@ final class DirectoryHistory {
       return new Totals(
           entries + other.entries,
           removed + other.removed,
-          bytes + other.bytes,
+          files + other.files,
+          Math.max(changedMillis, other.changedMillis),
           Math.min(lostMillis, other.lostMillis));
     }
   }
 
-  DirectoryHistory(CallerTree tree, PendingUploadScan scan, List<PendingUpload> lost)
+  DirectoryHistory(CallerTree tree, TrashPathFinder trash, List<PendingUpload> lost)
       throws IOException {
-    lost.forEach(
-        file -> lostSince.put(file.inode().getId(), file.lost().get(0).getAge().getTime()));
+    this.skewMillis = new TrashClient(tree.mount().namespace().meta()).clockSkewMillis();
+    lost.forEach(file -> lostSince.put(file.inode().getId(), file.lostMillis()));
     this.tree = tree;
-    this.scan = scan;
-    this.trash = scan.trash();
+    this.trash = trash;
+  }
+
+  CallerTree tree() {
+    return tree;
+  }
+
+  /** Returns the time from which the trash has held all removals for these lost files. */
+  long sinceMillis(List<PendingUpload> lost) {
+    return earliest(lost.stream().mapToLong(PendingUpload::lostMillis).min().orElse(NEVER));
+  }
+
+  /** A removal follows its successor's mark within milliseconds, but on another server's clock. */
+  long earliest(long markMillis) {
+    return markMillis - skewMillis;
+  }
+
+  boolean isLost(Inode file) {
+    return lostSince.containsKey(file.getId()) || PendingWrites.isDiscarded(file);
   }
 
   List<EntryVersion> removedAt(ByteString path) throws ErrorCodeException {
@@ -116,33 +133,16 @@ final class DirectoryHistory {
   }
 
   Totals totals(EntryVersion top, long sinceMillis) throws IOException {
-    Totals[] sum = {new Totals(0, 0, 0, NEVER)};
+    Totals[] sum = {new Totals(0, 0, 0, 0, NEVER)};
     visit(top, sinceMillis, top.isRemoved(), entry -> sum[0] = sum[0].plus(totalsOfOne(entry)));
     return sum[0];
   }
 
-  private Totals totalsOfOne(EntryVersion entry) throws IOException {
+  private Totals totalsOfOne(EntryVersion entry) {
     Inode inode = entry.inode();
-    long lostMillis = lostSince.getOrDefault(inode.getId(), NEVER);
-    for (PendingWrite mark : inode.getPendingList()) {
-      if (isLost(inode, mark)) {
-        lostMillis = Math.min(lostMillis, mark.getAge().getTime());
-      }
-    }
-    // Some writers set the length first, so it does not show how far they got.
-    long bytes =
-        inode.getPendingCount() > 0 ? PendingWrites.visibleLength(inode) : inode.getAllocated();
-    return new Totals(1, entry.isRemoved() ? 1 : 0, bytes, lostMillis);
-  }
-
-  private boolean isLost(Inode file, PendingWrite mark) throws IOException {
-    Boolean isLost = isWriterLost.get(mark.getWriter());
-    if (isLost == null) {
-      PendingUpload upload =
-          new PendingUpload(ByteString.EMPTY, file, List.of(mark), List.of(), null);
-      isLost = scan.refresh(List.of(upload)).stream().anyMatch(PendingUpload::isLost);
-      isWriterLost.put(mark.getWriter(), isLost);
-    }
-    return isLost;
+    long lost = PendingWrites.isDiscarded(inode) ? 0 : lostSince.getOrDefault(inode.getId(), NEVER);
+    boolean hasData = inode.getAllocated() > 0 || inode.getPendingCount() > 0 || lost != NEVER;
+    return new Totals(
+        1, entry.isRemoved() ? 1 : 0, hasData ? 1 : 0, hasData ? entry.changedMillis() : 0, lost);
   }
 }

@@ -4,7 +4,6 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.trash.TrashEntry;
 import io.curvefs.id.InodeId;
-import io.curvefs.proto.Deleter;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.Timestamp;
@@ -53,27 +52,22 @@ record EntryVersion(InodeId parent, String path, Inode inode) {
     return inode.hasTrashed();
   }
 
-  boolean wasOwnedOrRemovedBy(int uid) {
-    Deleter deleter = inode.getTrashed().getDeleter();
-    return inode.getUid() == uid || (deleter.hasUid() && deleter.getUid() == uid);
-  }
-
   /** By a metaserver's clock; the maximum if it still has its name. */
   long removedMillis() {
     return isRemoved() ? inode.getTrashed().getTime() : Long.MAX_VALUE;
   }
 
-  /** By its creator's clock. Reads never change the access time. */
-  long createdMillis() {
-    return millis(inode.getAtime());
+  /** Users can only advance it. */
+  long changedMillis() {
+    return millis(inode.getCtime());
   }
 
-  /** By its writer's clock. */
+  /** Users can set it, so it only shows whether a file has changed. */
   long modifiedMillis() {
     return millis(inode.getMtime());
   }
 
-  static long millis(Timestamp time) {
+  private static long millis(Timestamp time) {
     return time.getSeconds() * 1000 + time.getNanos() / 1_000_000;
   }
 }

@@ -8,9 +8,11 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.MarkPending;
 import io.curvefs.proto.PendingFile;
 import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.WritebackResult;
+import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -22,12 +24,10 @@ import java.util.TreeMap;
 import java.util.function.Consumer;
 
 /**
- * Ends lost marks, which makes the uploaded part of a file readable.
+ * Gives up lost data. The file keeps its marks, so that its readers go on failing, and gets one
+ * that is {@link PendingWrites#DISCARDED}. By then each of its names ends in {@code .lost}.
  *
- * <p>Invariant: by then each name of the file ends in {@code .lost}, and the trash cannot give it
- * another.
- *
- * @param keepsNames waives the invariant
+ * @param keepsNames ends the marks instead, which makes the uploaded part readable under its name
  */
 record LostFileDiscarder(CallerTree tree, boolean keepsNames) {
   /** Reports the outcome for each file. The hard links of a file must come in one call. */
@@ -42,7 +42,8 @@ record LostFileDiscarder(CallerTree tree, boolean keepsNames) {
         discard(links, result);
       } catch (ErrorCodeException e) {
         switch (e.errorCode()) {
-          case EACCES, EBUSY, EMLINK, EEXIST, ENOENT -> result.setErrno(e.errorCode().code());
+          case EACCES, EBUSY, EMLINK, EEXIST, ENOENT, E2BIG ->
+              result.setErrno(e.errorCode().code());
           default -> throw e;
         }
       }
@@ -73,8 +74,23 @@ record LostFileDiscarder(CallerTree tree, boolean keepsNames) {
       }
     }
     InodeId inode = new InodeId(file.inode().getId());
-    namespace.discardPending(inode, file.lost().stream().map(PendingWrite::getWriter).toList());
+    if (keepsNames) {
+      namespace.discardPending(inode, file.lost().stream().map(PendingWrite::getWriter).toList());
+    } else if (namespace.markPending(discardedMark(file)) == null) {
+      throw new ErrorCodeException(ErrorCode.E2BIG);
+    }
     tree.mount().invalidateKernelAttributes(inode);
+  }
+
+  private static MarkPending.Builder discardedMark(PendingUpload lost) {
+    Inode file = lost.inode();
+    return MarkPending.newBuilder()
+        .setInode(file.getId())
+        .setMtime(file.getMtime())
+        .setWrite(
+            lost.lost().get(0).toBuilder()
+                .setWriter(PendingWrites.DISCARDED)
+                .setSequence(PendingWrites.watermark(file, PendingWrites.DISCARDED) + 1));
   }
 
   private Collection<EntryVersion> allLinks(List<PendingUpload> known) throws IOException {

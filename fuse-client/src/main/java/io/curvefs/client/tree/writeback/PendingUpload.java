@@ -34,6 +34,15 @@ record PendingUpload(
     return FileNameCodec.names(path).stream().map(FileNameCodec::of).toList();
   }
 
+  List<String> namesBelow(EntryVersion directory) {
+    return names().stream().skip(directory.path().chars().filter(c -> c == '/').count()).toList();
+  }
+
+  /** Returns the time of its oldest lost mark. */
+  long lostMillis() {
+    return lost.stream().mapToLong(mark -> mark.getAge().getTime()).min().orElseThrow();
+  }
+
   /** Returns an estimate of the heap that this object takes. */
   int heapBytes() {
     return 1024 + path.size() + inode.getSerializedSize();

@@ -23,6 +23,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.WritebackResult;
+import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -49,6 +50,8 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
   private UncachedInodeReader.ResultVisitor<PendingUpload> found = upload -> {};
   private BiConsumer<ByteString, Inode> overwrites = (path, file) -> {};
 
+  private boolean includesDiscarded;
+
   /** The entries of the page whose files are visited next. */
   private List<DirectoryEntry> page = List.of();
 
@@ -64,6 +67,10 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
   /** Also reports the files that were truncated to zero and have not been closed since. */
   void onOpenOverwrite(BiConsumer<ByteString, Inode> listener) {
     overwrites = listener;
+  }
+
+  void includeDiscarded(boolean includes) {
+    includesDiscarded = includes;
   }
 
   void run(UncachedInodeReader.ResultVisitor<PendingUpload> visitor) throws IOException {
@@ -125,6 +132,9 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
     page.forEach(entry -> names.putIfAbsent(entry.getDentry().getChild(), entry.getName()));
     List<PendingUpload> pending = new ArrayList<>();
     for (Inode file : files) {
+      if (!includesDiscarded && PendingWrites.isDiscarded(file)) {
+        continue;
+      }
       ByteString name = names.getOrDefault(file.getId(), ByteString.EMPTY);
       if (file.getExtras().getRewrite().getOpen()) {
         overwrites.accept(directory(parent, name), file);

@@ -4,7 +4,6 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.namespace.NamespaceClient;
-import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.trash.TrashEntry;
@@ -15,16 +14,15 @@ import io.curvefs.client.tree.trash.TrashRestoreJob;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.RemovedEntry;
 import io.curvefs.proto.RemovedEntry.Outcome;
 import io.curvefs.proto.TrashSelection;
 import io.curvefs.proto.WritebackResult;
 import java.io.IOException;
 import java.util.ArrayList;
-import java.util.HashSet;
 import java.util.List;
-import java.util.Set;
-import org.jspecify.annotations.Nullable;
+import java.util.stream.Stream;
 
 /**
  * Restores what the caller has removed or replaced below a directory since the oldest lost data
@@ -40,12 +38,6 @@ public final class RestoreAfterLossJob {
   private final NamespaceClient namespace;
   private final TreeJobContext job;
   private final PendingUploadScan scan;
-
-  /** The lost files that have a name. */
-  private final List<PendingUpload> lostInTree = new ArrayList<>();
-
-  private final Set<Long> lostInodes = new HashSet<>();
-  private long sinceMillis = Long.MAX_VALUE;
   private boolean hasRenamed;
   private long failures;
 
@@ -62,15 +54,12 @@ public final class RestoreAfterLossJob {
     tree.requireDirectory();
     List<PendingUpload> pending = new ArrayList<>();
     scan.run(upload -> keep(upload, pending));
-    pending.stream().filter(PendingUpload::isLost).forEach(lostInTree::add);
     List<PendingUpload> removed = new ArrayList<>();
     new RemovedUploadScan(scan).run(upload -> keep(upload, removed));
-    lostInTree.forEach(this::addLost);
-    removed.forEach(this::addLost);
-    if (!lostInodes.isEmpty()) {
-      // A removal follows its successor's mark within milliseconds, but on another server's clock.
-      sinceMillis -= new TrashClient(namespace.meta()).clockSkewMillis();
-      restoreAll();
+    List<PendingUpload> lost =
+        Stream.concat(pending.stream(), removed.stream()).filter(PendingUpload::isLost).toList();
+    if (!lost.isEmpty()) {
+      restoreAll(lost);
     }
     if (hasRenamed) {
       pending.clear();
@@ -89,13 +78,10 @@ public final class RestoreAfterLossJob {
     list.add(upload);
   }
 
-  private void addLost(PendingUpload upload) {
-    lostInodes.add(upload.inode().getId());
-    upload.lost().forEach(mark -> sinceMillis = Math.min(sinceMillis, mark.getAge().getTime()));
-  }
-
-  private void restoreAll() throws IOException {
+  private void restoreAll(List<PendingUpload> lost) throws IOException {
     TrashPathFinder finder = scan.trash();
+    DirectoryHistory history = new DirectoryHistory(tree, finder, lost);
+    long sinceMillis = history.sinceMillis(lost);
     // No time is selected, so a directory comes back whole even if its removal began earlier.
     TrashRestorer restorer =
         new TrashRestoreJob(mount, TrashSelection.getDefaultInstance())
@@ -109,10 +95,10 @@ public final class RestoreAfterLossJob {
                 send(result(entry.path(), Outcome.TRANSIENT));
                 return;
               }
-              Set<Long> pending = new HashSet<>();
+              List<Inode> pending = new ArrayList<>();
               addPendingFiles(finder, entry, pending);
-              if (pending.stream().noneMatch(lostInodes::contains)) {
-                restore(restorer, entry, !pending.isEmpty());
+              if (pending.stream().noneMatch(history::isLost)) {
+                restore(restorer, history, entry, !pending.isEmpty());
                 return;
               }
               send(result(entry.path(), Outcome.LOST));
@@ -122,16 +108,17 @@ public final class RestoreAfterLossJob {
   }
 
   /** Adds the files with marks that a restore of the entry would bring back. */
-  private static void addPendingFiles(TrashPathFinder finder, TrashEntry entry, Set<Long> pending)
+  private static void addPendingFiles(TrashPathFinder finder, TrashEntry entry, List<Inode> pending)
       throws IOException {
     if (entry.isDirectory()) {
       finder.visitChildren(entry, same -> addPendingFiles(finder, same.get(0), pending));
     } else if (entry.inode().getPendingCount() > 0) {
-      pending.add(entry.inode().getId());
+      pending.add(entry.inode());
     }
   }
 
-  private void restore(TrashRestorer restorer, TrashEntry entry, boolean isUploading)
+  private void restore(
+      TrashRestorer restorer, DirectoryHistory history, TrashEntry entry, boolean isUploading)
       throws IOException {
     RemovedEntry.Builder result = result(entry.path(), Outcome.RESTORED).setUploading(isUploading);
     InodeId parent = restorer.destination(List.of(entry));
@@ -140,13 +127,13 @@ public final class RestoreAfterLossJob {
     }
     InodeId holder = namespace.fetchChildOrNull(parent, entry.name());
     if (holder != null) {
-      if (!isLost(holder, result.getPath())) {
-        send(result.setOutcome(Outcome.NAME_IN_USE));
-        return;
-      }
       try {
         EntryVersion lost =
             new EntryVersion(parent, FileNameCodec.of(entry.path()), tree.inode(holder));
+        if (!history.totals(lost, DirectoryHistory.NEVER).isLost()) {
+          send(result.setOutcome(Outcome.NAME_IN_USE));
+          return;
+        }
         result.setLostName(tree.renameToLost(lost, parent));
         hasRenamed = true;
       } catch (ErrorCodeException e) {
@@ -159,31 +146,6 @@ public final class RestoreAfterLossJob {
     if (failures == before) {
       send(result.setDirectory(entry.isDirectory()));
     }
-  }
-
-  /** Whether an inode that was found at a path is, or still contains, a lost file. */
-  private boolean isLost(InodeId inode, ByteString path) throws ErrorCodeException {
-    if (lostInodes.contains(inode.value())) {
-      return true;
-    }
-    ByteString prefix = path.concat(ByteString.copyFromUtf8("/"));
-    for (PendingUpload lost : lostInTree) {
-      if (lost.path().startsWith(prefix)) {
-        InodeId found = resolve(inode, lost.path().substring(prefix.size()));
-        if (found != null && lostInodes.contains(found.value())) {
-          return true;
-        }
-      }
-    }
-    return false;
-  }
-
-  private @Nullable InodeId resolve(InodeId directory, ByteString path) throws ErrorCodeException {
-    InodeId at = directory;
-    for (ByteString name : FileNameCodec.names(path)) {
-      at = at == null ? null : namespace.fetchChildOrNull(at, name);
-    }
-    return at;
   }
 
   private static RemovedEntry.Builder result(ByteString trashPath, Outcome outcome) {

@@ -14,6 +14,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.ResumeAfterLoss;
 import io.curvefs.proto.ResumeEvent;
 import io.curvefs.proto.ResumePlan;
@@ -21,6 +22,7 @@ import io.curvefs.proto.SetXattr;
 import io.curvefs.proto.WritebackResult;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -29,8 +31,9 @@ import org.jspecify.annotations.Nullable;
  * Returns a directory to its newest complete checkpoint. Not thread-safe.
  *
  * <p>Invariants: only the holder of the directory's lock changes it. A plan is stored before its
- * first change and removed after its last, so any later job completes it. The lost marks, which
- * keep the predecessors in the trash, end only when no checkpoint has a lost file any more.
+ * first change and removed after its last, so any later job completes it. The lost marks hold the
+ * trash until all that the caller has removed since has a name again, so a wrong plan loses
+ * nothing.
  */
 public final class ResumeJob {
   /** Users can neither see nor set it. */
@@ -73,6 +76,34 @@ public final class ResumeJob {
     }
   }
 
+  /** Reports what {@link #run} would do. */
+  public void preview() throws IOException {
+    tree.requireDirectory();
+    ResumePlan plan = storedPlan();
+    List<PendingUpload> lost = awaitLostFiles();
+    if (plan == null && !lost.isEmpty()) {
+      plan = plan(lost);
+    }
+    if (plan == null) {
+      return;
+    }
+    for (ResumePlan.Change change : plan.getChangesList()) {
+      EntryVersion holder = tree.find(change.getPath());
+      if (holder != null && holder.inode().getId() == change.getAside()) {
+        String parent = holder.path().substring(1, holder.path().lastIndexOf('/') + 1);
+        ByteString target = EntryVersion.bytes(parent + CheckpointNames.LOST_DIRECTORY);
+        tree.send(ResumeEvent.newBuilder().setPath(change.getPath()).setMovedTo(target));
+      }
+      if (change.getRestored() != 0) {
+        tree.send(ResumeEvent.newBuilder().setPath(change.getPath()).setRestored(true));
+      }
+    }
+    heldEntries(lost).preview(plan);
+    for (PendingUpload log : lost.stream().filter(ResumeJob::isLog).toList()) {
+      job.sendResult(WritebackResult.newBuilder().setFile(log.describe("")).build());
+    }
+  }
+
   private List<PendingUpload> awaitLostFiles() throws IOException {
     InterruptedOverwrites overwrites = new InterruptedOverwrites(mount.namespace(), job);
     scan.onOpenOverwrite(overwrites::add);
@@ -80,25 +111,54 @@ public final class ResumeJob {
     return Stream.concat(lost.stream(), overwrites.await().stream()).toList();
   }
 
+  /** Adds the lost files in the trash, as several saves may be lost in a row. */
+  private List<PendingUpload> withRemoved(List<PendingUpload> lost) throws IOException {
+    List<PendingUpload> all = new ArrayList<>(lost);
+    new RemovedUploadScan(scan).run(all::add);
+    return all;
+  }
+
+  /**
+   * Whether a file has only lost its end, and is of use without it. The marks of a program that
+   * does not use O_APPEND, and those of release 0.7, do not show that.
+   */
+  private static boolean isLog(PendingUpload file) {
+    List<String> path = file.names();
+    String name = path.get(path.size() - 1);
+    boolean isInStep = CheckpointNames.stepIndex(path) >= 0 && !CheckpointNames.isUnrelated(name);
+    return file.lost().stream().allMatch(PendingWrite::getAppended)
+        ? !isInStep && !CheckpointNames.isSavedState(name)
+        : CheckpointNames.isLog(name) && file.inode().getAllocated() >= file.inode().getLength();
+  }
+
+  private static boolean mustMove(PendingUpload file) {
+    return !isLog(file) && !file.names().contains(CheckpointNames.LOST_DIRECTORY);
+  }
+
   private void resume(DirectoryJobLock lock) throws IOException {
     for (int round = 0; round < ROUNDS_MAX; round++) {
       ResumePlan plan = storedPlan();
       if (plan != null) {
-        new ResumePlanExecutor(tree, new DirectoryHistory(tree, scan, List.of()), lock).run(plan);
+        DirectoryHistory history = new DirectoryHistory(tree, scan.trash(), List.of());
+        new ResumePlanExecutor(tree, history, lock).run(plan);
         lock.requireHeld();
         mount.namespace().removeXattr(job.directory(), PLAN_XATTR);
       }
       List<PendingUpload> lost = awaitLostFiles();
-      List<PendingUpload> inPlace =
-          lost.stream()
-              .filter(file -> !file.names().contains(CheckpointNames.LOST_DIRECTORY))
-              .toList();
-      if (inPlace.isEmpty()) {
-        endLoss(lost);
+      if (lost.stream().noneMatch(ResumeJob::mustMove)) {
+        endLoss(lost, lock);
         return;
       }
-      if (!plan(inPlace, lock)) {
+      plan = plan(lost);
+      if (plan == null) {
         return;
+      }
+      // If the files are still lost, nothing was purged while the planner read the trash.
+      List<PendingUpload> marked = lost.stream().filter(PendingUpload::isPending).toList();
+      if (scan.refresh(marked).stream().filter(PendingUpload::isLost).count() == marked.size()) {
+        lock.requireHeld();
+        SetXattr.Builder store = SetXattr.newBuilder().setInode(job.directory().value());
+        mount.namespace().setXattr(store.setName(PLAN_XATTR).setValue(plan.toByteString()));
       }
     }
     throw new ErrorCodeException(
@@ -106,25 +166,22 @@ public final class ResumeJob {
         "the lost files keep changing: stop the job that writes here, and try again");
   }
 
-  /** Stores a plan unless a host has returned. Returns false if no checkpoint would be left. */
-  private boolean plan(List<PendingUpload> lost, DirectoryJobLock lock) throws IOException {
-    ResumePlanner planner = new ResumePlanner(tree, new DirectoryHistory(tree, scan, lost), lost);
-    ResumePlan plan = planner.plan();
-    // If the files are still lost, nothing was purged while the planner read the trash.
-    List<PendingUpload> marked = lost.stream().filter(PendingUpload::isPending).toList();
-    if (scan.refresh(marked).stream().filter(PendingUpload::isLost).count() < marked.size()) {
-      return true;
-    }
-    if (!allowsEmpty && !planner.irreplaceable().isEmpty()) {
-      for (EntryVersion entry : planner.irreplaceable()) {
-        ResumeEvent.Builder event =
-            ResumeEvent.newBuilder().setPath(entry.relativePath()).setIrreplaceable(true);
-        job.sendResult(WritebackResult.newBuilder().setResume(event).build());
+  /** Returns null, after it has reported why, if no checkpoint would be left. */
+  private @Nullable ResumePlan plan(List<PendingUpload> lost) throws IOException {
+    List<PendingUpload> files = withRemoved(lost).stream().filter(ResumeJob::mustMove).toList();
+    DirectoryHistory history = new DirectoryHistory(tree, scan.trash(), files);
+    ResumePlan.Builder builder = ResumePlan.newBuilder().setUid(job.caller().uid());
+    List<EntryVersion> irreplaceable = new ArrayList<>();
+    new ResumePlanner(history, tree.top(), files).plan(builder, irreplaceable, false);
+    ResumePlan plan = builder.build();
+    if (!allowsEmpty && !irreplaceable.isEmpty()) {
+      for (EntryVersion entry : irreplaceable) {
+        tree.send(ResumeEvent.newBuilder().setPath(entry.relativePath()).setIrreplaceable(true));
       }
-      return false;
+      return null;
     }
     if (plan.getChangesList().stream().allMatch(change -> change.getRestored() == 0)) {
-      requireNoPredecessorOutside(lost);
+      requireNoPredecessorOutside(files);
     }
     if (plan.getSerializedSize() > PLAN_BYTES_MAX) {
       throw new ErrorCodeException(
@@ -132,15 +189,7 @@ public final class ResumeJob {
           "too many entries (%d) have changed since the loss: use 'curvefs writeback restore', and give each step its own directory"
               .formatted(plan.getChangesCount()));
     }
-    lock.requireHeld();
-    mount
-        .namespace()
-        .setXattr(
-            SetXattr.newBuilder()
-                .setInode(job.directory().value())
-                .setName(PLAN_XATTR)
-                .setValue(plan.toByteString()));
-    return true;
+    return plan;
   }
 
   /**
@@ -157,7 +206,7 @@ public final class ResumeJob {
       return;
     }
     TrashClient trash = new TrashClient(mount.namespace().meta());
-    long sinceMillis = file.lost().get(0).getAge().getTime() - trash.clockSkewMillis();
+    long sinceMillis = file.lostMillis() - trash.clockSkewMillis();
     ByteString name = EntryVersion.bytes(file.names().get(0));
     TrashEntryIterator siblings = trash.names(new InodeId(tree.top().inode().getParent()));
     for (List<Inode> same = siblings.next(); !same.isEmpty(); same = siblings.next()) {
@@ -185,10 +234,18 @@ public final class ResumeJob {
     }
   }
 
+  private HeldEntries heldEntries(List<PendingUpload> lost) throws IOException {
+    List<PendingUpload> all = withRemoved(lost);
+    DirectoryHistory history = new DirectoryHistory(tree, scan.trash(), all);
+    return new HeldEntries(tree, scan.trash(), history, history.sinceMillis(all));
+  }
+
   /** Otherwise the trash would keep the job's later checkpoints, and its snapshots would fail. */
-  private void endLoss(List<PendingUpload> movedAside) throws IOException {
+  private void endLoss(List<PendingUpload> lost, DirectoryJobLock lock) throws IOException {
+    heldEntries(lost).keep(lock);
     LostFileDiscarder discarder = new LostFileDiscarder(tree, false);
     new RemovedUploadScan(scan).run(file -> discarder.run(List.of(file)));
-    discarder.run(movedAside);
+    discarder.run(lost.stream().filter(file -> !isLog(file)).toList());
+    new LostFileDiscarder(tree, true).run(lost.stream().filter(ResumeJob::isLog).toList());
   }
 }

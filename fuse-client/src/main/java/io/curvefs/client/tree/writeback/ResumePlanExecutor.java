@@ -10,7 +10,6 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.ResumeEvent;
 import io.curvefs.proto.ResumePlan;
 import io.curvefs.proto.TrashSelection;
-import io.curvefs.proto.WritebackResult;
 import java.io.IOException;
 import java.util.HashMap;
 import java.util.List;
@@ -75,7 +74,7 @@ record ResumePlanExecutor(CallerTree tree, DirectoryHistory history, DirectoryJo
       EntryVersion aside = tree.lostDirectory(parent);
       ByteString name = tree.renameToLost(holder, aside.id());
       ByteString target = aside.relativePath().concat(EntryVersion.bytes("/")).concat(name);
-      send(ResumeEvent.newBuilder().setPath(path).setMovedTo(target));
+      tree.send(ResumeEvent.newBuilder().setPath(path).setMovedTo(target));
     }
   }
 
@@ -107,7 +106,7 @@ record ResumePlanExecutor(CallerTree tree, DirectoryHistory history, DirectoryJo
     if (entries[0] < change.getEntries()) {
       throw new ErrorCodeException(ErrorCode.ENOENT);
     }
-    send(ResumeEvent.newBuilder().setPath(change.getPath()).setRestored(true));
+    tree.send(ResumeEvent.newBuilder().setPath(change.getPath()).setRestored(true));
   }
 
   private void undo(ResumePlan.Change change) throws IOException {
@@ -125,11 +124,8 @@ record ResumePlanExecutor(CallerTree tree, DirectoryHistory history, DirectoryJo
       lock.requireHeld();
       List<ByteString> names = FileNameCodec.names(change.getPath());
       tree.move(moved, parent.id(), names.get(names.size() - 1));
-      send(ResumeEvent.newBuilder().setPath(moved.relativePath()).setMovedTo(change.getPath()));
+      tree.send(
+          ResumeEvent.newBuilder().setPath(moved.relativePath()).setMovedTo(change.getPath()));
     }
-  }
-
-  private void send(ResumeEvent.Builder event) throws ErrorCodeException {
-    tree.job().sendResult(WritebackResult.newBuilder().setResume(event).build());
   }
 }

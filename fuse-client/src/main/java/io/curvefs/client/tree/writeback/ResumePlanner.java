@@ -1,67 +1,150 @@
 package io.curvefs.client.tree.writeback;
 
+import static io.curvefs.client.text.CheckpointNames.isLast;
+import static io.curvefs.client.text.CheckpointNames.isPointer;
+import static io.curvefs.client.text.CheckpointNames.isStep;
+import static io.curvefs.client.text.CheckpointNames.save;
+import static io.curvefs.client.text.CheckpointNames.series;
+import static io.curvefs.client.text.CheckpointNames.stem;
+import static io.curvefs.client.text.CheckpointNames.step;
 import static io.curvefs.client.tree.writeback.DirectoryHistory.NEVER;
 
-import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.text.CheckpointNames;
+import io.curvefs.client.tree.writeback.DirectoryHistory.Totals;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.ResumePlan;
 import java.io.IOException;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.NavigableMap;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides which entries a resume moves aside and restores. Changes nothing. Not thread-safe.
+ * Plans the changes to one directory on the path to lost files: each name gets its newest version
+ * that is not part of a lost save. A <i>step</i> is a file or directory that one save creates. Not
+ * thread-safe.
  *
- * <p>A <i>step</i> is the file or directory that one save creates. Only a directory with a lost
- * step is rewound, and above it only files such as {@code latest}. Other subdirectories stay as
- * they are.
+ * <p>Invariant: an entry without a lost file is moved only if it was written before the loss, or if
+ * it is a {@code latest} file or a symbolic link, and no complete step has followed the lost one.
  */
 final class ResumePlanner {
-  private final CallerTree tree;
+  /** Such files reach the bucket before the large ones of their save. */
+  private static final int SMALL_BYTES_MAX = 64 << 10;
+
+  /** A mark is lost when its session expires, by default no sooner than this after it was set. */
+  private static final long SESSION_MILLIS = 20_000;
+
   private final DirectoryHistory history;
-  private final List<PendingUpload> lost;
-  private final List<Integer> owners;
-  private final CheckpointTimeline.Clocks clocks;
-  private final ResumePlan.Builder plan = ResumePlan.newBuilder();
-  private final List<EntryVersion> irreplaceable = new ArrayList<>();
+  private final long sinceMillis;
+  private final long lossMillis;
 
-  ResumePlanner(CallerTree tree, DirectoryHistory history, List<PendingUpload> lost)
+  /** The versions that have existed since the oldest lost mark, oldest first. */
+  private final Map<String, List<EntryVersion>> versions;
+
+  private final Map<String, List<String>> namesOfSeries = new HashMap<>();
+  private final Map<String, List<PendingUpload>> lostBelow = new TreeMap<>();
+
+  /** The entries that are or contain lost files, and are moved whole. */
+  private final Set<String> lostNames = new TreeSet<>();
+
+  /** The saves of each series that has a lost one, by their numbers. */
+  private final Map<String, NavigableMap<long[], Totals>> saves = new HashMap<>();
+
+  /** Of each series, the first lost step that no complete one has followed. */
+  private final Map<String, long[]> rewound = new HashMap<>();
+
+  private final Set<String> lostSaves = new HashSet<>();
+  private long rewindMillis = NEVER;
+
+  /** Takes the lost files below the directory, also those in the trash. */
+  ResumePlanner(DirectoryHistory history, EntryVersion directory, List<PendingUpload> files)
       throws IOException {
-    this.tree = tree;
     this.history = history;
-    this.lost = lost;
-    this.owners = lost.stream().map(file -> file.inode().getUid()).distinct().toList();
-    long lead =
-        lost.stream()
-            .mapToLong(
-                file ->
-                    EntryVersion.millis(file.inode().getMtime())
-                        - file.lost().get(0).getAge().getTime())
-            .min()
-            .orElse(0);
-    this.clocks =
-        new CheckpointTimeline.Clocks(
-            new TrashClient(tree.mount().namespace().meta()).clockSkewMillis(), Math.max(0, lead));
+    this.sinceMillis = history.sinceMillis(files);
+    this.lossMillis =
+        files.stream().mapToLong(PendingUpload::lostMillis).max().orElse(0) + SESSION_MILLIS;
+    this.versions = history.versions(directory);
+    versions.values().forEach(same -> same.removeIf(each -> each.removedMillis() < sinceMillis));
+    versions.values().removeIf(List::isEmpty);
+    versions
+        .keySet()
+        .forEach(
+            name ->
+                namesOfSeries.computeIfAbsent(series(name), key -> new ArrayList<>()).add(name));
+    for (PendingUpload file : files) {
+      lostBelow
+          .computeIfAbsent(file.namesBelow(directory).get(0), name -> new ArrayList<>())
+          .add(file);
+    }
   }
 
-  /** Call once. */
-  ResumePlan plan() throws IOException {
-    new Directory(tree.top(), 0).plan(lost, false);
-    return plan.setUid(tree.job().caller().uid()).build();
-  }
-
-  /** Returns the entries that the plan moves aside although the job has nothing in their place. */
-  List<EntryVersion> irreplaceable() {
-    return irreplaceable;
+  /**
+   * Adds the changes here and below. Call once.
+   *
+   * @param irreplaceable receives what is moved although the job has nothing in its place
+   */
+  void plan(ResumePlan.Builder plan, List<EntryVersion> irreplaceable, boolean hasCheckpointAbove)
+      throws IOException {
+    Map<String, List<PendingUpload>> below = new TreeMap<>();
+    for (String name : versions.keySet()) {
+      if (last(name).isDirectory() && lostBelow.containsKey(name) && !isOneSave(name)) {
+        below.put(name, lostBelow.get(name));
+      } else if ((!last(name).isDirectory() || lostBelow.containsKey(name))
+          && totals(name).isLost()) {
+        lostNames.add(name);
+      }
+    }
+    boolean hasCheckpoint =
+        hasCheckpointAbove
+            || versions.keySet().stream()
+                .anyMatch(
+                    name ->
+                        isCheckpoint(last(name))
+                            && !last(name).isRemoved()
+                            && !lostBelow.containsKey(name));
+    for (String name : List.copyOf(lostNames)) {
+      if (!isPublished(name) || (hasCheckpoint && !isStep(name) && !isInSeries(name))) {
+        continue; // a by-product
+      }
+      if (!isOutlived(name)) {
+        rewound.merge(series(name), step(name), (a, b) -> Arrays.compare(a, b) < 0 ? a : b);
+        lostSaves.addAll(List.of(save(name), stem(name)));
+        rewindMillis = Math.min(rewindMillis, history.earliest(totals(name).lostMillis()));
+      } else if (last(name).isDirectory() && !last(name).isRemoved()) {
+        lostNames.remove(name);
+        below.put(name, lostBelow.get(name));
+      }
+    }
+    // A lost step is either replaced or reported here, so the subdirectories need no checkpoint.
+    boolean hasSteps = hasCheckpoint || !saves.isEmpty();
+    for (Map.Entry<String, List<PendingUpload>> each : below.entrySet()) {
+      ResumePlanner inside = new ResumePlanner(history, last(each.getKey()), each.getValue());
+      inside.plan(plan, irreplaceable, hasSteps);
+      rewindMillis = hasSteps ? rewindMillis : Math.min(rewindMillis, inside.rewindMillis);
+    }
+    Map<String, EntryVersion> wanted = new TreeMap<>();
+    for (String name : versions.keySet()) {
+      EntryVersion entry = below.containsKey(name) ? last(name) : choose(name);
+      if (entry != null) {
+        wanted.put(name, entry);
+      }
+    }
+    for (String name : versions.keySet()) {
+      if (!last(name).isRemoved() && !wanted.containsKey(name) && isNeeded(name, wanted.values())) {
+        irreplaceable.add(last(name));
+      }
+      if (!below.containsKey(name)) {
+        addChange(plan, last(name), wanted.get(name));
+      }
+    }
   }
 
   private static boolean isPublished(String name) {
@@ -70,223 +153,184 @@ final class ResumePlanner {
 
   private static boolean isCheckpoint(EntryVersion entry) {
     String name = entry.name();
-    return CheckpointNames.isStep(name)
-        && isPublished(name)
-        && !CheckpointNames.isPointer(name)
-        && !entry.isEmptyFile();
+    return isStep(name) && isPublished(name) && !isPointer(name) && !entry.isEmptyFile();
   }
 
-  /** A directory on the path to a lost step. */
-  private final class Directory {
-    private final int depth;
-    private final Map<String, List<EntryVersion>> versions;
-    private final Map<String, EntryVersion> current = new TreeMap<>();
-    private final Map<String, Integer> seriesSizes = new HashMap<>();
-    private final Set<String> lostSteps = new TreeSet<>();
-    private final Set<String> lostSeries = new HashSet<>();
+  private List<EntryVersion> versionsOf(String name) {
+    return versions.getOrDefault(name, List.of());
+  }
 
-    /** The lost files of the subdirectories that are not steps. */
-    private final Map<String, List<PendingUpload>> lostBelow = new TreeMap<>();
+  private EntryVersion last(String name) {
+    return versionsOf(name).get(versionsOf(name).size() - 1);
+  }
 
-    Directory(EntryVersion directory, int depth) throws IOException {
-      this.depth = depth;
-      this.versions = history.versions(directory);
-      versions.forEach(
-          (name, same) -> {
-            seriesSizes.merge(CheckpointNames.series(name), same.size(), Integer::sum);
-            same.stream()
-                .filter(each -> !each.isRemoved())
-                .forEach(each -> current.put(name, each));
-          });
+  private Totals totals(String name) throws IOException {
+    return history.totals(last(name), sinceMillis);
+  }
+
+  private List<String> seriesOf(String name) {
+    return namesOfSeries.getOrDefault(series(name), List.of());
+  }
+
+  private boolean isInSeries(String name) {
+    return versionsOf(name).size() > 1
+        || seriesOf(name).stream().anyMatch(other -> !save(other).equals(save(name)));
+  }
+
+  /** Tells a step from the directory of a run, in which one save follows another. */
+  private boolean isOneSave(String name) throws IOException {
+    List<PendingUpload> files = lostBelow.getOrDefault(name, List.of());
+    List<String> path = new ArrayList<>(List.of(name));
+    path.addAll(files.get(0).namesBelow(last(name)));
+    int index = last(name).isRemoved() || path.size() == 1 ? 0 : CheckpointNames.stepIndex(path);
+    if (index >= 0 || !isInSeries(name)) {
+      return index == 0 || (index < 0 && CheckpointNames.isTemporary(name));
     }
+    ResumePlanner inside = new ResumePlanner(history, last(name), files);
+    boolean hasRank0 =
+        inside.seriesOf(path.get(1)).stream()
+            .anyMatch(each -> Arrays.equals(step(each), new long[] {0}));
+    return versionsOf(name).size() > 1 || hasRank0 || !inside.isInSeries(path.get(1));
+  }
 
-    /** Returns the earliest time to which this directory or one below it is rewound. */
-    @CanIgnoreReturnValue
-    long plan(List<PendingUpload> files, boolean hasCheckpointAbove) throws IOException {
-      findLostSteps(files);
-      boolean hasCheckpoint =
-          hasCheckpointAbove
-              || current.values().stream()
-                  .filter(each -> !lostSteps.contains(each.name()))
-                  .anyMatch(each -> !lostBelow.containsKey(each.name()) && isCheckpoint(each));
-      lostSteps.stream()
-          .filter(name -> !hasCheckpoint || CheckpointNames.isStep(name) || isInSeries(name))
-          .forEach(name -> lostSeries.add(CheckpointNames.series(name)));
-      CheckpointTimeline timeline = new CheckpointTimeline(history, versions, clocks);
-      long time =
-          lostSteps.isEmpty()
-              ? NEVER
-              : timeline.lastCompleteMillis(name -> isStep(name) && isPublished(name));
-      // A lost step is either replaced or reported here, so the subdirectories need no checkpoint.
-      boolean hasSteps =
-          hasCheckpoint
-              || current.values().stream()
-                  .anyMatch(each -> lostSteps.contains(each.name()) && isCheckpoint(each));
-      long earliest = time;
-      for (EntryVersion entry : current.values()) {
-        List<PendingUpload> below = lostBelow.get(entry.name());
-        if (below != null) {
-          earliest = Math.min(earliest, new Directory(entry, depth + 1).plan(below, hasSteps));
-        }
-      }
-      rewind(timeline, time, time == NEVER && !hasCheckpoint ? earliest : time);
-      return earliest;
+  /** Whether a complete save has followed a lost one, both by its number and by its ctime. */
+  private boolean isOutlived(String name) throws IOException {
+    NavigableMap<long[], Totals> all =
+        saves.computeIfAbsent(series(name), key -> new TreeMap<>(Arrays::compare));
+    for (String other : all.isEmpty() ? seriesOf(name) : List.<String>of()) {
+      all.merge(step(other), totals(other), Totals::plus);
     }
+    long lostMillis = totals(name).lostMillis();
+    return all.tailMap(step(name), false).values().stream()
+        .filter(next -> !next.isLost() && next.removed() < next.entries())
+        .anyMatch(
+            next -> next.changedMillis() > lostMillis && !isUnfinished(next, all, step(name)));
+  }
 
-    private void findLostSteps(List<PendingUpload> files) throws IOException {
-      Set<Long> inodes = new HashSet<>();
-      for (PendingUpload file : files) {
-        inodes.add(file.inode().getId());
-        List<String> path = file.names().subList(depth, file.names().size());
-        if (lostSteps.contains(path.get(0)) || startsWithStep(path, file)) {
-          lostSteps.add(path.get(0));
-        } else {
-          lostBelow.computeIfAbsent(path.get(0), name -> new ArrayList<>()).add(file);
-        }
-      }
-      lostBelow.keySet().removeAll(lostSteps);
-      current.values().stream()
-          .filter(link -> inodes.contains(link.inode().getId()))
-          .forEach(link -> lostSteps.add(link.name()));
-    }
+  /** An interrupted save has no mark, but fewer files than the lost one and its predecessor. */
+  private static boolean isUnfinished(Totals save, NavigableMap<long[], Totals> all, long[] lost) {
+    return all.headMap(lost, true).descendingMap().values().stream()
+        .limit(2)
+        .allMatch(earlier -> save.files() < earlier.files());
+  }
 
-    private boolean startsWithStep(List<String> path, PendingUpload file) throws IOException {
-      int index = path.size() == 1 ? 0 : CheckpointNames.stepIndex(path);
-      if (index >= 0) {
-        return index == 0;
-      }
-      if (!CheckpointNames.isTemporary(path.get(0)) && !isInSeries(path.get(0))) {
-        return false;
-      }
-      // A directory in which a file has replaced another outlives a save.
-      EntryVersion parent = tree.findParent(file.path());
-      return parent == null
-          || history.removedAt(file.path()).stream()
-              .noneMatch(earlier -> earlier.parent().equals(parent.id()));
-    }
-
-    private boolean isInSeries(String name) {
-      return seriesSizes.getOrDefault(CheckpointNames.series(name), 0) > 1;
-    }
-
-    private boolean isStep(String name) {
-      return !lostBelow.containsKey(name)
-          && (CheckpointNames.isStep(name) || lostSeries.contains(CheckpointNames.series(name)));
-    }
-
-    private void rewind(CheckpointTimeline timeline, long time, long pointerTime)
-        throws IOException {
-      Map<String, EntryVersion> wanted = new TreeMap<>();
-      for (String name : versions.keySet()) {
-        EntryVersion entry =
-            choose(timeline, name, CheckpointNames.isPointer(name) ? pointerTime : time);
-        if (entry != null) {
-          wanted.put(name, entry);
-        }
-      }
-      for (EntryVersion entry : current.values()) {
-        String name = entry.name();
-        if (time != NEVER && marksNothing(name, wanted.keySet())) {
-          wanted.remove(name);
-        }
-        if (!wanted.containsKey(name) && isNeeded(name) && !hasSubstitute(name, wanted.values())) {
-          irreplaceable.add(entry);
-        }
-      }
-      for (String name : versions.keySet()) {
-        addChange(current.get(name), wanted.get(name), time);
+  /** Returns what is to have a name. */
+  private @Nullable EntryVersion choose(String name) throws IOException {
+    List<EntryVersion> same = versionsOf(name);
+    for (int at = same.size() - 1;
+        at >= 0 && (!last(name).isRemoved() || mayReturn(last(name)));
+        at--) {
+      EntryVersion entry = same.get(at);
+      if (!isOfLostSave(entry, at > 0 && same.get(at - 1).removedMillis() >= rewindMillis)) {
+        return entry.isRemoved() && !DirectoryHistory.mayReturn(name) ? null : entry;
       }
     }
+    return null;
+  }
 
-    /** Returns what is to have a name. */
-    private @Nullable EntryVersion choose(CheckpointTimeline timeline, String name, long time)
-        throws IOException {
-      EntryVersion now = current.get(name);
-      boolean isLost = lostSteps.contains(name);
-      if (CheckpointNames.isUnrelated(name) || belongsToOthers(name)) {
-        if (!isLost) {
-          return now;
-        }
-        return DirectoryHistory.mayReturn(name) ? timeline.completeAt(name, NEVER) : null;
+  /** Whether the removal of an entry, or of its contents, is undone. An empty file is a flag. */
+  private boolean mayReturn(EntryVersion entry) {
+    String name = entry.name();
+    NavigableMap<long[], Totals> all = saves.get(series(name));
+    if (all != null && !rewound.containsKey(series(name))) {
+      return all.tailMap(step(name), true).values().stream().anyMatch(Totals::isLost);
+    }
+    return rewindMillis != NEVER
+        && isPublished(name)
+        && (all != null || isStep(name) || (entry.isRemoved() && !entry.isEmptyFile()));
+  }
+
+  private boolean isOfLostSave(EntryVersion entry, boolean hasReplaced) throws IOException {
+    String name = entry.name();
+    long[] lostStep = rewound.get(series(name));
+    if (!entry.isRemoved()
+        && !lostNames.contains(name)
+        && (entry.isDirectory() ? lostStep == null : CheckpointNames.isUnrelated(name))) {
+      return false;
+    }
+    Totals totals = history.totals(entry, sinceMillis);
+    if (totals.isLost() || rewindMillis == NEVER) {
+      return totals.isLost();
+    }
+    if (isPointer(name) || entry.inode().getType() == FileType.SYMLINK) {
+      // Without its former content, the mtime can only make the resume fail.
+      boolean isNew =
+          isPointer(name)
+              && !entry.isRemoved()
+              && Math.min(entry.changedMillis(), entry.modifiedMillis()) >= rewindMillis;
+      return (hasReplaced || isNew) && !hasLaterStep();
+    }
+    if (!entry.isRemoved()
+        && Math.max(entry.changedMillis(), totals.changedMillis()) > lossMillis) {
+      return false;
+    }
+    NavigableMap<long[], Totals> all = saves.get(series(name));
+    if (all != null && lostStep != null && Arrays.compare(step(name), lostStep) > 0) {
+      return lostSaves.contains(save(name))
+          || isUnfinished(all.getOrDefault(step(name), totals), all, lostStep);
+    }
+    boolean isSmall = !entry.isDirectory() && entry.inode().getLength() <= SMALL_BYTES_MAX;
+    boolean isOtherRank =
+        !lostNames.contains(name) && lostSaves.contains(isSmall ? stem(name) : save(name));
+    return (isOtherRank && (hasReplaced || step(name).length > 0))
+        || (isSmall
+            && !rewound.isEmpty()
+            && (hasReplaced || CheckpointNames.isUnfinishedMarker(name)));
+  }
+
+  /** Whether the lost steps are by-products of a series that has continued. */
+  private boolean hasLaterStep() throws IOException {
+    for (String name : rewound.isEmpty() ? Set.<String>of() : versions.keySet()) {
+      boolean isLater =
+          rewound.values().stream().allMatch(lost -> Arrays.compare(step(name), lost) > 0);
+      if (isLater
+          && isCheckpoint(last(name))
+          && !last(name).isRemoved()
+          && !saves.containsKey(series(name))
+          && totals(name).changedMillis() > rewindMillis) {
+        return true;
       }
-      boolean isPartOfSave = isLost || isStep(name) || CheckpointNames.isUnfinishedMarker(name);
-      if (!isLost && (time == NEVER || (now != null && now.isDirectory() && !isPartOfSave))) {
-        return now;
-      }
-      EntryVersion then = timeline.completeAt(name, time);
-      if (then == null || (then.isRemoved() && !mayReturn(then))) {
-        return isPartOfSave ? null : now;
-      }
-      boolean namesLaterStep =
-          CheckpointNames.isPointer(name)
-              && !then.isDirectory()
-              && timeline.isAfter(then.modifiedMillis(), time);
-      return namesLaterStep ? null : then;
     }
+    return false;
+  }
 
-    /** Whether no owner of a lost file has owned or removed an entry of this name. */
-    private boolean belongsToOthers(String name) {
-      return !lostSteps.contains(name)
-          && versions.getOrDefault(name, List.of()).stream()
-              .noneMatch(entry -> owners.stream().anyMatch(entry::wasOwnedOrRemovedBy));
+  /** Whether a job would start from the beginning if it had only the other entries. */
+  private boolean isNeeded(String name, Collection<EntryVersion> others) {
+    if (isLast(name) && isPublished(name)) {
+      // A restarted Lightning job saves last-v1.ckpt beside last.ckpt.
+      return isPointer(name)
+          || others.stream().noneMatch(other -> isCheckpoint(other) && isLast(other.name()));
     }
+    return lostNames.contains(name)
+        && lostSaves.contains(save(name))
+        && others.stream()
+            .filter(other -> !save(other.name()).equals(save(name)))
+            .noneMatch(
+                other ->
+                    isCheckpoint(other)
+                        || series(other.name()).equals(series(name))
+                        || (other.isRemoved() && !isPointer(other.name())));
+  }
 
-    /** An empty file beside the steps is a marker, whatever its name. */
-    private boolean mayReturn(EntryVersion removed) {
-      return DirectoryHistory.mayReturn(removed.name())
-          && (!removed.isEmptyFile() || CheckpointNames.isFinishedMarker(removed.name()));
+  private void addChange(ResumePlan.Builder plan, EntryVersion last, @Nullable EntryVersion wanted)
+      throws IOException {
+    ResumePlan.Change.Builder change = ResumePlan.Change.newBuilder().setPath(last.relativePath());
+    if (!last.isRemoved() && !last.equals(wanted)) {
+      history.tree().requireMovable(last, true);
+      change.setAside(last.inode().getId()).setAsideModifiedMillis(last.modifiedMillis());
     }
-
-    private boolean marksNothing(String name, Set<String> names) {
-      String marked = CheckpointNames.markedName(name);
-      return CheckpointNames.isUnfinishedMarker(name)
-          && names.stream().noneMatch(other -> !other.equals(name) && other.startsWith(marked));
-    }
-
-    private boolean isNeeded(String name) {
-      return isPublished(name)
-          && (CheckpointNames.isLast(name) || (lostSteps.contains(name) && isStep(name)));
-    }
-
-    private boolean hasSubstitute(String name, Collection<EntryVersion> entries) {
-      String series = CheckpointNames.series(name);
-      return entries.stream()
-          .anyMatch(
-              other ->
-                  CheckpointNames.series(other.name()).equals(series)
-                      || (isCheckpoint(other)
-                          && (!CheckpointNames.isLast(name) || isVersionOf(name, other))));
-    }
-
-    /** A restarted Lightning job saves last-v1.ckpt beside last.ckpt. */
-    private boolean isVersionOf(String name, EntryVersion other) {
-      return name.replaceFirst("-v\\d+", "").equals(other.name());
-    }
-
-    private void addChange(@Nullable EntryVersion now, @Nullable EntryVersion wanted, long time)
-        throws IOException {
-      ResumePlan.Change.Builder change = ResumePlan.Change.newBuilder();
-      if (now != null && !now.equals(wanted)) {
-        tree.requireMovable(now, true);
+    if (wanted != null && (wanted.isRemoved() || mayReturn(wanted))) {
+      Totals totals = history.totals(wanted, sinceMillis);
+      if (totals.removed() > 0) {
         change
-            .setPath(now.relativePath())
-            .setAside(now.inode().getId())
-            .setAsideModifiedMillis(now.modifiedMillis());
+            .setRestored(wanted.inode().getId())
+            .setSinceMillis(sinceMillis)
+            .setWhole(wanted.isRemoved())
+            .setEntries(totals.entries());
       }
-      if (wanted != null && (wanted.isRemoved() || (time != NEVER && isStep(wanted.name())))) {
-        DirectoryHistory.Totals totals = history.totals(wanted, time);
-        if (totals.removed() > 0) {
-          change
-              .setPath(wanted.relativePath())
-              .setRestored(wanted.inode().getId())
-              .setSinceMillis(time)
-              .setWhole(wanted.isRemoved())
-              .setEntries(totals.entries());
-        }
-      }
-      if (!change.getPath().isEmpty()) {
-        plan.addChanges(change);
-      }
+    }
+    if (change.getAside() != 0 || change.getRestored() != 0) {
+      plan.addChanges(change);
     }
   }
 }

@@ -155,10 +155,13 @@ public final class UploadsJob {
     }
   }
 
-  /** Ends the lost marks of the files that the caller may write, and reports all pending files. */
+  /**
+   * Gives up the lost data of the files that the caller may write, and reports all pending files.
+   */
   public void discard(boolean keepsNames) throws IOException {
     PendingUploadScan scan = new PendingUploadScan(mount, job, Access.WRITE);
     LostFileDiscarder discarder = new LostFileDiscarder(new CallerTree(mount, job), keepsNames);
+    scan.includeDiscarded(keepsNames);
     List<PendingUpload> hardLinks = new ArrayList<>();
     scan.run(
         upload -> {

@@ -12,6 +12,7 @@ import io.curvefs.proto.Deleter;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.HeldJournal;
 import io.curvefs.proto.MarkPending;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -80,6 +81,10 @@ abstract class LostFileFixture {
 
   /** Creates a file with a writer's mark, or an uploaded one for writer 0. */
   static InodeId file(InodeId parent, String name, long writer) throws IOException {
+    return file(parent, name, writer, 9);
+  }
+
+  static InodeId file(InodeId parent, String name, long writer, int bytes) throws IOException {
     nextMillisecond();
     long handle =
         mount
@@ -88,27 +93,23 @@ abstract class LostFileFixture {
             .createOpen(new CallerIdentity(OWNER, OWNER), parent, name(name), 0644)
             .handle();
     if (writer == 0) {
-      mount.vfs.writes().write(handle, 0, ByteBuffer.allocate(9));
+      mount.vfs.writes().write(handle, 0, ByteBuffer.allocate(bytes));
       mount.vfs.trees().drainAll();
     }
     mount.vfs.handles().release(handle);
     InodeId file = mount.namespace.fetchChild(parent, name(name));
     if (writer != 0) {
-      MarkPending.Builder mark =
-          MarkPending.newBuilder()
-              .setInode(file.value())
-              .setWrite(
-                  mount
-                      .meta
-                      .pendingWrites()
-                      .newMark()
-                      .setWriter(writer)
-                      .setSequence(1)
-                      .setLength(9));
-      assertThat(mount.namespace.markPending(mark)).isNotNull();
+      mark(file, PendingWrite.newBuilder().setWriter(writer).setLength(bytes));
     }
+    return file;
+  }
+
+  static void mark(InodeId file, PendingWrite.Builder write) throws IOException {
+    MarkPending.Builder mark =
+        MarkPending.newBuilder().setInode(file.value()).setWrite(write.setSequence(1));
+    assertThat(mount.namespace.markPending(mark)).isNotNull();
     // A new coordinator reports no loss at first.
-    while (writer == LOST_WRITER
+    while (write.getWriter() == LOST_WRITER
         && mount
                 .meta
                 .pendingWrites()
@@ -117,7 +118,6 @@ abstract class LostFileFixture {
             == 0) {
       mount.meta.scheduler().pause(Duration.ofMillis(50));
     }
-    return file;
   }
 
   /** Removes in a later millisecond than the previous step. */

@@ -8,15 +8,24 @@ import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
+import io.curvefs.client.tree.snapshot.SnapshotCreateJob;
 import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.ResumeAfterLoss;
 import io.curvefs.proto.ResumeEvent;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.SnapshotTree;
+import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.WritebackResult;
+import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.util.ArrayList;
@@ -27,12 +36,16 @@ import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** {@code curvefs writeback resume}, and the {@code discard} with which it ends. */
 @Tag("extended")
 @Timeout(120)
 class ResumeJobTest extends LostFileFixture {
   private static final String ASIDE = CheckpointNames.LOST_DIRECTORY;
+  private static final String KEPT = "uid-" + OWNER;
+  private static final int LARGE = 70_000;
 
   private TreeJobContext context(int uid) {
     return new TreeJobContext(new JobCaller(uid, uid, Set.of(), 0, true), top, 1);
@@ -42,6 +55,10 @@ class ResumeJobTest extends LostFileFixture {
       throws IOException {
     ResumeAfterLoss request = ResumeAfterLoss.newBuilder().setAllowEmpty(allowsEmpty).build();
     job.run(each -> new ResumeJob(mount.vfs.trees(), each, request).run());
+    return events(job);
+  }
+
+  private static List<ResumeEvent> events(TreeJobContext job) throws IOException {
     List<ResumeEvent> events = new ArrayList<>();
     for (TreeProblem piece : job.status().getSkippedList()) {
       WritebackResult result = WritebackResult.parseFrom(piece.getResult());
@@ -106,6 +123,169 @@ class ResumeJobTest extends LostFileFixture {
     assertThat(resume()).isEmpty();
   }
 
+  private InodeId kept() throws IOException {
+    return mount.namespace.fetchChild(child(ASIDE), name(KEPT));
+  }
+
+  private static void assertIsUnreadable(InodeId file) {
+    assertThatThrownBy(() -> mount.vfs.handles().open(file, OpenMode.READ))
+        .isInstanceOfSatisfying(
+            ErrorCodeException.class,
+            e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EHOSTDOWN));
+  }
+
+  /** Runs steps such as "a/b" (saved), "!a/b" (saved and lost) and "-a/b" (removed). */
+  private void play(String steps) throws IOException {
+    for (String step : steps.split(" ", -1)) {
+      List<String> path = List.of(step.replaceFirst("^[-!]", "").split("/", -1));
+      InodeId parent = top;
+      for (String each : path.subList(0, path.size() - 1)) {
+        InodeId existing = mount.namespace.fetchChildOrNull(parent, name(each));
+        parent = existing != null ? existing : directory(parent, each);
+      }
+      String last = path.get(path.size() - 1);
+      long writer = step.startsWith("!") ? LOST_WRITER : 0;
+      if (step.startsWith("-")) {
+        unlink(parent, last);
+      } else if (names(parent).contains(last)) {
+        replace(parent, last, writer);
+      } else {
+        file(parent, last, writer, last.matches(".*(index|done|latest)") ? 9 : LARGE);
+      }
+    }
+  }
+
+  private static List<String> files(InodeId directory) throws IOException {
+    List<String> paths = new ArrayList<>();
+    for (String each : names(directory)) {
+      InodeId entry = mount.namespace.fetchChild(directory, name(each));
+      if (!mount.namespace.freshAttributes(entry).isDirectory()) {
+        paths.add(each);
+      } else if (!each.equals(ASIDE)) {
+        files(entry).forEach(below -> paths.add(each + "/" + below));
+      }
+    }
+    return paths;
+  }
+
+  @ParameterizedTest
+  @CsvSource(
+      delimiter = '|',
+      textBlock =
+          """
+          c_100_0.pt c_100_1.pt c_200_0.pt !c_200_1.pt -c_100_0.pt -c_100_1.pt | c_100_0.pt c_100_1.pt
+          0_1.pt 1_1.pt 0_2.pt !1_2.pt 0_3.pt -0_1.pt -1_1.pt | 0_1.pt 1_1.pt
+          s1-rank0.pt s1-rank1.pt !s2-rank0.pt s2-rank1.pt | s1-rank0.pt s1-rank1.pt
+          seed1-s1.pt seed2-s1.pt !seed1-s2.pt -seed1-s1.pt seed2-s2.pt | seed1-s1.pt seed2-s1.pt seed2-s2.pt
+          m1-s1.pt m2-s1.pt !m1-s2.pt -m1-s1.pt m2-s2.pt | m1-s1.pt m2-s1.pt m2-s2.pt
+          a-step1.pt b-step1.pt !a-step2.pt -a-step1.pt b-step2.pt | a-step1.pt b-step1.pt b-step2.pt
+          alpha.pt !beta.pt -alpha.pt | alpha.pt
+          c-1.data c-1.index !c-2.data c-2.index -c-1.data -c-1.index | c-1.data c-1.index
+          step1/m step2/m !step2/export step3/m | step1/m step2/m step3/m
+          step2.pt latest !eval-step2.npy step3.pt latest | latest step2.pt step3.pt
+          a1/m_1.pt a2/m_1.pt !a1/m_2.pt a2/m_2.pt | a1/m_1.pt a2/m_1.pt a2/m_2.pt
+          v1/m_0.pt v1/m_1.pt v2/m_0.pt !v2/m_1.pt | v1/m_0.pt v1/m_1.pt
+          """)
+  void each_layout_is_left_with_its_complete_saves(String steps, String left) throws IOException {
+    play(steps);
+
+    assertThat(resume())
+        .noneMatch(ResumeEvent::getIrreplaceable)
+        .noneMatch(event -> event.getPath().equals(name("latest")) && !event.getRemoved());
+    assertThat(String.join(" ", files(top))).isEqualTo(left);
+  }
+
+  @Test
+  void what_is_not_restored_is_kept_in_the_lost_directory() throws IOException {
+    play("step1.pt other/model.pt save.lock !step2.pt");
+    InodeId model = mount.namespace.fetchChild(child("other"), name("model.pt"));
+    play("other/model.pt -save.lock");
+
+    resume();
+    assertThat(names(kept())).containsExactly("other_model.pt.removed", "save.lock.removed");
+    assertThat(mount.namespace.fetchChild(kept(), name("other_model.pt.removed"))).isEqualTo(model);
+  }
+
+  @Test
+  void another_rank_s_file_stays_if_it_was_written_after_the_loss() throws IOException {
+    play("step1-rank0.pt step1-rank1.pt !step2-rank0.pt step2-rank1.pt");
+    Timestamp.Builder later =
+        Timestamp.newBuilder().setSeconds(WallClock.SYSTEM.millis() / 1000 + 60);
+    mount
+        .meta
+        .mutations()
+        .change(
+            child("step2-rank1.pt"),
+            MutateRequest.newBuilder()
+                .setTime(later)
+                .setSetAttributes(
+                    SetAttributes.newBuilder()
+                        .setInode(child("step2-rank1.pt").value())
+                        .setMode(0600)));
+
+    resume();
+    assertThat(files(top)).containsExactly("step1-rank0.pt", "step1-rank1.pt", "step2-rank1.pt");
+  }
+
+  @Test
+  void times_that_a_user_has_set_do_not_reorder_the_steps() throws IOException {
+    play("step1/m latest !step2/m");
+    for (InodeId each :
+        List.of(
+            child("step1"),
+            child("latest"),
+            mount.namespace.fetchChild(child("step1"), name("m")))) {
+      mount
+          .vfs
+          .attributes()
+          .set(SetAttributes.newBuilder().setInode(each.value()).setAtime(WallClock.SYSTEM.now()));
+    }
+
+    resume();
+    assertThat(names(top)).containsExactly(ASIDE, "latest", "step1");
+  }
+
+  @Test
+  void a_log_keeps_its_name_and_its_committed_lines() throws IOException {
+    play("step1.pt");
+    InodeId log = file(top, "train.log", 0);
+    mark(log, PendingWrite.newBuilder().setWriter(LOST_WRITER).setLength(20).setAppended(true));
+
+    resume();
+    assertThat(names(top)).containsExactly("step1.pt", "train.log");
+    assertThat(mount.namespace.freshAttributes(log).pending()).isEmpty();
+    assertThat(mount.namespace.freshAttributes(log).length()).isEqualTo(9);
+  }
+
+  @Test
+  void a_dry_run_names_the_same_entries_and_changes_nothing() throws IOException {
+    rotate(1, 0);
+    rotate(2, LOST_WRITER);
+    rotate(3, LOST_WRITER);
+
+    TreeJobContext dry = context(OWNER);
+    dry.run(
+        job ->
+            new ResumeJob(mount.vfs.trees(), job, ResumeAfterLoss.getDefaultInstance()).preview());
+    assertThat(names(top)).containsExactly("latest", "step-3");
+    assertThat(hasPlan()).isFalse();
+    assertThat(events(dry).stream().map(ResumeEvent::getPath))
+        .containsExactlyInAnyOrderElementsOf(resume().stream().map(ResumeEvent::getPath).toList());
+  }
+
+  @Test
+  void a_snapshot_leaves_out_the_files_that_were_given_up() throws IOException {
+    play("run/step1.pt !run/step2.pt");
+    resume();
+
+    SnapshotTree request =
+        SnapshotTree.newBuilder().setSource(name("run")).setName(name("s")).build();
+    new TreeJobContext(JobCaller.ROOT, top, 1)
+        .run(new SnapshotCreateJob(mount.vfs.trees(), request));
+    assertThat(files(mount.namespace.fetchChild(child("run.snapshots"), name("s"))))
+        .containsExactly("step1.pt");
+  }
+
   @Test
   void several_lost_saves_and_an_interrupted_one_are_undone_after_each_loss() throws IOException {
     rotate(1, 0);
@@ -121,12 +301,7 @@ class ResumeJobTest extends LostFileFixture {
     }
     InodeId aside = mount.namespace.fetchChild(child(ASIDE), name("step-4.lost"));
     assertThat(names(aside)).containsExactly("shard-0", "shard-1.lost");
-    assertThat(
-            mount
-                .namespace
-                .freshAttributes(mount.namespace.fetchChild(aside, name("shard-1.lost")))
-                .pending())
-        .isEmpty();
+    assertIsUnreadable(mount.namespace.fetchChild(aside, name("shard-1.lost")));
   }
 
   @Test
@@ -146,14 +321,16 @@ class ResumeJobTest extends LostFileFixture {
   @Test
   void an_old_loss_does_not_undo_the_complete_saves_after_it() throws IOException {
     saveDirectory("step-0", LOST_WRITER);
-    file(top, "train.log", LOST_WRITER);
     file(top, "samples.bin", LOST_WRITER);
     rotate(1, LOST_WRITER);
     rotate(2, 0);
     InodeId latest = rotate(3, 0);
 
     resume();
-    assertIsAt(3, latest);
+    assertThat(names(top)).containsExactly(ASIDE, "latest", "step-0", "step-3");
+    assertThat(child("latest")).isEqualTo(latest);
+    assertThat(names(child("step-0"))).containsExactly(ASIDE, "shard-0");
+    assertThat(names(kept())).contains("step-2.removed");
   }
 
   @Test
@@ -167,7 +344,7 @@ class ResumeJobTest extends LostFileFixture {
     InodeId newest = replace(healthy, "model.pt", 0);
 
     resume();
-    assertThat(names(top)).containsExactly("run1", "run2");
+    assertThat(names(top)).containsExactly(ASIDE, "run1", "run2");
     assertThat(mount.namespace.fetchChild(lost, name("model.pt"))).isEqualTo(previous);
     assertThat(mount.namespace.fetchChild(healthy, name("model.pt"))).isEqualTo(newest);
   }
@@ -240,7 +417,7 @@ class ResumeJobTest extends LostFileFixture {
     mount.vfs.entries().make(other, top, name("bert-step9"), FileType.DIRECTORY, 0777, 0);
 
     resume();
-    assertThat(names(child(ASIDE))).containsExactly("latest.lost", "step-2.lost");
+    assertThat(names(child(ASIDE))).containsExactly("latest.lost", "step-2.lost", KEPT);
   }
 
   @Test
@@ -301,8 +478,11 @@ class ResumeJobTest extends LostFileFixture {
 
     context(OWNER).run(job -> new UploadsJob(mount.vfs.trees(), job).discard(false));
     assertThat(names(top)).containsExactly("a.lost", "b.lost", "c");
-    assertThat(mount.namespace.freshAttributes(inside).pending()).isEmpty();
+    assertIsUnreadable(inside);
     assertThat(mount.namespace.freshAttributes(shared).pending()).hasSize(1);
     assertThat(new TrashClient(mount.meta).named(top, name("removed"))).isEmpty();
+
+    context(OWNER).run(job -> new UploadsJob(mount.vfs.trees(), job).discard(true));
+    assertThat(mount.namespace.freshAttributes(inside).pending()).isEmpty();
   }
 }
