@@ -1,7 +1,5 @@
 package io.curvefs.e2e.workflows;
 
-import static io.curvefs.e2e.workflows.Failure.Effect.KILLS_JOBS;
-import static io.curvefs.e2e.workflows.Failure.Effect.LOSES_UNFLUSHED;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Await;
@@ -61,17 +59,24 @@ final class Cell {
     }
   }
 
-  /** Lets the job finish, on the other host if it has died, and checks its result. */
-  void finish(Failure failure, Supplier<Shell.Result> resume) {
+  void awaitVictimExit() {
+    Await.until("the first job's exit", JOB_MAX, victim::hasEnded);
+  }
+
+  /**
+   * Lets the job finish, on the other host if it has died, and checks its result.
+   *
+   * @param mayFail whether a job that was not killed may get an error
+   */
+  void finish(boolean isKilled, boolean mayFail, Supplier<Shell.Result> resume) {
     Await.until("the surviving host's job", JOB_MAX, () -> survivor.hasFinished(Phase.DETECTED));
-    // A scheduler cannot wait for a process that hangs in its exit.
-    if (!failure.has(KILLS_JOBS) || !failure.has(LOSES_UNFLUSHED)) {
-      Await.until("the end of the job", JOB_MAX, victim::hasEnded);
+    if (!isKilled) {
+      awaitVictimExit();
+      if (!mayFail) {
+        requireNoError("the job that stayed alive", victim);
+      }
     }
-    if (!failure.has(KILLS_JOBS) && !failure.has(LOSES_UNFLUSHED)) {
-      requireNoError("the job that stayed alive", victim);
-    }
-    if (failure.has(KILLS_JOBS) || victim.hasFailed()) {
+    if (isKilled || victim.hasFailed()) {
       attempt(() -> restart(resume));
     }
     survivor.announce(Phase.RESTARTED);

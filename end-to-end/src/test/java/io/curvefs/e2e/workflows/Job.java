@@ -4,6 +4,7 @@ import static io.curvefs.localcluster.LocalClusterArguments.line;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static java.util.stream.Collectors.joining;
 
+import io.curvefs.client.process.ProcessExitWaiter;
 import io.curvefs.e2e.fixture.Shell;
 import java.io.IOException;
 import java.io.PrintStream;
@@ -23,6 +24,7 @@ final class Job {
   private final Process process;
   private final PrintStream phases;
   private final Path log;
+  private volatile List<ProcessHandle> killedChildren = List.of();
 
   /**
    * @param notes the working directory, which the user can write
@@ -62,7 +64,7 @@ final class Job {
   }
 
   boolean hasEnded() {
-    return !process.isAlive();
+    return !process.isAlive() && killedChildren.stream().allMatch(ProcessExitWaiter::hasExited);
   }
 
   /** Returns zero once the job has ended. */
@@ -76,8 +78,9 @@ final class Job {
 
   /** Does not wait, because a process cannot end while its mount does not respond. */
   static void kill(List<Job> jobs) {
-    List<String> groups =
-        jobs.stream().filter(job -> !job.hasEnded()).map(job -> "-" + job.process.pid()).toList();
+    List<Job> running = jobs.stream().filter(job -> job.process.isAlive()).toList();
+    running.forEach(job -> job.killedChildren = job.process.descendants().toList());
+    List<String> groups = running.stream().map(job -> "-" + job.process.pid()).toList();
     Shell.run(line("kill", "-KILL", "--", groups).toArray()); // some may have ended since
   }
 

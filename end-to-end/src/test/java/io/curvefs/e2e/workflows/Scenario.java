@@ -85,7 +85,7 @@ final class Scenario implements AutoCloseable {
     fail();
     finishAndRecover();
     if (victimMount.isMounted()) {
-      forEachCell(cell -> Await.until("the first job's exit", PHASE_MAX, cell.victim::hasEnded));
+      forEachCell(Cell::awaitVictimExit);
       victimMount.unmount(); // waits for its uploads
       forEachCell(cell -> cell.verify("after the host's return, the check"));
     }
@@ -177,6 +177,8 @@ final class Scenario implements AutoCloseable {
     announce(Phase.FAILURE);
     if (failure.has(ENDS_SESSION)) {
       Await.until("the expiry of the victim's session", PHASE_MAX, () -> !hasSession(victimMount));
+    } else if (failure.has(KILLS_JOBS)) {
+      forEachCell(Cell::awaitVictimExit); // as a scheduler does if the host responds
     }
     announce(Phase.DETECTED);
   }
@@ -205,7 +207,10 @@ final class Scenario implements AutoCloseable {
   }
 
   private void finish(Cell cell) {
-    cell.finish(failure, () -> writeback("resume", survivorMount.path(cell.workflow.name())));
+    // A write to a volume has a deadline, which a stall can exceed.
+    boolean mayFail = failure.has(LOSES_UNFLUSHED) || setting.storage == Storage.VOLUME;
+    Path directory = survivorMount.path(cell.workflow.name());
+    cell.finish(failure.has(KILLS_JOBS), mayFail, () -> writeback("resume", directory));
   }
 
   private void log(Object event) {
