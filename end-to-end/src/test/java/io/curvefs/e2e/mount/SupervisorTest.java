@@ -236,34 +236,89 @@ class SupervisorTest {
     Shell.run("umount", "-l", mount.root()).ok();
   }
 
+  /** A mount that has to drop the pages of a file, while a read of them waits for the store. */
+  private final class StalledInvalidation implements AutoCloseable {
+    final Cluster own;
+    final Mount mount;
+    final ProcessHandle worker;
+    final Python reader;
+    final Python locker;
+
+    StalledInvalidation(Cluster own, String option, boolean blocksInKernel) {
+      this.own = own;
+      own.createFileSystem(Storage.BUCKET, "fs", Cluster.NO_SMALL_WRITES);
+      Mount writer = own.mount("fs", "cache_size=0");
+      Shell.bash(writer.root(), "echo content > stuck");
+      mount = own.unmounted("fs", option);
+      mount.addJavaFlags("-Dcurvefs.fuse.ignore_reads=" + blocksInKernel);
+      mount.mount();
+      worker = ProcessHandle.of(mount.pid()).orElseThrow();
+      reader = opened(mount, "stuck");
+      locker = opened(mount, "stuck");
+      own.s3().signal("STOP");
+      reader.begin("os.pread(f, 4, 0)");
+      Await.until("the read", SOON, () -> isBlocked(reader.pid(), "*"));
+      Shell.bash(writer.root(), "truncate -s 6 stuck");
+      locker.begin("fcntl.flock(f, fcntl.LOCK_EX)");
+      Await.until(
+          "the lock", SOON, () -> Shell.tryBash(writer.root(), "flock -n stuck true").exit() == 1);
+      Await.until(
+          "the invalidation", SOON, () -> isBlocked(worker.pid(), "fuse-notify") == blocksInKernel);
+    }
+
+    void killMount() {
+      MountSupervisor.of(worker).ifPresent(ProcessHandle::destroyForcibly);
+      worker.destroyForcibly();
+    }
+
+    @Override
+    public void close() {
+      own.s3().signal("CONT");
+      Shell.run("umount", "--force", "--lazy", "--no-canonicalize", mount.root());
+      endPrograms();
+    }
+  }
+
   /** The thread cannot exit before the successor, which needs the journal, has served the read. */
   @Test
   @Tag("long")
   void a_worker_that_is_killed_while_it_invalidates_pages_does_not_block_its_successor() {
-    try (Cluster own = new Cluster(1)) {
-      own.createFileSystem(Storage.BUCKET, "fs", Cluster.NO_SMALL_WRITES);
-      Mount writer = own.mount("fs", "cache_size=0");
-      Shell.bash(writer.root(), "echo content > stuck");
-      Mount mount = own.mount("fs", "writeback");
-      Python reader = opened(mount, "stuck");
-      Python locker = opened(mount, "stuck");
-      ProcessHandle worker = ProcessHandle.of(mount.pid()).orElseThrow();
-      Shell.run("kill", "-STOP", own.s3().pid()).ok();
-      try {
-        reader.begin("os.pread(f, 4, 0)");
-        Await.until("the read", SOON, () -> isBlocked(reader.pid(), "*"));
-        Shell.bash(writer.root(), "truncate -s 6 stuck");
-        locker.begin("fcntl.flock(f, fcntl.LOCK_EX)");
-        Await.until("the invalidation", SOON, () -> isBlocked(worker.pid(), "fuse-notify"));
-        worker.destroyForcibly();
-        Await.until("the successor", SOON, () -> mount.log().contains("served again"));
-      } finally {
-        Shell.run("kill", "-CONT", own.s3().pid()).ok();
-      }
-      assertThat(reader.answer()).isEqualTo("b'cont'");
-      assertThat(locker.answer()).isEqualTo("ok");
-      Mount.awaitEnd(worker);
-      endPrograms();
+    try (Cluster own = new Cluster(1);
+        StalledInvalidation stalled = new StalledInvalidation(own, "writeback", true)) {
+      stalled.worker.destroyForcibly();
+      Await.until("the successor", SOON, () -> stalled.mount.log().contains("served again"));
+      own.s3().signal("CONT");
+
+      assertThat(stalled.reader.answer()).isEqualTo("b'cont'");
+      assertThat(stalled.locker.answer()).isEqualTo("ok");
+      Mount.awaitEnd(stalled.worker);
+    }
+  }
+
+  @Test
+  @Tag("long")
+  void a_mount_that_is_killed_while_it_invalidates_pages_fails_its_callers() {
+    try (Cluster own = new Cluster(1);
+        StalledInvalidation stalled = new StalledInvalidation(own, "rw", false)) {
+      stalled.killMount();
+
+      Mount.awaitEnd(stalled.worker);
+      assertThat(stalled.reader.answer()).isIn("ENOTCONN", "ECONNABORTED", "EIO");
+      assertDead(stalled.mount);
+    }
+  }
+
+  /** A reader that survives may repeat its read before the notification gets the page. */
+  @Test
+  @Tag("long")
+  void a_killed_mount_whose_notification_is_blocked_in_the_kernel_ends_with_its_readers() {
+    try (Cluster own = new Cluster(1);
+        StalledInvalidation stalled = new StalledInvalidation(own, "norestart", true)) {
+      stalled.killMount();
+      ProcessHandle.of(stalled.reader.pid()).ifPresent(ProcessHandle::destroyForcibly);
+
+      Mount.awaitEnd(stalled.worker);
+      assertDead(stalled.mount);
     }
   }
 

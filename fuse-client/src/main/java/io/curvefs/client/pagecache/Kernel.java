@@ -37,7 +37,7 @@ public interface Kernel {
    */
   default void dropPages(InodeId inode, long from) {}
 
-  /** Sets a file's length unless it is greater, and then waits for the lock of the last page. */
+  /** Sets a file's length unless it is greater. Waits for the lock of the last page. */
   default void raiseLength(InodeId inode, long length) {}
 
   /**

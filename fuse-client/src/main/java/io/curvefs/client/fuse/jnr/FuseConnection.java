@@ -1,5 +1,6 @@
 package io.curvefs.client.fuse.jnr;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
@@ -67,6 +68,9 @@ public final class FuseConnection {
   /** See {@link #handoverDescriptors}. */
   private volatile int spare = NONE;
 
+  @GuardedBy("this")
+  private int notificationDescriptor = NONE;
+
   private FuseConnection(boolean isInherited, int anchor) {
     this.isInherited = isInherited;
     this.anchor = anchor;
@@ -108,7 +112,7 @@ public final class FuseConnection {
         if (handedOver.isEmpty()) {
           state.inherited(RecordKind.WAITING_REQUEST).forEach(StateRecord::remove);
         }
-        descriptor = handedOver.isEmpty() ? cloneAnchor() : handedOver.get(0);
+        descriptor = handedOver.isEmpty() ? cloneOf(anchor) : handedOver.get(0);
       }
     }
     for (InheritedFuseRequest request : InheritedFuseRequest.recover(state, this::descriptorOf)) {
@@ -133,12 +137,12 @@ public final class FuseConnection {
         .forEach(LibC.INSTANCE::close);
   }
 
-  private int cloneAnchor() throws IOException {
+  private static int cloneOf(int connected) throws IOException {
     int clone = LibC.INSTANCE.open("/dev/fuse", LibC.O_RDWR | LibC.O_CLOEXEC, 0);
     if (clone < 0) {
       throw new IOException("cannot open /dev/fuse: " + Errno.text(Errno.last()));
     }
-    attach(clone, anchor);
+    attach(clone, connected);
     return clone;
   }
 
@@ -239,7 +243,7 @@ public final class FuseConnection {
       return List.of(descriptor);
     }
     if (spare == NONE) {
-      spare = cloneAnchor();
+      spare = cloneOf(anchor);
     }
     List<Integer> all = new ArrayList<>(ofLockWaits.isEmpty() ? List.of(spare) : ofLockWaits);
     all.add(descriptor);
@@ -252,9 +256,20 @@ public final class FuseConnection {
     return descriptor;
   }
 
-  /** Returns a descriptor that may stay open after this process has died. */
-  int notificationDescriptor() {
-    return isAnchored() ? anchor : descriptor;
+  /**
+   * Returns a descriptor that may stay open after this process has died, or -1 before the mount. No
+   * request is read through it, so it keeps none from failing.
+   */
+  synchronized int notificationDescriptor() {
+    if (notificationDescriptor == NONE && descriptor != NONE) {
+      try {
+        notificationDescriptor = cloneOf(descriptor);
+      } catch (IOException e) {
+        log.warn("if this mount is killed, it may need 'umount -f': {}", e.getMessage());
+        notificationDescriptor = isAnchored() ? anchor : descriptor;
+      }
+    }
+    return notificationDescriptor;
   }
 
   /** Waits for the file system to be unmounted, and returns whether it is. */

@@ -9,6 +9,7 @@ import io.curvefs.runtime.libc.NativeMemory;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.IntPredicate;
@@ -44,6 +45,7 @@ final class InFlightFuseRequests {
   static final long RESENT = 1L << 63;
 
   // Opcodes of linux/fuse.h.
+  private static final int READ = 15;
   private static final int WRITE = 16;
   private static final int RELEASE = 18;
   private static final int FLUSH = 25;
@@ -71,6 +73,14 @@ final class InFlightFuseRequests {
   private static final int RENAME_TARGET = 40;
   private static final int COPY_TARGET = 64;
 
+  // Offsets of the fields of struct fuse_read_in.
+  private static final int READ_OFFSET = 48;
+  private static final int READ_BYTES = 56;
+  private static final int READ_FLAGS = 60;
+
+  /** FUSE_READ_LOCKOWNER, which only direct I/O sets. */
+  private static final int READ_IS_DIRECT = 2;
+
   private final IntPredicate isKilled;
   private final LongConsumer interrupt;
   private final LongConsumer onWriterGone;
@@ -84,6 +94,9 @@ final class InFlightFuseRequests {
 
   private long loggedAt;
 
+  /** A READ into the page cache. The kernel holds the locks of its pages until it is answered. */
+  record PageRead(long offset, int bytes, CompletableFuture<Boolean> answered) {}
+
   /** One request, compared by identity. */
   final class InFlightRequest {
     private final int opcode;
@@ -93,6 +106,7 @@ final class InFlightFuseRequests {
     private final int thread;
     private final long began = nanoTime.getAsLong();
     private final RequestScope scope;
+    private final @Nullable PageRead pageRead;
 
     /** Null unless {@link #needsCopy}. */
     private final @Nullable StateRecord copy;
@@ -121,6 +135,13 @@ final class InFlightFuseRequests {
       } else {
         otherNode = RENAMES.contains(opcode) ? NativeMemory.getLong(header + RENAME_TARGET) : node;
       }
+      pageRead =
+          opcode == READ && (NativeMemory.getInt(header + READ_FLAGS) & READ_IS_DIRECT) == 0
+              ? new PageRead(
+                  NativeMemory.getLong(header + READ_OFFSET),
+                  NativeMemory.getInt(header + READ_BYTES),
+                  new CompletableFuture<>())
+              : null;
       scope = state.beginRequest(unique & ~RESENT, isReplayed || (unique & RESENT) != 0);
       int length = NativeMemory.getInt(header);
       if (needsCopy(length)) {
@@ -169,7 +190,10 @@ final class InFlightFuseRequests {
       return opcode == SETLKW || isIdle;
     }
 
-    private void removeCopy() {
+    private void onAnswered() {
+      if (pageRead != null) {
+        pageRead.answered.complete(true);
+      }
       if (copy != null) {
         copy.remove();
       }
@@ -191,7 +215,7 @@ final class InFlightFuseRequests {
 
     /** Marks the request as finished after its reply has been sent. */
     synchronized void end() {
-      removeCopy();
+      onAnswered();
       scope.end();
       hasEnded = true;
       requests.remove(this);
@@ -294,6 +318,14 @@ final class InFlightFuseRequests {
         .mapToLong(request -> request.unique);
   }
 
+  /** Returns the reads that hold the lock of a page in a range of a file. */
+  List<PageRead> pageReads(long node, long from, long to) {
+    return requests.stream()
+        .map(request -> request.node == node ? request.pageRead : null)
+        .filter(read -> read != null && read.offset < to && from - read.offset < read.bytes)
+        .toList();
+  }
+
   private void abandonIfKilled(InFlightRequest request) {
     if (!isKilled.test(request.thread)) {
       return;
@@ -303,7 +335,7 @@ final class InFlightFuseRequests {
     if ((request.opcode != FLUSH || now - since >= LAST_FLUSH_NANOS) && request.abandon()) {
       log.debug("thread {} was killed; its request continues in the background", request.thread);
       interrupt.accept(request.unique);
-      request.removeCopy();
+      request.onAnswered();
     }
   }
 

@@ -3,6 +3,7 @@ package io.curvefs.client.fuse.jnr;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.client.fuse.jnr.InFlightFuseRequests.PageRead;
 import io.curvefs.client.pagecache.Kernel;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -14,10 +15,12 @@ import io.curvefs.runtime.libc.NativeThreads;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.function.IntConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -30,6 +33,10 @@ import org.slf4j.LoggerFactory;
  * killed meanwhile, the waiting thread cannot exit until a successor answers those requests. Such
  * notifications are therefore sent by threads that do not share the process's descriptors, so that
  * the successor can get its file locks and ports.
+ *
+ * <p>Without a successor, such a thread keeps the connection alive. The requests in flight fail,
+ * but a reader retries, and may lock the page again for a request that nobody answers. The reads
+ * that are known to be in flight are therefore awaited in this process, where a kill ends the wait.
  */
 public final class KernelNotifier implements Kernel {
   private static final Logger log = LoggerFactory.getLogger(KernelNotifier.class);
@@ -38,6 +45,9 @@ public final class KernelNotifier implements Kernel {
   private static final boolean QUEUES_MAPPED_PAGES =
       MappedPageSync.isNeeded(
           System.getProperty("curvefs.fuse.kernel_release", System.getProperty("os.version")));
+
+  /** Tests set the property to treat every read like one that arrives during a notification. */
+  private static final boolean IGNORES_READS = Boolean.getBoolean("curvefs.fuse.ignore_reads");
 
   private static final int INVAL_INODE = 2;
   private static final int INVAL_ENTRY = 3;
@@ -123,7 +133,18 @@ public final class KernelNotifier implements Kernel {
 
   @Override
   public void dropPages(InodeId inode, long from) {
+    List<PageRead> reads = pageReads(inode, from, Long.MAX_VALUE);
+    if (!reads.isEmpty()) { // what precedes them must not wait
+      long bytes = reads.stream().mapToLong(PageRead::offset).min().orElseThrow() - from;
+      writeIsolated(inodeMessage(inode.value(), bytes > 0 ? from : -1).putLong(bytes));
+      reads.forEach(read -> read.answered().join());
+    }
     writeIsolated(inodeMessage(inode.value(), from));
+  }
+
+  private List<PageRead> pageReads(InodeId inode, long from, long to) {
+    IdleRequests requests = IGNORES_READS ? null : idleRequests;
+    return requests == null ? List.of() : requests.inFlight().pageReads(inode.value(), from, to);
   }
 
   @Override
@@ -154,6 +175,7 @@ public final class KernelNotifier implements Kernel {
    */
   @Override
   public void raiseLength(InodeId inode, long length) {
+    pageReads(inode, length - 1, length).forEach(read -> read.answered().join());
     ByteBuffer store =
         message(STORE, 0, 3 * Long.BYTES + 1)
             .putLong(inode.value())
@@ -170,9 +192,7 @@ public final class KernelNotifier implements Kernel {
         .putLong(0)
         .putLong(1)
         .put(store);
-    int descriptor = connection.notificationDescriptor();
-    CompletableFuture.runAsync(() -> LibC.INSTANCE.writev(descriptor, vector, 2), isolatedThreads)
-        .join();
+    sendIsolated(descriptor -> LibC.INSTANCE.writev(descriptor, vector, 2));
     NativeMemory.free(vector);
   }
 
@@ -210,8 +230,14 @@ public final class KernelNotifier implements Kernel {
   }
 
   private void writeIsolated(ByteBuffer message) {
+    sendIsolated(descriptor -> write(descriptor, message));
+  }
+
+  private void sendIsolated(IntConsumer send) {
     int descriptor = connection.notificationDescriptor();
-    CompletableFuture.runAsync(() -> write(descriptor, message), isolatedThreads).join();
+    if (descriptor >= 0) { // a thread that started earlier would lack the descriptor
+      CompletableFuture.runAsync(() -> send.accept(descriptor), isolatedThreads).join();
+    }
   }
 
   @CanIgnoreReturnValue

@@ -3,6 +3,7 @@ package io.curvefs.client.fuse.jnr;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.client.fuse.jnr.InFlightFuseRequests.PageRead;
 import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.runtime.libc.NativeMemory;
@@ -18,6 +19,8 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(60)
 class InFlightFuseRequestsTest {
   private static final int GETATTR = 3;
+  private static final int READ = 15;
+  private static final int DIRECT = 2;
   private static final int WRITE = 16;
   private static final int RELEASE = 18;
   private static final int FLUSH = 25;
@@ -74,6 +77,38 @@ class InFlightFuseRequestsTest {
       LockSupport.parkNanos(1_000_000);
     }
     return thread;
+  }
+
+  private InFlightFuseRequests.InFlightRequest reading(long offset, int flags, int thread)
+      throws InterruptedException {
+    long header = header(READ, offset, 5, thread);
+    NativeMemory.putLong(header + 48, offset);
+    NativeMemory.putInt(header + 56, 4096);
+    NativeMemory.putInt(header + 60, flags);
+    List<InFlightFuseRequests.InFlightRequest> deferred = new ArrayList<>();
+    requests.serve(header, false, () -> deferred.add(requests.defer()));
+    return deferred.get(0);
+  }
+
+  /** A notification that waited for any other request could deadlock. */
+  @Test
+  void only_reads_into_the_page_cache_hold_pages_and_only_until_their_reply_or_interrupt()
+      throws InterruptedException {
+    InFlightFuseRequests.InFlightRequest first = reading(0, 0, ALIVE);
+    reading(4096, 0, KILLED);
+    reading(8192, DIRECT, ALIVE);
+    waiting(1, 5, ALIVE);
+
+    assertThat(requests.pageReads(6, 0, Long.MAX_VALUE)).isEmpty();
+    assertThat(requests.pageReads(5, 4095, 4096)).extracting(PageRead::offset).containsOnly(0L);
+    assertThat(requests.pageReads(5, 4096, 9000)).extracting(PageRead::offset).containsOnly(4096L);
+    List<PageRead> reads = requests.pageReads(5, 0, Long.MAX_VALUE);
+    assertThat(reads).hasSize(2).noneMatch(read -> read.answered().isDone());
+
+    first.end();
+    requests.check();
+    requests.check();
+    assertThat(reads).allMatch(read -> read.answered().isDone());
   }
 
   @Test
