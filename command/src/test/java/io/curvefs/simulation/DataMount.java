@@ -139,6 +139,10 @@ public final class DataMount {
     data.find(file).makeDurable();
   }
 
+  void bypassJournal(InodeId file, boolean bypasses) {
+    data.find(file).setBypassesJournal(bypasses);
+  }
+
   /** Returns the disk of the journal, or null without write-back. */
   public @Nullable JournalDisk disk() {
     return disk;

@@ -3,6 +3,8 @@ package io.curvefs.simulation;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.vfs.FileRequests;
+import io.curvefs.client.vfs.OpenFlags;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.id.InodeId;
@@ -22,7 +24,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Hosts that crash or are cut off during a save, and return with their journals after another host
- * has rewritten the file. The newer data must stay, and fsynced data outside it must heal.
+ * has rewritten the file. The newer data must stay, and fsynced data outside it must heal. Late
+ * data, whether appended or not, must leave the file alone.
  */
 final class RewriteWorkload implements Workload {
   private static final ByteString HOME = ByteString.copyFromUtf8("rewrites");
@@ -91,12 +94,17 @@ final class RewriteWorkload implements Workload {
     private final boolean fsyncs = simulation.chance(0.4);
     private final boolean truncates = simulation.chance(0.5);
     private final boolean crashes = simulation.chance(0.6);
+    private final boolean isKilled = !crashes && !fsyncs && simulation.chance(0.7);
+    private final boolean appends = !fsyncs && (crashes || isKilled) && simulation.chance(0.5);
+    private final boolean usesJournal = !isKilled || simulation.chance(0.5);
     private final InodeId file;
 
     /** The other host's handle. It predates the mark, which would make a new one wait. */
     private final long rewriter;
 
     private @Nullable SimulatedMount mount;
+    private long handle;
+    private long lengthBefore;
     private boolean hasLeft;
     private boolean hasSaved;
     private boolean isRewritten;
@@ -136,9 +144,19 @@ final class RewriteWorkload implements Workload {
     }
 
     private void save(DataMount data) throws IOException {
-      long handle = data.vfs().handles().open(file, OpenMode.WRITE).handle();
-      data.vfs().writes().writeFully(handle, 0, ByteBuffer.wrap(older));
-      data.makeDurable(file);
+      handle = data.vfs().handles().open(file, OpenMode.WRITE).handle();
+      data.vfs().handles().setKillDetector(thread -> isKilled && hasLeft);
+      data.bypassJournal(file, !usesJournal);
+      if (appends) {
+        int flags = OpenFlags.WRITE_ONLY | OpenFlags.APPEND;
+        FileRequests.Io write = new FileRequests.Io(0, file, handle, 0, flags, false);
+        data.vfs().requests().write(write, ByteBuffer.wrap(older));
+      } else {
+        data.vfs().writes().writeFully(handle, 0, ByteBuffer.wrap(older));
+      }
+      if (usesJournal) {
+        data.makeDurable(file);
+      }
       if (fsyncs) {
         data.vfs().writes().flush(handle);
       }
@@ -162,10 +180,23 @@ final class RewriteWorkload implements Workload {
         start();
       } else {
         process().resume();
+        process().spawn(this::close);
+        scenario.await(name() + " closes its file", () -> handle == 0);
       }
       scenario.await(disk + " is uploaded", disk::isDrained);
       stop();
       isDone = true;
+    }
+
+    private void close() {
+      try {
+        if (handle != 0) {
+          scenario.dataMount(mount).vfs().handles().release(handle);
+        }
+      } catch (IOException e) {
+        simulation.trace(() -> "REWRITES failed: " + e);
+      }
+      handle = 0;
     }
 
     private boolean hasEnded(int session) {
@@ -180,6 +211,7 @@ final class RewriteWorkload implements Workload {
       Vfs vfs = scenario.dataMount(rewritingMount).vfs();
       try {
         try {
+          lengthBefore = scenario.observer().namespace().freshAttributes(file).length();
           if (truncates) {
             vfs.attributes().set(SetAttributes.newBuilder().setInode(file.value()).setLength(0));
           }
@@ -201,11 +233,11 @@ final class RewriteWorkload implements Workload {
       byte[] both = Arrays.copyOf(older, Math.max(older.length, newer.length));
       System.arraycopy(newer, 0, both, 0, newer.length);
       byte[] read = reader.read(file);
-      boolean hasBoth = !truncates && (fsyncs || read.length > newer.length);
+      boolean hasBoth = !truncates && (fsyncs || lengthBefore > 0);
       assertThat(Arrays.mismatch(read, hasBoth ? both : newer))
           .as(
-              "the first wrong byte after %s returned (fsync %s, truncation %s, crash %s)",
-              name(), fsyncs, truncates, crashes)
+              "the first wrong byte after %s returned (fsync %s, truncation %s, crash %s, append %s, journal %s)",
+              name(), fsyncs, truncates, crashes, appends, usesJournal)
           .isEqualTo(-1);
       simulation.count("rewrites.checked");
     }

@@ -84,9 +84,11 @@ public record AppendPlacement(List<ChunkExtents> chunks, long end, Set<Long> unc
     if (!commit.getAppend()) {
       return false;
     }
-    ChunkExtents first = commit.getChunks(0);
-    long requested =
-        (long) first.getIndex() * ChunkLayout.CHUNK_BYTES + first.getExtents(0).getChunkOffset();
-    return lengthAfter != commit.getLength() || offset(commit, lengthAfter) != requested;
+    return !at(offset(commit, lengthAfter), commit)
+        .chunks
+        .equals(
+            commit.getChunksList().stream()
+                .map(chunk -> chunk.toBuilder().clearOrigins().build())
+                .toList());
   }
 }

@@ -3,7 +3,6 @@ package io.curvefs.simulation.pagecache;
 import io.curvefs.client.pagecache.PageCacheContract.Flags;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.simulation.Simulation;
-import io.curvefs.simulation.JournalDisk;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedMount;
 import io.curvefs.simulation.Workload;
@@ -76,7 +75,7 @@ public final class AppendWorkload implements Workload {
       List<Integer> written = new ArrayList<>();
       try (Descriptor file = programs.open(host, log.inode, Flags.O_WRONLY_APPEND)) {
         for (int left = reopens ? 1 : programs.size(12); left > 0; left--) {
-          int number = log.add(host.process(), writer, recordSize());
+          int number = log.add(writer, recordSize());
           simulation.trace(() -> "APPEND record " + number + " of " + log.bytes(number).length);
           file.pwrite(0, log.bytes(number));
           written.add(number);
@@ -106,23 +105,16 @@ public final class AppendWorkload implements Workload {
 
   /** Reads a log to its end, and then polls for more. */
   private void follow(SimulatedMount host, LogModel log, int polls) throws IOException {
-    JournalDisk disk = scenario.dataMount(host).disk();
-    boolean hasJournaled = disk != null && !disk.isDrained(); // closed, but not yet placed
-    List<Integer> required =
-        hasJournaled ? log.acknowledgedExcept(host.process().name()) : log.acknowledged();
+    List<Integer> required = log.acknowledged();
     ByteArrayOutputStream content = new ByteArrayOutputStream();
     try (Descriptor file = programs.open(host, log.inode, Flags.O_RDONLY)) {
       readToEnd(file, log, content);
-      log.checkVisible(content.toByteArray(), required);
+      log.check(content.toByteArray(), required, true);
       for (int left = polls; left > 0; left--) {
         programs.think(host, Duration.ofSeconds(1));
         readToEnd(file, log, content);
       }
-      if (hasJournaled || log.hasAppendedMore(host.process(), required)) {
-        log.checkVisible(content.toByteArray(), required);
-      } else {
-        log.check(content.toByteArray(), required, true);
-      }
+      log.check(content.toByteArray(), required, true);
     }
     simulation.count("appends.read");
   }

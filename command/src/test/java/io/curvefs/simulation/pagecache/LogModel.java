@@ -3,7 +3,6 @@ package io.curvefs.simulation.pagecache;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import io.curvefs.id.InodeId;
-import io.curvefs.runtime.simulation.SimulatedProcess;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -25,7 +24,7 @@ final class LogModel {
   private final List<Line> lines = new ArrayList<>();
   private final List<Integer> acknowledged = new ArrayList<>();
 
-  private record Line(SimulatedProcess host, int writer, String text) {}
+  private record Line(int writer, String text) {}
 
   LogModel(InodeId inode, long start) {
     this.inode = inode;
@@ -33,12 +32,11 @@ final class LogModel {
   }
 
   /** Returns the number of a new record, which has this size unless its number needs more. */
-  int add(SimulatedProcess host, int writer, int size) {
+  int add(int writer, int size) {
     int number = lines.size();
     String head = number + " ";
     String letter = Character.toString('a' + number % 26);
-    lines.add(
-        new Line(host, writer, head + letter.repeat(Math.max(0, size - head.length() - 1)) + "\n"));
+    lines.add(new Line(writer, head + letter.repeat(Math.max(0, size - head.length() - 1)) + "\n"));
     return number;
   }
 
@@ -52,32 +50,6 @@ final class LogModel {
 
   List<Integer> acknowledged() {
     return List.copyOf(acknowledged);
-  }
-
-  /** Returns the acknowledged records, without those that a machine has written. */
-  List<Integer> acknowledgedExcept(String machine) {
-    return acknowledged.stream()
-        .filter(number -> !lines.get(number).host.name().equals(machine))
-        .toList();
-  }
-
-  /** Whether a host has appended any other record than these. */
-  boolean hasAppendedMore(SimulatedProcess host, List<Integer> numbers) {
-    return lines.stream().filter(line -> line.host.equals(host)).count()
-        > numbers.stream().filter(number -> lines.get(number).host.equals(host)).count();
-  }
-
-  /** Holds even for a reader that has seen its host's appends at provisional offsets. */
-  void checkVisible(byte[] content, List<Integer> required) {
-    String text = new String(content, ISO_8859_1);
-    if (text.indexOf(0) >= 0) {
-      throw violation("has zeros at " + (start + text.indexOf(0)));
-    }
-    for (int number : required) {
-      if (!text.contains(lines.get(number).text)) {
-        throw violation("hides record " + number + ", and ends at " + (start + content.length));
-      }
-    }
   }
 
   /**

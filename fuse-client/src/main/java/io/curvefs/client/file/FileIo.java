@@ -1,5 +1,6 @@
 package io.curvefs.client.file;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.CachedPlainFile;
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.meta.Attributes;
@@ -7,9 +8,11 @@ import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.SetAttributes;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
@@ -100,6 +103,15 @@ public interface FileIo extends FileAttributeView {
   default void append(long offset, ByteBuffer src, long failuresSeen) throws IOException {
     write(offset, src, failuresSeen);
   }
+
+  /** Commits the appends that a read up to an offset needs, and returns whether there were any. */
+  @CanIgnoreReturnValue
+  default boolean commitAppends(long end) throws IOException {
+    return false;
+  }
+
+  /** Makes the commits of later appends wait until other mounts' marks have ended or are lost. */
+  default void appendAfter(List<PendingWrite> marks) {}
 
   /** Writes data for a writer that depends on no earlier write. */
   default void write(long offset, ByteBuffer src) throws IOException {

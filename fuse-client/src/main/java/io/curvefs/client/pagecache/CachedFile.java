@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -65,6 +66,9 @@ public final class CachedFile {
   /** Whether the file has had more than one handle. */
   volatile boolean isShared;
 
+  /** Whether {@link #cachedEnd} accounts for the pages from before the first handle. */
+  volatile boolean knowsPages;
+
   /** The length that the kernel may have because of lost data, or 0. Each handle saves it. */
   private volatile long staleLength;
 
@@ -87,6 +91,12 @@ public final class CachedFile {
   /** Where the last write has ended according to the kernel. */
   @GuardedBy("this")
   private long writtenEnd;
+
+  /** The kernel's length as its direct appends reveal it; 0 after a reply has given it another. */
+  public volatile long appendedEnd;
+
+  /** Whether the kernel is being given a length below {@link #appendedEnd}. */
+  final AtomicBoolean isResetting = new AtomicBoolean();
 
   /** The handle whose content the kernel reads from a backing file, until the last close. */
   private volatile @Nullable Handle passthrough;
@@ -287,6 +297,7 @@ public final class CachedFile {
     if (now.length() != length) {
       mappedWrites.expectInvalidation();
     }
+    appendedEnd = isWriting() ? appendedEnd : 0;
     onLength(now);
   }
 

@@ -41,6 +41,16 @@ public interface Kernel {
   default void raiseLength(InodeId inode, long length) {}
 
   /**
+   * Gives the kernel a file's length even if it is shorter, and although writes keep it from
+   * accepting any reply. Does not block.
+   *
+   * @param then runs afterwards, even if that was not possible
+   */
+  default void resetLength(InodeId inode, Runnable then) {
+    then.run();
+  }
+
+  /**
    * Waits for a file's dirty and {@linkplain #queuesMappedPages queued} pages. Not for a request
    * that holds the kernel's lock of the file.
    */

@@ -44,7 +44,7 @@ import org.slf4j.LoggerFactory;
  *       #recordOpen}, {@link #invalidate}.
  *   <li>The zeros that pad the last page never become data. That page is dropped before the length
  *       grows ({@link #beforeReply}), and short reads fail while the length is too long ({@link
- *       CachedFile#wouldPad}).
+ *       CachedFile#wouldPad}, {@link #resetIfTooLong}).
  *   <li>No page lacks a write of this host that has returned: {@link CachedFile#isOvertaken},
  *       {@link #endDirectWrite}.
  *   <li>An open that was not revalidated reads one version, or fails: {@link StaleReadGuard}.
@@ -311,9 +311,10 @@ public final class PageCache implements FileDataListener {
     CachedFile file = handle.file();
     if (!keepsPages) {
       file.mappedWrites().expectInvalidation();
-    } else if (mayHavePages(file.inode)) {
+    } else if (!file.knowsPages && mayHavePages(file.inode)) {
       file.onCached(CachedFile.UNKNOWN);
     }
+    file.knowsPages = true;
     if (onlyAppends && !file.isShared) {
       handle.isUsed = true; // it caches no pages, so the next appender need not drop any
     }
@@ -390,6 +391,23 @@ public final class PageCache implements FileDataListener {
     } else {
       reportTimeout(now.id());
     }
+  }
+
+  /**
+   * Returns whether appends keep the kernel's length beyond the end that a read has found, as after
+   * another host's truncation. That length is then lowered in the background.
+   */
+  public boolean resetIfTooLong(CachedFile file, long end) {
+    boolean isTooLong = end < file.appendedEnd;
+    if (isTooLong && file.isResetting.compareAndSet(false, true)) {
+      kernel.resetLength(
+          file.inode,
+          () -> {
+            file.appendedEnd = 0;
+            file.isResetting.set(false);
+          });
+    }
+    return isTooLong;
   }
 
   /** Records that this mount has set a file's length. */

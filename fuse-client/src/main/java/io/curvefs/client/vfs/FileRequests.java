@@ -174,9 +174,18 @@ public final class FileRequests {
     return vfs.reads().borrow(read.handle, read.offset, bytes);
   }
 
-  private void beforeRead(Io read, int bytes) throws ErrorCodeException {
+  /**
+   * Appends wait for a read once it is recorded, so it first waits for their commit, and for that
+   * of later ones in its range. A follower thus cannot hold up a job during an outage.
+   */
+  private void beforeRead(Io read, int bytes) throws IOException {
     if (read.usesPageCache) {
-      files.get(read.handle).cached.file().beforeRead(read.id, read.offset, bytes);
+      OpenFiles.FileHandle open = files.use(read.handle);
+      boolean hasWaited = open.data.commitAppends(read.offset + bytes);
+      while (hasWaited && read.offset < namespace.lastKnown(read.inode).length()) {
+        hasWaited = open.data.commitAppends(read.offset + bytes);
+      }
+      open.cached.file().beforeRead(read.id, read.offset, bytes);
     }
   }
 
@@ -226,11 +235,13 @@ public final class FileRequests {
     long length = write.appends() ? vfs.writes().lastLength(write.handle) : write.offset;
     Written written = new Written(write.offset, 0);
     cache.beginDirectWrite(file, write.offset, length);
+    file.appendedEnd = write.appends() ? write.offset : 0;
     try {
       written = store(write, file, src);
     } finally {
       cache.endDirectWrite(file, Math.min(write.offset, written.at));
     }
+    file.appendedEnd = write.appends() ? write.offset + written.bytes : 0;
     if (write.has(DATA_SYNC)) {
       vfs.writes().flush(write.handle);
     }

@@ -69,8 +69,9 @@ public final class HandleOperations {
   /**
    * Opens a file. Data that other mounts wrote and closed earlier is visible from now on
    * (close-to-open). An open for reading or appending waits for data in their write-back journals,
-   * the former only until it is in the shared cache. Any other may be followed by a truncation,
-   * because the kernel does not pass O_TRUNC, so its reads and writes wait instead.
+   * the former only until it is in the shared cache, and the latter not for the tail of a log. Any
+   * other may be followed by a truncation, because the kernel does not pass O_TRUNC, so its reads
+   * and writes wait instead.
    *
    * @throws ErrorCodeException ESTALE if the kernel would append at a stale length, or may have
    *     cached a stale name; it then looks the path up again and retries
@@ -104,7 +105,10 @@ public final class HandleOperations {
       dropLateData(opened);
     }
     PendingContent content = null;
-    if (access != OpenMode.WRITE && pending.isPending(opened.attributes())) {
+    boolean waits =
+        access == OpenMode.READ
+            || (access == OpenMode.APPEND && !pending.isLogTail(opened.attributes()));
+    if (waits && pending.isPending(opened.attributes())) {
       AwaitedOpen awaited = awaitUploads(opened, access);
       opened = awaited.opened;
       content = awaited.content;
@@ -119,6 +123,7 @@ public final class HandleOperations {
             opened, reported, access == OpenMode.READ ? HandleOwner.READER : HandleOwner.WRITER);
     if (access != OpenMode.READ) {
       files.get(handle).setBypassesJournal(bypassesJournal);
+      files.get(handle).data.appendAfter(pending.foreignMarks(opened.attributes()));
     } else if (content != null) {
       files.get(handle).setPendingContent(content);
     }

@@ -29,11 +29,14 @@ import org.jspecify.annotations.Nullable;
  * ended. Marks that only a wait has discovered are not required, so a writer that keeps calling
  * fsync cannot starve a reader. Without a record of a file, all its known marks are required.
  *
- * <p>The only exception is a reader that gets the mark's {@link PendingContent} from the shared
- * cache. Thread-safe.
+ * <p>The exceptions are a reader that gets the mark's {@link PendingContent} from the shared cache,
+ * and an append after other appends, whose commit waits instead. Thread-safe.
  */
 public final class PendingDataGate implements StaleReadGuard.PendingUploads {
   private static final int FILES_MAX = 10_000;
+
+  /** More appended data than this is no log's tail, but part of a download or the like. */
+  private static final long LOG_TAIL_BYTES_MAX = 1 << 20;
 
   private final NamespaceClient namespace;
   private final @Nullable PendingManifests manifests;
@@ -122,7 +125,7 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
     return log;
   }
 
-  private List<PendingWrite> foreignMarks(Attributes file) {
+  List<PendingWrite> foreignMarks(Attributes file) {
     return file.pending().isEmpty()
         ? List.of()
         : file.pending().stream()
@@ -134,6 +137,32 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
   @Override
   public boolean isPending(Attributes file) {
     return !foreignMarks(file).isEmpty();
+  }
+
+  /** Whether all that other mounts have pending are appends. */
+  boolean hasOnlyAppends(Attributes file) {
+    return foreignMarks(file).stream().allMatch(PendingWrite::getAppended);
+  }
+
+  /**
+   * Whether a new appender may go on even if the pending data is lost. A program that resumes from
+   * the file's length would otherwise leave a gap, so it gets an error.
+   */
+  boolean isLogTail(Attributes file) {
+    return hasOnlyAppends(file) && requirementOf(file).length - file.length() <= LOG_TAIL_BYTES_MAX;
+  }
+
+  /** Fails if data of a file is lost. Costs no request unless other mounts have marks. */
+  void requireNotLost(InodeId inode, boolean toleratesAppends) throws ErrorCodeException {
+    Attributes known = namespace.lastCached(inode);
+    if (known == null || !isPending(known) || (toleratesAppends && hasOnlyAppends(known))) {
+      return;
+    }
+    List<PendingWrite> marks = foreignMarks(namespace.freshAttributes(inode));
+    UploadWaiter.@Nullable Upload lost = namespace.uploads().findLost(inode, marks);
+    if (lost != null) {
+      throw log.onLost(inode, lost);
+    }
   }
 
   private Required requirementOf(Attributes file) {

@@ -10,6 +10,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.pagecache.ServedPages;
 import io.curvefs.client.pagecache.StaleReadGuard;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
@@ -131,7 +132,8 @@ public final class ReadOperations {
   /**
    * Like {@link #read}, for the kernel's page cache.
    *
-   * @throws ErrorCodeException EIO if the kernel might return zeros in place of lost appends
+   * @throws ErrorCodeException EIO if the kernel might return zeros in place of lost appends;
+   *     EINTR, which programs retry, if it would in place of truncated data
    */
   public void readPages(long handle, long offset, ByteBuffer dst) throws IOException {
     OpenFiles.FileHandle open = files.get(handle);
@@ -143,6 +145,9 @@ public final class ReadOperations {
     }
     if (dst.hasRemaining() && open.cached.file().wouldPad(end)) {
       throw FileIo.dataDropped(open.data.inode());
+    }
+    if (dst.hasRemaining() && files.pageCache.resetIfTooLong(open.cached.file(), end)) {
+      throw new ErrorCodeException(ErrorCode.EINTR);
     }
   }
 

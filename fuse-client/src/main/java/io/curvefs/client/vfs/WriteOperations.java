@@ -156,7 +156,9 @@ public final class WriteOperations {
       }
       return note.get(0);
     }
-    long at = endOf(open.data, 0);
+    Attributes known =
+        open.data.withUncommitted(() -> namespace.attributesOrLast(open.data.inode()));
+    long at = pending.hasOnlyAppends(known) ? known.length() : endOf(open.data, 0);
     long end = at + src.remaining();
     toWrite(handle, end).overwrite(at, end, () -> open.data.append(at, src, open.failuresAtOpen));
     request.note(RecordKind.APPEND_OFFSET, at, 1);
@@ -205,7 +207,8 @@ public final class WriteOperations {
 
   /**
    * Implements fsync(2). Data written under a lock is also committed, so that it cannot land after
-   * later writes of other hosts.
+   * later writes of other hosts. Fails if the file has lost data, unless the caller is one of the
+   * remaining writers of a log.
    */
   public void flush(long handle) throws IOException {
     OpenFiles.FileHandle open = files.use(handle);
@@ -214,6 +217,7 @@ public final class WriteOperations {
     if (locks.areHeldOn(open.data.inode())) {
       open.data.drain();
     }
+    pending.requireNotLost(open.data.inode(), open.isWritable());
   }
 
   /** Performs the flush that close(2) waits for. */

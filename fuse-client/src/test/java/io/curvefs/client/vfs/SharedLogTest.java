@@ -8,18 +8,27 @@ import ch.qos.logback.classic.Logger;
 import ch.qos.logback.classic.spi.ILoggingEvent;
 import ch.qos.logback.core.read.ListAppender;
 import com.google.common.primitives.Bytes;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalMount;
+import io.curvefs.client.testing.LossySegments;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.RecentAppends;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.fault.FaultyObjectStore;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
 import io.curvefs.slice.ChunkLayout;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.List;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -37,12 +46,17 @@ class SharedLogTest extends WritebackFixture {
 
     Appender(LocalMount where) throws IOException {
       this.where = where;
-      this.handle = where.vfs.handles().open(file, OpenMode.WRITE).handle();
+      where.namespace.freshAttributes(file);
+      where.vfs.attributes().get(file); // the lookup
+      this.handle = where.vfs.handles().open(file, OpenMode.APPEND).handle();
     }
 
     void append(byte[] data) throws IOException {
+      append(data, where.vfs.writes().lastLength(handle));
+    }
+
+    void append(byte[] data, long kernelLength) throws IOException {
       int flags = OpenFlags.WRITE_ONLY | OpenFlags.APPEND;
-      long kernelLength = where.vfs.writes().lastLength(handle);
       FileRequests.Io write = new FileRequests.Io(0, file, handle, kernelLength, flags, false);
       where.vfs.requests().write(write, ByteBuffer.wrap(data));
     }
@@ -109,16 +123,155 @@ class SharedLogTest extends WritebackFixture {
   }
 
   @Test
-  void a_single_writer_needs_one_request_for_each_flush_and_none_for_its_readers()
-      throws Exception {
-    Appender only = new Appender(other);
+  void a_follower_reads_only_placed_lines_and_costs_one_commit_for_each_read() throws Exception {
+    Appender own = new Appender(other);
     long follower = other.vfs.handles().open(file, OpenMode.READ).handle();
-    for (int line = 1; line <= 3; line++) {
-      only.append("line\n");
-      assertThat(other.vfs.reads().read(follower, 0, ByteBuffer.allocate(100))).isEqualTo(5 * line);
-      assertThat(other.requests("COMMIT")).isEqualTo(line - 1);
-      only.commit();
+    own.append("own\n");
+    Appender unnoticed = new Appender(mount);
+    unnoticed.append("unnoticed\n");
+    unnoticed.commit();
+
+    ByteBuffer seen = ByteBuffer.allocate(100);
+    other.vfs.reads().read(follower, 0, seen);
+    assertThat(UTF_8.decode(seen.flip()).toString()).isEqualTo("unnoticed\nown\n");
+    own.append("later\n");
+    assertThat(other.vfs.reads().read(follower, 0, ByteBuffer.allocate(14))).isEqualTo(14);
+    assertThat(other.requests("COMMIT")).isOne();
+  }
+
+  @Test
+  void a_short_page_is_retried_while_appends_keep_a_truncated_length_in_the_kernel()
+      throws Exception {
+    Appender writer = new Appender(other);
+    long follower = other.vfs.handles().open(file, OpenMode.READ).handle();
+    writer.append("rotated\n");
+    writer.commit();
+    writer.append("kept\n");
+    mount.vfs.attributes().set(set(file).setLength(0));
+    writer.commit();
+    writer.append("new\n".getBytes(UTF_8), 13);
+
+    assertThatThrownBy(() -> other.vfs.reads().readPages(follower, 0, ByteBuffer.allocate(4096)))
+        .isInstanceOfSatisfying(
+            ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EINTR));
+    ByteBuffer page = ByteBuffer.allocate(4096);
+    other.vfs.reads().readPages(follower, 0, page);
+    assertThat(page.position()).isEqualTo(9);
+  }
+
+  /** A drop would wait for the page that the follower's read has locked. */
+  @Test
+  void a_follower_that_waits_for_the_store_does_not_hold_up_the_writer() throws Exception {
+    AtomicInteger drops = new AtomicInteger();
+    Appender writer = new Appender(mount);
+    objects.hold(Operation.PUT);
+    writer.append(random(1, 70_000));
+    long follower = mount.vfs.handles().open(file, OpenMode.READ).handle();
+    mount.kernel.onDropPages = (inode, from) -> drops.incrementAndGet();
+    ByteBuffer page = ByteBuffer.allocate(4096);
+    FileRequests.Io read =
+        new FileRequests.Io(1, file, follower, 17 * 4096, OpenFlags.READ_ONLY, true);
+    FutureTask<Integer> reading =
+        new FutureTask<>(
+            () -> {
+              mount.vfs.requests().read(read, page);
+              return page.position();
+            });
+    new Thread(reading).start();
+    awaitThat("the read needs an upload", () -> objects.held(Operation.PUT) == 1);
+    writer.append("line\n");
+
+    assertThat(drops).hasValue(0);
+    objects.heal();
+    assertThat(reading.get()).isEqualTo(70_005 - 17 * 4096);
+  }
+
+  /** Leaves a mark for lines that wait for the store. */
+  private void closeWithoutUpload(LocalMount where, byte[] lines) throws Exception {
+    Appender appender = new Appender(where);
+    appender.append(lines);
+    where.data.find(file).makeDurable();
+    appender.close();
+  }
+
+  @Test
+  void two_journals_take_turns_through_an_outage_and_keep_the_order_of_their_closes()
+      throws Exception {
+    FaultyObjectStore[] store = new FaultyObjectStore[1];
+    ByteArrayOutputStream expected = new ByteArrayOutputStream();
+    try (LocalMount third =
+        new LocalMount(
+            cluster,
+            fileSystem,
+            MetaOptions.DEFAULTS,
+            32 << 20,
+            real -> store[0] = new FaultyObjectStore(real, 1),
+            new LossySegments(),
+            LONG)) {
+      objects.hold(Operation.PUT);
+      store[0].hold(Operation.PUT);
+      for (int turn = 0; turn < 36; turn++) {
+        byte[] lines = random(turn, turn < 2 ? 70_000 : 100);
+        closeWithoutUpload(turn % 2 == 0 ? mount : third, lines);
+        expected.write(lines);
+      }
+      store[0].heal();
+      awaitUploaded();
+      assertThat(third.data.backlog().awaitUploaded(LONG)).isTrue();
     }
+    assertEndsWith(0, expected.toByteArray());
+  }
+
+  private void loseHostWith(int pendingBytes) throws Exception {
+    objects.hold(Operation.PUT);
+    closeWithoutUpload(mount, random(1, pendingBytes));
+    SessionId session = mount.meta.session();
+    crashBackTo(new LossySegments());
+    try (FaultyLink link = new FaultyLink(cluster)) {
+      link.expire(session, mount.meta.fileSystem());
+    }
+  }
+
+  @Test
+  void a_lost_host_ends_a_log_neither_for_its_other_writers_nor_for_new_ones() throws Exception {
+    Appender survivor = new Appender(other);
+    loseHostWith(100_000);
+    survivor.append("survivor\n");
+    other.vfs.writes().flush(survivor.handle);
+    Appender requeued = new Appender(other);
+    requeued.append("requeued\n");
+    other.vfs.writes().flush(requeued.handle);
+
+    Attributes log = other.namespace.freshAttributes(file);
+    other.namespace.discardPending(file, List.of(log.pending().get(0).getWriter()));
+    assertThat(text(other)).isEqualTo("survivor\nrequeued\n");
+  }
+
+  @Test
+  void a_download_cannot_be_continued_after_a_lost_part() throws Exception {
+    loseHostWith(2_000_000);
+
+    assertThatThrownBy(() -> other.vfs.handles().open(file, OpenMode.APPEND))
+        .hasMessageContaining("was not uploaded");
+  }
+
+  @Test
+  void an_fsync_reports_the_loss_of_other_data_than_appends() throws Exception {
+    objects.hold(Operation.PUT);
+    overwrite(file, 0, random(1, 100_000));
+    long handle = other.vfs.handles().open(file, OpenMode.WRITE).handle();
+    other.vfs.writes().flush(handle);
+    SessionId session = mount.meta.session();
+    crashBackTo(new LossySegments());
+    try (FaultyLink link = new FaultyLink(cluster)) {
+      link.expire(session, mount.meta.fileSystem());
+    }
+
+    assertThatThrownBy(() -> text(other)).hasMessageContaining("was not uploaded");
+    assertThatThrownBy(() -> other.vfs.writes().flush(handle))
+        .isInstanceOfSatisfying(
+            ErrorCodeException.class,
+            e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EHOSTDOWN));
   }
 
   @Test
@@ -245,19 +398,19 @@ class SharedLogTest extends WritebackFixture {
   }
 
   @Test
-  void a_line_in_two_blocks_is_not_split_between_commits() throws Exception {
+  void a_line_that_does_not_fit_in_its_block_starts_the_next() throws Exception {
     byte[] filler = random(1, ChunkLayout.BLOCK_BYTES - 10);
     byte[] line = random(2, 20);
     Appender streaming = new Appender(mount);
     streaming.append(filler);
     streaming.append(line);
-    mount.data.awaitVisible(); // commits the sealed blocks, if it may
+    awaitThat("the sealed block is committed", () -> lengthElsewhere(file) == filler.length);
     Appender between = new Appender(other);
     between.append("x");
     between.commit();
     streaming.commit();
 
-    assertEndsWith(0, new byte[] {'x'}, filler, line);
+    assertEndsWith(0, filler, new byte[] {'x'}, line);
   }
 
   @ParameterizedTest
@@ -286,20 +439,22 @@ class SharedLogTest extends WritebackFixture {
     assertEndsWith(0, "theirs\n".getBytes(UTF_8), journaled);
   }
 
-  /** If the journal took one of the two blocks, a crash or a full journal would split the line. */
-  @Test
-  void a_line_in_two_blocks_bypasses_the_journal() throws Exception {
+  @ParameterizedTest
+  @ValueSource(ints = {ChunkLayout.BLOCK_BYTES, ChunkLayout.CHUNK_BYTES})
+  void a_line_across_a_boundary_is_journaled_in_an_outage(int boundary) throws Exception {
+    long start = (long) boundary - ChunkLayout.BLOCK_BYTES;
+    other.vfs.attributes().set(set(file).setLength(start));
     objects.hold(Operation.PUT);
-    byte[] filler = random(1, 2 * ChunkLayout.BLOCK_BYTES - 10);
-    Appender crashed = new Appender(mount);
-    crashed.append(filler);
-    crashed.append(random(2, 20));
-    awaitThat("both full blocks are being uploaded", () -> objects.held(Operation.PUT) == 2);
-    assertThat(staged().blocks()).isOne();
+    byte[] filler = random(1, ChunkLayout.BLOCK_BYTES - 10);
+    Appender writer = new Appender(mount);
+    writer.append(filler);
+    writer.append(random(2, 20));
+    writer.append(random(3, 20));
+    writer.close();
     crash(false);
     awaitUploaded();
 
-    assertEndsWith(0, Arrays.copyOf(filler, ChunkLayout.BLOCK_BYTES));
+    assertEndsWith(start, filler, random(2, 20), random(3, 20));
   }
 
   @Test

@@ -46,6 +46,7 @@ final class PendingWriteOperation {
             .setWriter(given.getWriter())
             .setSequence(given.getSequence())
             .setLength(given.getLength())
+            .setAppended(given.getAppended())
             .setSession(session)
             .setHost(shortened(given.getHost()))
             .setMountPoint(shortened(given.getMountPoint()))

@@ -56,7 +56,8 @@ public final class JournalCommitWatermarks {
       return false;
     }
     if (marked.contains(writer)) {
-      return inode.getPending(marked.indexOf(writer)).getStepsCount() < STEPS_MAX;
+      return mark.getWrite().getAppended()
+          || inode.getPending(marked.indexOf(writer)).getStepsCount() < STEPS_MAX;
     }
     int max = mark.getOrdered() ? PendingWrites.MAX : writersMax(inode);
     boolean mayBeOvertaken =

@@ -42,7 +42,8 @@ record PendingWriteEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater 
       WriteHistory.start(inode);
       write =
           write.toBuilder()
-              .addAllSteps(earlierSteps(before, versionBefore))
+              // Appends overwrite nothing, so their order with other changes does not matter.
+              .addAllSteps(write.getAppended() ? List.of() : earlierSteps(before, versionBefore))
               .addSteps(
                   MarkStep.newBuilder()
                       .setSequence(write.getSequence())

@@ -13,6 +13,7 @@ public interface LibC {
   /** Loaded once. */
   LibC INSTANCE = LibraryLoader.create(LibC.class).failImmediately().load("c");
 
+  int O_WRONLY = 1;
   int O_RDWR = 2;
   int O_CREAT = 0x40;
   int O_APPEND = 0x400;

@@ -9,6 +9,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.runtime.io.ChecksummedBuffers;
 import io.curvefs.runtime.io.UnitChecksums;
 import io.curvefs.slice.ChunkLayout;
@@ -184,6 +185,7 @@ public final class BlockUploader implements BlockSink {
    * @return whether there were any and they were committed
    */
   private boolean commitUploaded() throws ErrorCodeException {
+    awaitPredecessors();
     SessionId session = awaitSession();
     PendingCommit commit = state.beginCommit();
     if (commit == null) {
@@ -224,6 +226,22 @@ public final class BlockUploader implements BlockSink {
           commit.blocks()); // last, so that a drain of the journal waits for the merge
     }
     return true;
+  }
+
+  /** Waits briefly, so that another host's outage keeps no background thread. */
+  private void awaitPredecessors() throws ErrorCodeException {
+    List<PendingWrite> marks = state.awaitedPredecessors();
+    try {
+      if (!marks.isEmpty() && store.namespace().uploads().areOver(inode, marks)) {
+        state.predecessorsEnded(marks);
+      }
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.ENOENT) {
+        state.backOff();
+        throw e;
+      }
+      state.predecessorsEnded(marks); // the commit finds that out too
+    }
   }
 
   private Attributes sendCommit(PendingCommit commit)

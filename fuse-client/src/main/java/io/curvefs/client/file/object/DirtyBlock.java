@@ -13,8 +13,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The dirty data in one aligned 4 MiB range of a file: the pages that were written to, and the
- * written byte ranges. Not thread-safe.
+ * The dirty data in up to 4 MiB of a file: the pages that were written to, and the written byte
+ * ranges. Not thread-safe.
  */
 public final class DirtyBlock {
   static final int BYTES = ChunkLayout.BLOCK_BYTES;
@@ -29,7 +29,6 @@ public final class DirtyBlock {
   private @Nullable PageChanges changes;
 
   private final BlockPlacement placement;
-  private boolean continuesInNext;
 
   DirtyBlock(BlockPlacement placement) {
     this.placement = placement;
@@ -37,15 +36,6 @@ public final class DirtyBlock {
 
   BlockPlacement placement() {
     return placement;
-  }
-
-  /** Records that the next block has the rest of an append that must not be split. */
-  void continueInNext() {
-    continuesInNext = true;
-  }
-
-  boolean continuesInNext() {
-    return continuesInNext;
   }
 
   /**

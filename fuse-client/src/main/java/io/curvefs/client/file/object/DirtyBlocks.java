@@ -16,13 +16,15 @@ import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 import java.util.Map;
-import java.util.NavigableMap;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The unsealed write buffers of one file, by block number. They hold either appends, in ascending
- * order, or other writes. Guarded by the file's lock.
+ * The unsealed write buffers of one file, by the offset at which they start. They hold either
+ * appends or other writes. Guarded by the file's lock.
+ *
+ * <p>Other writes use aligned blocks. The offsets of appends are only a guess of where their commit
+ * will put them, so their blocks start anywhere, and a small append is never split between two.
  */
 final class DirtyBlocks {
   private final TreeMap<Long, DirtyBlock> windows = new TreeMap<>();
@@ -57,54 +59,74 @@ final class DirtyBlocks {
   }
 
   /** Whether a write can be added before the dirty data is sealed. */
-  boolean accepts(long offset, boolean isAppend) {
-    return isEmpty() || (isAppend ? areAppends() && offset >= end() : !areAppends());
+  boolean accepts(boolean isAppend) {
+    return isEmpty() || isAppend == areAppends();
   }
 
-  /** Copies data into the blocks, and returns the numbers of those to upload now, in order. */
+  /** Copies data into the blocks, and returns the starts of those to upload now, in order. */
   List<Long> put(
       long offset,
       ByteBuffer src,
       int length,
       @Nullable PageChanges changes,
-      boolean isAppend,
       Deque<BufferPage> pages) {
     List<Long> due = new ArrayList<>();
-    BlockPlacement placement = isAppend ? BlockPlacement.AT_END : BlockPlacement.AT_OFFSET;
     long end = offset + length;
     for (long at = offset; at < end; ) {
-      long number = at / DirtyBlock.BYTES;
       int within = (int) (at % DirtyBlock.BYTES);
       int count = (int) Math.min(end - at, DirtyBlock.BYTES - within);
-      DirtyBlock window = windows.computeIfAbsent(number, n -> new DirtyBlock(placement));
+      DirtyBlock window =
+          windows.computeIfAbsent(at - within, start -> new DirtyBlock(BlockPlacement.AT_OFFSET));
       window.trackChanges(at, count, changes);
       window.put(within, src, count, pages);
       if (window.isReady()) {
-        due.addAll(isAppend ? windows.headMap(number, true).keySet() : leadingUpTo(number));
+        due.addAll(leadingUpTo(at - within));
       }
       at += count;
-      if (isAppend && at < end && length <= AppendPlacement.ATOMIC_BYTES_MAX) {
-        window.continueInNext();
-      }
     }
     return due;
   }
 
-  /** Returns the numbers of all dirty blocks, in order. */
-  List<Long> numbers() {
+  /** Like {@link #put}, for data that follows the earlier appends. */
+  List<Long> append(long offset, ByteBuffer src, int length, Deque<BufferPage> pages) {
+    int countMin = length <= AppendPlacement.ATOMIC_BYTES_MAX ? length : 1;
+    for (int done = 0; done < length; ) {
+      if (room() < countMin) {
+        windows.put(Math.max(offset + done, end()), new DirtyBlock(BlockPlacement.AT_END));
+      }
+      int count = Math.min(length - done, Math.max(countMin, room()));
+      DirtyBlock last = windows.lastEntry().getValue();
+      last.put(last.dirtyBytes(), src, count, pages);
+      done += count;
+    }
+    return List.copyOf(windows.headMap(windows.lastKey(), room() <= 0).keySet());
+  }
+
+  /** A block of appends ends with its chunk, or its commit would need a copy of all of it. */
+  private int room() {
+    Map.Entry<Long, DirtyBlock> last = windows.lastEntry();
+    return last == null
+        ? 0
+        : Math.min(
+                DirtyBlock.BYTES, ChunkLayout.CHUNK_BYTES - ChunkLayout.chunkOffset(last.getKey()))
+            - last.getValue().dirtyBytes();
+  }
+
+  /** Returns the starts of all dirty blocks, in order. */
+  List<Long> starts() {
     return List.copyOf(windows.keySet());
   }
 
   /**
-   * Returns a block's number, preceded by those of the adjacent dirty blocks that a sequential
+   * Returns a block's start, preceded by those of the adjacent dirty blocks that a sequential
    * writer left before it. Committing the block without them would leave a hole in the file.
    */
-  private List<Long> leadingUpTo(long number) {
-    long first = number;
-    while (isWrittenToItsEnd(windows.get(first - 1))) {
-      first--;
+  private List<Long> leadingUpTo(long start) {
+    long first = start;
+    while (isWrittenToItsEnd(windows.get(first - DirtyBlock.BYTES))) {
+      first -= DirtyBlock.BYTES;
     }
-    return List.copyOf(windows.subMap(first, true, number, true).keySet());
+    return List.copyOf(windows.subMap(first, true, start, true).keySet());
   }
 
   private static boolean isWrittenToItsEnd(@Nullable DirtyBlock window) {
@@ -112,15 +134,16 @@ final class DirtyBlocks {
   }
 
   /** Turns a dirty block into a sealed one. Returns null if it no longer exists. */
-  @Nullable PendingBlock seal(long number, SliceId fresh, boolean inline, Timestamp changed) {
-    DirtyBlock window = windows.remove(number);
+  @Nullable PendingBlock seal(long start, SliceId fresh, boolean inline, Timestamp changed) {
+    long windowStart = areAppends() ? Math.min(start, windows.firstKey()) : start; // in order
+    DirtyBlock window = windows.remove(windowStart);
     if (window == null) {
       return null;
     }
-    long windowStart = number * DirtyBlock.BYTES;
     List<DirtyRanges.DirtyRange> ranges = window.ranges();
     int length = window.dirtyBytes();
-    long fileEnd = windowStart + ranges.get(ranges.size() - 1).to();
+    int span = ranges.get(ranges.size() - 1).to();
+    long fileEnd = windowStart + span;
     boolean hasOffset = window.placement() == BlockPlacement.AT_OFFSET; // so its chunk is known
     OpenSlice continued =
         hasOffset && window.isDense() && !inline ? sliceEndingAt(windowStart) : null;
@@ -129,12 +152,15 @@ final class DirtyBlocks {
     int sliceLength = sliceOffset + length;
     openSlice = hasOffset && window.isFull() ? new OpenSlice(slice, sliceLength, fileEnd) : null;
 
+    // A small append can reach into the next chunk, but no extent may.
+    int chunkOffset =
+        Math.min(ChunkLayout.chunkOffset(windowStart), ChunkLayout.CHUNK_BYTES - span);
     List<Extent> extents = new ArrayList<>();
     int at = sliceOffset;
     for (DirtyRanges.DirtyRange range : ranges) {
       extents.add(
           Extent.newBuilder()
-              .setChunkOffset(ChunkLayout.chunkOffset(windowStart) + range.from())
+              .setChunkOffset(chunkOffset + range.from())
               .setLength(range.length())
               .setSlice(slice.value())
               .setSliceOffset(at)
@@ -171,12 +197,6 @@ final class DirtyBlocks {
     closeSlice();
   }
 
-  /** Returns the file offset where the dirty data starts. There must be some. */
-  long start() {
-    Map.Entry<Long, DirtyBlock> first = windows.firstEntry();
-    return first.getKey() * DirtyBlock.BYTES + first.getValue().ranges().get(0).from();
-  }
-
   /** Returns the file offset where the dirty data ends; 0 if there is none. */
   long end() {
     Map.Entry<Long, DirtyBlock> last = windows.lastEntry();
@@ -184,11 +204,12 @@ final class DirtyBlocks {
       return 0;
     }
     List<DirtyRanges.DirtyRange> ranges = last.getValue().ranges();
-    return last.getKey() * DirtyBlock.BYTES + ranges.get(ranges.size() - 1).to();
+    return last.getKey() + ranges.get(ranges.size() - 1).to();
   }
 
-  private NavigableMap<Long, DirtyBlock> within(long offset, long end) {
-    return windows.subMap(offset / DirtyBlock.BYTES, true, (end - 1) / DirtyBlock.BYTES, true);
+  /** Omits appends, which are read only after their commit. */
+  private Map<Long, DirtyBlock> within(long offset, long end) {
+    return areAppends() ? Map.of() : windows.subMap(offset - offset % DirtyBlock.BYTES, end);
   }
 
   /** Returns copies of the dirty data in a range. */
@@ -196,7 +217,7 @@ final class DirtyBlocks {
     List<DirtyDataCopy> found = new ArrayList<>();
     long end = offset + length;
     for (Map.Entry<Long, DirtyBlock> entry : within(offset, end).entrySet()) {
-      long start = entry.getKey() * DirtyBlock.BYTES;
+      long start = entry.getKey();
       int from = (int) Math.max(0, offset - start);
       int to = (int) Math.min(DirtyBlock.BYTES, end - start);
       for (DirtyRanges.DirtyRange part : entry.getValue().written(from, to)) {
@@ -212,7 +233,7 @@ final class DirtyBlocks {
   void overlay(long offset, ByteBuffer dst, int dstFrom, int length) {
     long end = offset + length;
     for (Map.Entry<Long, DirtyBlock> entry : within(offset, end).entrySet()) {
-      long start = entry.getKey() * DirtyBlock.BYTES;
+      long start = entry.getKey();
       int from = (int) Math.max(0, offset - start);
       int to = (int) Math.min(DirtyBlock.BYTES, end - start);
       entry.getValue().overlay(from, to, dst, dstFrom + (int) (start + from - offset));

@@ -1,5 +1,6 @@
 package io.curvefs.client.file.object;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.CachedPlainFile;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
@@ -18,6 +19,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
@@ -122,12 +124,11 @@ public final class ObjectBackedFileIo implements FileIo {
   @Override
   public int read(ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
       throws IOException {
-    if (written.hasAppended()
-        && written.mayMoveAppends(store.namespace().lastKnown(inode).length())) {
+    if (written.hasAppended()) {
       return readWithPlacedAppends(stream, offset, dst);
     }
     chunks.requireVersion(attributes.dataVersion());
-    int length = reader.read(stream, offset, dst, attributes.length(), true);
+    int length = reader.read(stream, offset, dst, attributes.length());
     if (offset + length == attributes.length()) {
       parquet.onEndRead(inode, stream, dst, length, attributes.length());
     }
@@ -135,23 +136,15 @@ public final class ObjectBackedFileIo implements FileIo {
   }
 
   /**
-   * Reads a file that other mounts append to as well. At their provisional offsets, this mount's
-   * appends would hide the data of others. So earlier ones are committed, and later ones omitted.
+   * Appends have no offset before their commit, so earlier ones are committed and later omitted.
    */
   private int readWithPlacedAppends(ReadPatternTracker stream, long offset, ByteBuffer dst)
       throws IOException {
-    try {
-      writer.drain();
-    } catch (IOException e) {
-      if (offset + dst.remaining() > store.namespace().lastKnown(inode).length()) {
-        throw e; // the kernel's length includes the appends, so it would pad a short read
-      }
-      log.debug("inode {} is read without its uncommitted appends: {}", inode, e.getMessage());
-    }
+    commitAppends(offset + dst.remaining());
     long uncommittedEnd = written.endWithoutAppends();
     Attributes committed = store.namespace().lastKnown(inode);
     chunks.requireVersion(committed.dataVersion());
-    return reader.read(stream, offset, dst, Math.max(committed.length(), uncommittedEnd), false);
+    return reader.read(stream, offset, dst, Math.max(committed.length(), uncommittedEnd));
   }
 
   @Override
@@ -164,7 +157,7 @@ public final class ObjectBackedFileIo implements FileIo {
       }
       chunks.requireVersion(content.dataVersion());
       long length = before.lengthWithPending();
-      int count = reader.with(content).read(stream, offset, dst.duplicate(), length, true);
+      int count = reader.with(content).read(stream, offset, dst.duplicate(), length);
       long extentsVersion = chunks.knownVersion();
       Attributes after = store.namespace().lastKnown(inode);
       if (!content.completes(after) || after.dataVersion() < extentsVersion) {
@@ -227,6 +220,21 @@ public final class ObjectBackedFileIo implements FileIo {
   @Override
   public void append(long offset, ByteBuffer src, long failuresSeen) throws IOException {
     writer.write(offset, src, null, true, failuresSeen);
+  }
+
+  @CanIgnoreReturnValue
+  @Override
+  public boolean commitAppends(long end) throws IOException {
+    if (!written.hasUncommittedAppends() || end <= store.namespace().lastKnown(inode).length()) {
+      return false;
+    }
+    writer.drain();
+    return true;
+  }
+
+  @Override
+  public void appendAfter(List<PendingWrite> marks) {
+    written.appendAfter(marks);
   }
 
   @Override

@@ -2,6 +2,7 @@ package io.curvefs.client.file.object;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.page.BufferPage;
+import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.PageChanges;
 import io.curvefs.error.ErrorCodeException;
@@ -12,7 +13,6 @@ import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Deque;
 import java.util.List;
-import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -67,7 +67,10 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
       int within = (int) (at % DirtyBlock.BYTES);
       int length =
           src.remaining() <= DirtyBlock.BYTES ? src.remaining() : DirtyBlock.BYTES - within;
-      Deque<BufferPage> pages = store.buffer().acquireFor(within, length);
+      Deque<BufferPage> pages =
+          isAppend // its blocks start anywhere, and it may reach a third at the end of a chunk
+              ? store.buffer().acquireFor(PagePool.PAGE_BYTES - 1, length + PagePool.PAGE_BYTES)
+              : store.buffer().acquireFor(within, length);
       List<Long> due;
       try {
         due = state.write(at, src, length, changes, isAppend, pages, failuresSeen, this);
@@ -87,10 +90,10 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
    * Uploads dirty blocks. The write has already been accepted, so those that cannot be sent now
    * stay dirty.
    */
-  private void sendBlocks(List<Long> numbers) {
+  private void sendBlocks(List<Long> starts) {
     try {
-      for (long number : numbers) {
-        sendBlock(number, false);
+      for (long start : starts) {
+        sendBlock(start, false);
       }
     } catch (ErrorCodeException e) {
       log.warn("inode {}: cannot upload dirty data yet: {}", inode, e.getMessage());
@@ -99,8 +102,8 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
 
   /** Seals and uploads a dirty block if it still exists, and returns the bytes sent. */
   @CanIgnoreReturnValue
-  private int sendBlock(long number, boolean mayInline) throws ErrorCodeException {
-    PendingBlock block = state.seal(number, store.sliceIds().next(), mayInline);
+  private int sendBlock(long start, boolean mayInline) throws ErrorCodeException {
+    PendingBlock block = state.seal(start, store.sliceIds().next(), mayInline);
     if (block == null) {
       return 0;
     }
@@ -116,12 +119,8 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
   @CanIgnoreReturnValue
   private long send(boolean mayInline) throws ErrorCodeException {
     long sent = 0;
-    for (long number : state.dirtyBlockNumbers()) {
-      sent += sendBlock(number, mayInline);
-    }
-    // A concurrent append may have filled the last of those blocks.
-    for (OptionalLong next = state.continuation(); next.isPresent(); next = state.continuation()) {
-      sent += sendBlock(next.getAsLong(), mayInline);
+    for (long start : state.dirtyBlockStarts()) {
+      sent += sendBlock(start, mayInline);
     }
     state.untrackIfClean(this);
     return sent;

@@ -10,6 +10,7 @@ import io.curvefs.proto.BlockOrigin;
 import io.curvefs.proto.BlockPlacement;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.InlineBlock;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.InlineBlocks;
@@ -38,7 +39,9 @@ public final class PendingBlock {
   private JournalPosition position = JournalPosition.NONE;
   private Timestamp mtime;
   private BlockPlacement placement = BlockPlacement.AT_OFFSET;
-  private boolean continuesInNext;
+
+  /** For an append: the marks of other mounts' appends that its writer's open has seen. */
+  private List<PendingWrite> predecessors = List.of();
 
   /** In file order. Only {@link #omitUnchanged} changes them, and may leave none. */
   private List<Extent> extents;
@@ -95,7 +98,6 @@ public final class PendingBlock {
     PendingBlock block = new PendingBlock(id, chunk, extents, fileEnd, changed);
     block.window = window;
     block.placement = window.placement();
-    block.continuesInNext = window.continuesInNext();
     block.pageChanges = window.pageChanges();
     if (isInline) {
       block.inline =
@@ -137,6 +139,7 @@ public final class PendingBlock {
   void replace(PendingBlock original) {
     sequence = original.sequence;
     basis = original.basis;
+    predecessors = original.predecessors;
     mtime = original.mtime;
     List<Extent> left = original.surviving;
     if (left != null) {
@@ -209,18 +212,21 @@ public final class PendingBlock {
     return placement != BlockPlacement.AT_OFFSET;
   }
 
-  /** Whether one commit can carry both blocks. */
-  boolean isLike(PendingBlock other) {
-    return isWriteThrough() == other.isWriteThrough() && isAppend() == other.isAppend();
+  /**
+   * Whether one commit can carry this block and then another. It orders appends by their chunks.
+   */
+  boolean mayPrecede(PendingBlock next) {
+    return isWriteThrough() == next.isWriteThrough()
+        && isAppend() == next.isAppend()
+        && (!isAppend() || (chunk <= next.chunk && predecessors.equals(next.predecessors)));
   }
 
-  /** Whether the next block has the rest of an append that must not be split. */
-  boolean continuesInNext() {
-    return continuesInNext;
+  List<PendingWrite> predecessors() {
+    return predecessors;
   }
 
-  long fileStart() {
-    return (long) chunk * ChunkLayout.CHUNK_BYTES + extents.get(0).getChunkOffset();
+  void setPredecessors(List<PendingWrite> marks) {
+    predecessors = isAppend() ? marks : List.of();
   }
 
   public WriteBasis basis() {

@@ -12,7 +12,7 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One attempt to commit blocks, which are all {@linkplain PendingBlock#isLike of one kind}.
+ * One attempt to commit blocks, which are all {@linkplain PendingBlock#mayPrecede of one kind}.
  *
  * @param attributes the attribute changes that are sent with it
  * @param condition not null for the first attempt of a commit that requires this origin's version

@@ -9,7 +9,6 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Deque;
 import java.util.HashMap;
-import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -21,9 +20,6 @@ import org.jspecify.annotations.Nullable;
  * One file's pending blocks, in sealing order. Journaled blocks come first, and none is appended
  * after a write-through block, so a failure loses only a suffix of the queue. Guarded by the file's
  * lock.
- *
- * <p>Invariant: a commit does not end between two blocks of one small append. Both bypass the
- * journal, which could take only the first.
  *
  * <p>A journal can hold terabytes of one file, so writes, reads and commits use indexes.
  */
@@ -82,25 +78,6 @@ final class SealedBlockQueue {
   /** Returns the sequence number of the most recently added block. */
   long lastSequence() {
     return lastSequence;
-  }
-
-  /** Whether the last block cannot be committed before more dirty data is sealed. */
-  boolean awaitsContinuation() {
-    return !queue.isEmpty() && queue.getLast().continuesInNext();
-  }
-
-  /** Like {@link #lastSequence}, without the blocks that wait for dirty data. */
-  long lastCommittableSequence() {
-    if (!awaitsContinuation()) {
-      return lastSequence;
-    }
-    for (Iterator<PendingBlock> blocks = queue.descendingIterator(); blocks.hasNext(); ) {
-      PendingBlock block = blocks.next();
-      if (!block.continuesInNext()) {
-        return block.sequence();
-      }
-    }
-    return 0;
   }
 
   @Nullable PendingBlock first() {
@@ -227,16 +204,7 @@ final class SealedBlockQueue {
 
   /** Returns the number of ready blocks at the head of the queue that may be committed now. */
   int readyPrefix() {
-    int ready = 0;
-    int complete = 0;
-    for (PendingBlock block : queue) {
-      if (!block.is(BlockState.READY)) {
-        break;
-      }
-      ready++;
-      complete = block.continuesInNext() ? complete : ready;
-    }
-    return complete;
+    return (int) queue.stream().takeWhile(block -> block.is(BlockState.READY)).count();
   }
 
   /**
@@ -259,7 +227,9 @@ final class SealedBlockQueue {
     long bytes = 0;
     for (PendingBlock block : queue) {
       bytes += block.commitBytes();
-      boolean fits = blocks.isEmpty() || (blocks.get(0).isLike(block) && bytes <= COMMIT_BYTES_MAX);
+      boolean fits =
+          blocks.isEmpty()
+              || (blocks.get(blocks.size() - 1).mayPrecede(block) && bytes <= COMMIT_BYTES_MAX);
       if (blocks.size() == ready || !fits) {
         break;
       }
@@ -289,10 +259,11 @@ final class SealedBlockQueue {
     return false;
   }
 
-  List<Extent> extents(int chunk, boolean withAppends) {
+  /** Omits appends, which are read only after their commit. */
+  List<Extent> extents(int chunk) {
     List<Extent> extents = new ArrayList<>();
     for (PendingBlock block : blocksOf(chunk).values()) {
-      if (withAppends || !block.isAppend()) {
+      if (!block.isAppend()) {
         extents.addAll(block.survivingExtents());
       }
     }
@@ -310,7 +281,7 @@ final class SealedBlockQueue {
 
   /** Like {@link #end}, for the blocks that are not appends. */
   long endWithoutAppends() {
-    if (appends == queue.size()) {
+    if (hasOnlyAppends()) {
       return 0;
     }
     return queue.stream()
@@ -320,13 +291,19 @@ final class SealedBlockQueue {
         .orElse(0);
   }
 
-  @Nullable PendingBlock firstAppend() {
-    for (PendingBlock block : queue) {
-      if (block.isAppend() && !block.isSuperseded()) {
-        return block;
-      }
-    }
-    return null;
+  boolean hasAppends() {
+    return appends > 0;
+  }
+
+  boolean hasOnlyAppends() {
+    return appends == queue.size();
+  }
+
+  long appendedBytes() {
+    return queue.stream()
+        .filter(block -> block.isAppend() && !block.isSuperseded())
+        .mapToLong(block -> block.id().length())
+        .sum();
   }
 
   long endUpTo(long sequence) {

@@ -20,6 +20,7 @@ import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MarkPending;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.AppendPlacement;
@@ -30,7 +31,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
@@ -162,9 +162,12 @@ public final class UncommittedFileWrites {
   /** Whether appended data was ever accepted or recovered. Other files' reads skip its checks. */
   private volatile boolean hasAppended;
 
-  /** Whether a commit has moved an append, which shows that another mount writes the file too. */
+  /** The marks that later appends must follow, and the last ones that are known to be over. */
   @GuardedBy("this")
-  private boolean hasMovedAppends;
+  private List<PendingWrite> predecessors = List.of();
+
+  @GuardedBy("this")
+  private List<PendingWrite> endedPredecessors = List.of();
 
   /** Whether other mounts can tell from the data version that this one has been writing. */
   @GuardedBy("this")
@@ -271,8 +274,8 @@ public final class UncommittedFileWrites {
   }
 
   /**
-   * Accepts a write, and returns the numbers of the dirty blocks to seal now, in order. Returns
-   * null instead if the caller must seal all dirty data first.
+   * Accepts a write, and returns the starts of the dirty blocks to seal now, in order. Returns null
+   * instead if the caller must seal all dirty data first.
    *
    * @param file what the write buffer flushes when it is full
    */
@@ -287,7 +290,7 @@ public final class UncommittedFileWrites {
       DirtyMemoryLimiter.DirtyFile file)
       throws ErrorCodeException {
     requireNoFailureSince(failuresSeen);
-    if (!active.accepts(offset, isAppend)) {
+    if (!active.accepts(isAppend)) {
       return null;
     }
     if (isAppend) {
@@ -299,7 +302,10 @@ public final class UncommittedFileWrites {
     if (!hasUndurable()) {
       firstWriteNanos = store.scheduler().nanoTime(); // durable data does not count toward the age
     }
-    List<Long> due = active.put(offset, src, length, changes, isAppend, pages);
+    List<Long> due =
+        isAppend
+            ? active.append(offset, src, length, pages)
+            : active.put(offset, src, length, changes, pages);
     writtenSinceFlush = true;
     writtenEnd = Math.max(writtenEnd, offset + length);
     changed = store.clock().now();
@@ -308,15 +314,28 @@ public final class UncommittedFileWrites {
     return due;
   }
 
-  synchronized List<Long> dirtyBlockNumbers() {
-    return active.numbers();
+  synchronized List<Long> dirtyBlockStarts() {
+    return active.starts();
   }
 
-  /** Returns the dirty block without which the last sealed one cannot be committed, if any. */
-  synchronized OptionalLong continuation() {
-    return pending.awaitsContinuation() && !active.isEmpty()
-        ? OptionalLong.of(active.start() / DirtyBlock.BYTES)
-        : OptionalLong.empty();
+  /** See {@link FileIo#appendAfter}. */
+  synchronized void appendAfter(List<PendingWrite> foreign) {
+    predecessors = foreign;
+  }
+
+  /** Returns the marks that the next commit must wait for, if it is otherwise ready. */
+  synchronized List<PendingWrite> awaitedPredecessors() {
+    PendingBlock first = pending.first();
+    return first == null
+            || !first.is(BlockState.READY)
+            || first.predecessors().equals(endedPredecessors)
+        ? List.of()
+        : first.predecessors();
+  }
+
+  synchronized void predecessorsEnded(List<PendingWrite> foreign) {
+    endedPredecessors = foreign;
+    predecessors = predecessors.equals(foreign) ? List.of() : predecessors;
   }
 
   /** Returns whether there is dirty data, and one commit can carry it with all pending blocks. */
@@ -328,18 +347,19 @@ public final class UncommittedFileWrites {
    * Seals a dirty block, offers it to the journal, and queues it to be committed after the earlier
    * ones. Returns null if it no longer exists.
    */
-  synchronized @Nullable PendingBlock seal(long number, SliceId fresh, boolean mayInline) {
-    PendingBlock block = active.seal(number, fresh, mayInline && fitsInCommit(), changed);
+  synchronized @Nullable PendingBlock seal(long start, SliceId fresh, boolean mayInline) {
+    PendingBlock block = active.seal(start, fresh, mayInline && fitsInCommit(), changed);
     if (block == null) {
       return null;
     }
     if (active.isEmpty()) { // an explicitly set mtime applies to all data written so far
       block.setMtime(mtime);
     }
+    block.setPredecessors(predecessors);
     conflicts.sealed(block, pending.isEmpty(), active.count());
     if (journal != null && !isWriteThrough()) {
       block.offeredToJournal(
-          bypassesJournal || block.continuesInNext() || pending.hasWriteThrough()
+          bypassesJournal || pending.hasWriteThrough()
               ? journal.bypass()
               : journal.append(block, block.content()),
           store.buffer());
@@ -381,14 +401,13 @@ public final class UncommittedFileWrites {
     return hasAppended;
   }
 
-  /** Whether appends are likely to be committed elsewhere than at their provisional offsets. */
-  synchronized boolean mayMoveAppends(long committedLength) {
-    PendingBlock first = pending.firstAppend();
-    if (hasMovedAppends || (first == null && !active.areAppends())) {
-      return hasMovedAppends;
+  boolean hasUncommittedAppends() {
+    if (!hasAppended) {
+      return false;
     }
-    long start = first != null ? first.fileStart() : active.start();
-    return start != Math.max(committedLength, Math.min(start, pending.endWithoutAppends()));
+    synchronized (this) {
+      return active.areAppends() || pending.hasAppends();
+    }
   }
 
   /** Returns where the uncommitted data other than appends ends; 0 if there is none. */
@@ -396,32 +415,30 @@ public final class UncommittedFileWrites {
     return Math.max(pending.endWithoutAppends(), active.areAppends() ? 0 : active.end());
   }
 
-  List<DirtyBlocks.DirtyDataCopy> copyDirty(long offset, int length, boolean withAppends) {
+  List<DirtyBlocks.DirtyDataCopy> copyDirty(long offset, int length) {
     if (!hasHadData) {
       return List.of();
     }
     synchronized (this) {
-      return withAppends || !active.areAppends() ? active.copy(offset, length) : List.of();
+      return active.copy(offset, length);
     }
   }
 
-  void overlayDirty(long offset, ByteBuffer dst, int dstFrom, int length, boolean withAppends) {
+  void overlayDirty(long offset, ByteBuffer dst, int dstFrom, int length) {
     if (!hasHadData) {
       return;
     }
     synchronized (this) {
-      if (withAppends || !active.areAppends()) {
-        active.overlay(offset, dst, dstFrom, length);
-      }
+      active.overlay(offset, dst, dstFrom, length);
     }
   }
 
-  PendingExtents pendingExtents(int chunk, boolean withAppends) {
+  PendingExtents pendingExtents(int chunk) {
     if (!hasHadData) {
       return new PendingExtents(List.of(), 0);
     }
     synchronized (this) {
-      return new PendingExtents(pending.extents(chunk, withAppends), generation);
+      return new PendingExtents(pending.extents(chunk), generation);
     }
   }
 
@@ -577,7 +594,7 @@ public final class UncommittedFileWrites {
 
   /** Returns the commit that the caller must send and then report; null if there is none. */
   synchronized @Nullable PendingCommit beginCommit() {
-    if (!mayCommit()) {
+    if (!mayCommit() || !awaitedPredecessors().isEmpty()) {
       return null;
     }
     PendingCommit again = unanswered;
@@ -616,8 +633,8 @@ public final class UncommittedFileWrites {
       PendingCommit commit, Attributes after, boolean sendsMore) {
     requestInFlight = sendsMore;
     attributes.committed(commit.attributes());
-    if (AppendPlacement.hasMoved(commit.request(), after.length())) {
-      hasMovedAppends = true;
+    boolean hasMoved = AppendPlacement.hasMoved(commit.request(), after.length());
+    if (hasMoved) {
       chunks.requireVersion(after.dataVersion());
       chunks.lost();
     } else {
@@ -633,6 +650,9 @@ public final class UncommittedFileWrites {
       commit.inlineBlocks().forEach(block -> carried.put(block, block.takeWindow()));
     }
     pending.remove(commit.blocks(), BlockState.COMMITTED, store.buffer());
+    if (hasMoved && endWithoutAppends() == 0) {
+      writtenEnd = after.length() + pending.appendedBytes() + active.bytes();
+    }
     onBlocksRemoved();
     return carried;
   }
@@ -766,7 +786,7 @@ public final class UncommittedFileWrites {
   synchronized Flush beginFlush() {
     pending.undurable().forEach(PendingBlock::flushStarted);
     Flush flush = new Flush();
-    flush.last = pending.lastCommittableSequence();
+    flush.last = pending.lastSequence();
     flush.failuresBefore = failures;
     flush.attemptsBefore = attemptsFailed;
     flush.batchDeadline = store.scheduler().nanoTime() + FLUSH_BATCH_DELAY.toNanos();
@@ -881,6 +901,7 @@ public final class UncommittedFileWrites {
     long commitDeadline = store.scheduler().nanoTime() + INLINE_COMMIT_WAIT.toNanos();
     while (pending.hasUpTo(last)
         && pending.isAllInline()
+        && predecessors.isEmpty()
         && !marks.due(pending.journaledPrefix()).isEmpty()
         && tryAwaitChange(commitDeadline)) {
       // Their commit needs no upload, and makes the mark unnecessary.
@@ -901,7 +922,11 @@ public final class UncommittedFileWrites {
    */
   public synchronized boolean prepareMark(
       MarkPending.Builder mark, PendingBlock last, boolean isLate) {
-    mark.getWriteBuilder().setLength(pending.endUpTo(last.sequence()));
+    mark.getWriteBuilder()
+        .setLength(pending.endUpTo(last.sequence()))
+        .setAppended(
+            pending.hasOnlyAppends()
+                && store.namespace().meta().pendingWrites().hasAppendedMarks());
     for (PendingBlock block : pending.journaledPrefix()) {
       if (!marks.cover(block)) {
         return conflicts.addCondition(mark, block, isLate);

@@ -147,6 +147,12 @@ final class FuseOperations {
 
   private void setattr(long request, long inode, long stat, long toSet, long fileInfo)
       throws IOException {
+    if (fileInfo != 0 && FuseReplies.handle(fileInfo) == MappedPageSync.HANDLE) {
+      Attributes actual = vfs.attributes().get(requests.inode(inode));
+      vfs.pageCache().beforeTruncateReply(actual);
+      replies.attributes(request, actual);
+      return;
+    }
     long id = requests.inode(inode).value();
     SetAttributes.Builder set = StatLayout.read(id, stat, (int) toSet, clock.now());
     // The kernel leaves it to the file system to clear setuid and setgid on an owner change. An

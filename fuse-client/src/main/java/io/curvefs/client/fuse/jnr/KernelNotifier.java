@@ -148,6 +148,11 @@ public final class KernelNotifier implements Kernel {
   }
 
   @Override
+  public void resetLength(InodeId inode, Runnable then) {
+    pageSync.resetLength(inode).whenCompleteAsync((ended, failure) -> then.run());
+  }
+
+  @Override
   public void syncPages(InodeId inode) {
     if (!pageSync.sync(inode)) {
       log.warn(

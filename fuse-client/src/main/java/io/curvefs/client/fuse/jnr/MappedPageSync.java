@@ -6,6 +6,7 @@ import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.libc.LibC;
 import io.curvefs.runtime.libc.NativeThreads;
+import io.curvefs.slice.ChunkLayout;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.UUID;
@@ -14,13 +15,15 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import java.util.function.IntConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Waits until the kernel has sent a file's mapped pages, and has all replies. Before Linux 6.16,
  * the kernel queues copies of the pages that it writes back, and no notification waits for those.
  * fsync(2) does, so this process opens the file through its own mount, under a name in the root
- * that only the calling thread can resolve. Thread-safe.
+ * that only the calling thread can resolve. It also lowers the kernel's length that way, which no
+ * notification can. Thread-safe.
  *
  * <p>The threads wait for this process, like those of {@link KernelNotifier}. They too have their
  * own descriptors, and the name by which the supervisor knows such threads.
@@ -53,6 +56,7 @@ final class MappedPageSync {
 
   private static void runIsolated(Runnable work) {
     LibC.INSTANCE.fsync(LibC.INSTANCE.open(new byte[1], 0, 0)); // loads the classes behind them
+    LibC.INSTANCE.ftruncate(-1, 0);
     NativeThreads.keepOnlyDescriptor(STANDARD_ERROR);
     work.run();
   }
@@ -64,10 +68,8 @@ final class MappedPageSync {
    * @return false if the file cannot be opened, for example because the mount point has moved
    */
   boolean sync(InodeId inode) {
-    byte[] path = FileNameCodec.cString(mountPoint.resolve(prefix + inode));
     CompletableFuture<Boolean> opened = new CompletableFuture<>();
-    CompletableFuture<?> ended =
-        CompletableFuture.runAsync(() -> openAndSync(inode, path, opened), threads);
+    CompletableFuture<?> ended = withFile(inode, 0, opened, MappedPageSync::fsync);
     if (!opened.copy().completeOnTimeout(false, OPEN_SECONDS_MAX, TimeUnit.SECONDS).join()) {
       return false;
     }
@@ -75,18 +77,38 @@ final class MappedPageSync {
     return true;
   }
 
-  private void openAndSync(InodeId inode, byte[] path, CompletableFuture<Boolean> opened) {
-    long thread = NativeThreads.currentId();
-    byThread.put(thread, inode);
-    int descriptor = LibC.INSTANCE.open(path, LibC.O_CLOEXEC, 0);
-    byThread.remove(thread);
-    opened.complete(descriptor >= 0);
-    if (descriptor >= 0) {
-      if (LibC.INSTANCE.fsync(descriptor) != 0) {
-        LibC.INSTANCE.fsync(descriptor); // the first has returned an earlier error, without waiting
-      }
-      LibC.INSTANCE.close(descriptor);
+  private static void fsync(int descriptor) {
+    if (LibC.INSTANCE.fsync(descriptor) != 0) {
+      LibC.INSTANCE.fsync(descriptor); // the first has returned an earlier error, without waiting
     }
+  }
+
+  /**
+   * Sends a truncation that the mount answers with the actual length. The kernel excludes writes
+   * meanwhile. Its own length is invalid, in case a worker of an earlier release gets it.
+   */
+  CompletableFuture<?> resetLength(InodeId inode) {
+    IntConsumer truncate =
+        descriptor -> LibC.INSTANCE.ftruncate(descriptor, ChunkLayout.FILE_BYTES_MAX + 1);
+    return withFile(inode, LibC.O_WRONLY, new CompletableFuture<>(), truncate);
+  }
+
+  private CompletableFuture<?> withFile(
+      InodeId inode, int flags, CompletableFuture<Boolean> opened, IntConsumer use) {
+    byte[] path = FileNameCodec.cString(mountPoint.resolve(prefix + inode));
+    return CompletableFuture.runAsync(
+        () -> {
+          long thread = NativeThreads.currentId();
+          byThread.put(thread, inode);
+          int descriptor = LibC.INSTANCE.open(path, LibC.O_CLOEXEC | flags, 0);
+          byThread.remove(thread);
+          opened.complete(descriptor >= 0);
+          if (descriptor >= 0) {
+            use.accept(descriptor);
+            LibC.INSTANCE.close(descriptor);
+          }
+        },
+        threads);
   }
 
   /** Returns the file that a request's caller is opening for a sync; null for any other caller. */

@@ -152,6 +152,26 @@ public final class UploadWaiter {
     return null;
   }
 
+  /** Returns one of these marks that is lost, or null. Does not wait. */
+  public @Nullable Upload findLost(InodeId file, List<PendingWrite> marks)
+      throws ErrorCodeException {
+    Upload upload = outstanding(poll(file, marks, Duration.ZERO), marks);
+    return upload != null && upload.isLost() ? upload : null;
+  }
+
+  /**
+   * Returns whether all these marks have ended or are lost. Otherwise first waits up to a second.
+   */
+  public boolean areOver(InodeId file, List<PendingWrite> marks) throws ErrorCodeException {
+    ReadReply reply = poll(file, marks, Duration.ZERO);
+    List<PendingWrite> awaited =
+        marks.stream()
+            .filter(mark -> !reply.getLostWritersList().contains(mark.getWriter()))
+            .toList();
+    return outstanding(reply, awaited) == null
+        || outstanding(poll(file, awaited, POLL), awaited) == null;
+  }
+
   /** Returns the awaited mark if it is uncontested, and then caches the attributes that show it. */
   private @Nullable JournalMark readableMark(Inode file, List<PendingWrite> awaited) {
     JournalMark mark = PendingWrites.uncontested(file.getPendingList(), file.getDataVersion());

@@ -83,6 +83,13 @@ public final class PendingWriteClient {
     return meta.routing().getFormatVersion() >= PendingWrites.REWRITES_FORMAT_VERSION;
   }
 
+  /**
+   * Whether marks may be {@code appended}. A hold keeps the log fit for a downgrade. Never waits.
+   */
+  public boolean hasAppendedMarks() {
+    return meta.routing().getAppendedMarks() && meta.routing().getFormatHold() == 0;
+  }
+
   /** Asks the coordinator, and fails if a {@link FormatHold} blocks write-back. */
   public void requireNoFormatHold(String what) throws ErrorCodeException {
     if (meta.routing().getFormatVersion() < PendingWrites.FORMAT_VERSION) {

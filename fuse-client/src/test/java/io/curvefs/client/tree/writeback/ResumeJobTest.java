@@ -248,11 +248,11 @@ class ResumeJobTest extends LostFileFixture {
   @Test
   void a_log_keeps_its_name_and_its_committed_lines() throws IOException {
     play("step1.pt");
-    InodeId log = file(top, "train.log", 0);
+    InodeId log = file(top, "history", 0);
     mark(log, PendingWrite.newBuilder().setWriter(LOST_WRITER).setLength(20).setAppended(true));
 
     resume();
-    assertThat(names(top)).containsExactly("step1.pt", "train.log");
+    assertThat(names(top)).containsExactly("step1.pt", "history");
     assertThat(mount.namespace.freshAttributes(log).pending()).isEmpty();
     assertThat(mount.namespace.freshAttributes(log).length()).isEqualTo(9);
   }

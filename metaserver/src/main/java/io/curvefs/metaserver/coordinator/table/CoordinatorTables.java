@@ -248,6 +248,7 @@ public record CoordinatorTables(RowView view) {
         .setSessionRecovery(haveSessionRecovery())
         .setPendingWrites(serversWithout(ServerFeatures.FORMAT_9).isEmpty())
         .setRewrites(serversWithout(ServerFeatures.FORMAT_10).isEmpty())
+        .setAppendedMarks(serversWithout(ServerFeatures.APPENDED_MARKS).isEmpty())
         .setBatchCtimes(serversWithout(ServerFeatures.FORMAT_8).isEmpty())
         .setLockDelegations(serversWithout(ServerFeatures.FORMAT_8).isEmpty())
         .setMutationScopes(serversWithout(ServerFeatures.FLEET).isEmpty())

@@ -68,8 +68,11 @@ public final class ServerFeatures {
   /** Servers support the features of format version 10; see {@link FormatVersionGate}. */
   public static final int FORMAT_10 = 18;
 
+  /** Replicas keep one step for a mark with {@code PendingWrite.appended}. */
+  public static final int APPENDED_MARKS = 19;
+
   /** The feature level of this version. */
-  public static final int CURRENT = FORMAT_10;
+  public static final int CURRENT = APPENDED_MARKS;
 
   private ServerFeatures() {}
 }
