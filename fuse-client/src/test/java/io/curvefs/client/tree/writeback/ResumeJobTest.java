@@ -252,7 +252,7 @@ class ResumeJobTest extends LostFileFixture {
     mark(log, PendingWrite.newBuilder().setWriter(LOST_WRITER).setLength(20).setAppended(true));
 
     resume();
-    assertThat(names(top)).containsExactly("step1.pt", "history");
+    assertThat(names(top)).containsExactly("history", "step1.pt");
     assertThat(mount.namespace.freshAttributes(log).pending()).isEmpty();
     assertThat(mount.namespace.freshAttributes(log).length()).isEqualTo(9);
   }
