@@ -33,7 +33,7 @@ public interface FileIo extends FileAttributeView {
   void setDurabilityListener(DurabilityListener listener);
 
   /** Sets the programs that own the uncommitted data from now on. At first they count as alive. */
-  default void setWriters(FileWriters writers) {}
+  void setWriters(FileWriters writers);
 
   /** Creates a tracker for one reader's access pattern, which drives read-ahead. */
   ReadPatternTracker stream(long readAheadBytesMax);

@@ -1,6 +1,7 @@
 package io.curvefs.client.file;
 
 import io.curvefs.id.InodeId;
+import org.slf4j.LoggerFactory;
 
 /**
  * The programs of this host that write one file. Once they are dead, the data that no fsync or
@@ -23,5 +24,12 @@ public interface FileWriters {
   /** Names the file in a message. May send requests. */
   default String describe(InodeId file) {
     return "inode %s ('find MOUNTPOINT -inum %s' prints its path)".formatted(file, file);
+  }
+
+  default void logDropped(InodeId file) {
+    LoggerFactory.getLogger(FileWriters.class)
+        .warn(
+            "{}: the last writes of a killed program are dropped, because another host has changed the file since",
+            describe(file));
   }
 }

@@ -327,9 +327,7 @@ public final class BlockUploader implements BlockSink {
   public boolean dropLate(long version) {
     boolean hasDropped = state.dropLate(version);
     if (hasDropped) {
-      log.warn(
-          "{}: the last writes of a killed program are dropped, because another host has changed the file since",
-          state.describeFile());
+      state.writers().logDropped(inode);
     }
     return hasDropped;
   }

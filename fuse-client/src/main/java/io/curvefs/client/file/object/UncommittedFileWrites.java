@@ -1157,8 +1157,8 @@ public final class UncommittedFileWrites {
     writers = current;
   }
 
-  public String describeFile() {
-    return writers.describe(inode);
+  public FileWriters writers() {
+    return writers;
   }
 
   /** Whether the unacknowledged data is late. The caller must not hold the lock. */

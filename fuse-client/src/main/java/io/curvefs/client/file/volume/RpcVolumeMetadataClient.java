@@ -287,6 +287,11 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   }
 
   @Override
+  public int latestSession() {
+    return namespace.meta().pendingWrites().session();
+  }
+
+  @Override
   public boolean hasSession() {
     return meta.hasSession();
   }

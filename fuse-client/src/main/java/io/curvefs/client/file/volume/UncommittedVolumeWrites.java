@@ -8,6 +8,7 @@ import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.FileWriters;
 import io.curvefs.client.file.volume.VolumeBlockCommitter.CommitInput;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCodeException;
@@ -106,6 +107,14 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
   @GuardedBy("this")
   private DurabilityListener durability = DurabilityListener.NONE;
 
+  private volatile FileWriters writers = FileWriters.ALIVE;
+
+  /** The session of the oldest uncommitted write. */
+  private volatile int firstSession;
+
+  /** The data version up to which no other mount has followed an uncommitted write. */
+  private volatile long ownVersion;
+
   /**
    * @param pending an empty map, which {@code commit} also reads
    * @param backgroundWriteOut the task of the {@link WriteOutScheduler}
@@ -197,6 +206,33 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
 
   synchronized void setDurabilityListener(DurabilityListener listener) {
     durability = listener;
+  }
+
+  void setWriters(FileWriters current) {
+    writers = current;
+  }
+
+  /** Call it before each write. */
+  void recordBasis() throws ErrorCodeException {
+    if (!isDirty()) {
+      Attributes known = store.meta().lastSeen(inode);
+      ownVersion = known == null ? committed.version().dataVersion() : known.dataVersion();
+      firstSession = store.meta().latestSession();
+    }
+  }
+
+  /**
+   * Drops {@linkplain FileWriters late data} if another mount has changed the file, and then fails.
+   * The caller holds the ordering lock.
+   */
+  void requireNotOvertaken() throws ErrorCodeException {
+    if (isDirty()
+        && writers.areDead(firstSession != store.meta().latestSession())
+        && store.meta().attributes(inode).dataVersion() != ownVersion) {
+      writers.logDropped(inode);
+      dropIfDirty();
+      throw FileIo.dataDropped(inode);
+    }
   }
 
   synchronized boolean hasEarmarkedBlocks() {
@@ -393,6 +429,8 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     Attributes after = done.after();
     committed.committed(after, done.added());
     attributes.committed(written.attributes());
+    ownVersion = after.dataVersion();
+    firstSession = store.meta().latestSession();
     stamp++;
     pending.clear();
     releaseSent();

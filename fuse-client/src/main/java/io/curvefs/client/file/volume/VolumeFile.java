@@ -7,6 +7,7 @@ import io.curvefs.cache.readahead.ReadAheadPlanner.ReadAheadLimits;
 import io.curvefs.cache.readahead.ReadPattern;
 import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileIo;
+import io.curvefs.client.file.FileWriters;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.file.volume.BlockMapCache.FileVersion;
 import io.curvefs.client.file.volume.VolumeReadAheadCache.ReadSource;
@@ -71,6 +72,11 @@ final class VolumeFile implements FileIo {
   }
 
   @Override
+  public void setWriters(FileWriters writers) {
+    writes.setWriters(writers);
+  }
+
+  @Override
   public ReadPatternTracker stream(long readAheadBytesMax) {
     return new ReadPatternTracker(readAheadBytesMax);
   }
@@ -111,6 +117,7 @@ final class VolumeFile implements FileIo {
 
   @Override
   public void write(long offset, ByteBuffer src, long failuresSeen) throws IOException {
+    writes.recordBasis();
     long at = offset;
     while (src.hasRemaining()) {
       int length = Math.min(src.remaining(), WRITE_BYTES_MAX);

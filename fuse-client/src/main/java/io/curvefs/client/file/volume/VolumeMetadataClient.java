@@ -145,6 +145,9 @@ interface VolumeMetadataClient {
   /** See {@link io.curvefs.client.meta.locks.LockClient#requireLocksHeld}. */
   void requireLocks(InodeId inode) throws ErrorCodeException;
 
+  /** Returns the id of the latest session, which may have expired. Does not block. */
+  int latestSession();
+
   /** Whether there is a session whose lease is certainly valid now. */
   boolean hasSession();
 

@@ -137,6 +137,7 @@ final class VolumeWriter {
       lockInSession();
       try {
         recover();
+        writes.requireNotOvertaken();
         step.run();
         return;
       } catch (IOException e) {
@@ -220,6 +221,7 @@ final class VolumeWriter {
     }
     store.meta().awaitSession();
     commit.requireNotCancelled();
+    writes.requireNotOvertaken(); // again, because the device may have taken long
     CommitInput written = writes.beginCommit();
     VolumeBlockCommitter.@Nullable CommitResult done = null;
     IOException failure = null;

@@ -364,6 +364,11 @@ final class FakeVolumeMeta implements VolumeMetadataClient {
   }
 
   @Override
+  public synchronized int latestSession() {
+    return session.value();
+  }
+
+  @Override
   public boolean hasSession() {
     return !silent;
   }

@@ -32,6 +32,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** What lost sessions and failing devices may not do to a file on a volume. */
 @Timeout(120)
@@ -160,6 +161,27 @@ class VolumeFailuresTest {
     end.countDown();
     on.await(() -> on.meta.waiting.get() == 0 && !on.file.isDirty());
     assertThat(on.read(on.open(), 0, 200_000)).isEqualTo(filled(50_000, 2));
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void a_program_that_was_killed_in_a_partition_changes_only_an_unchanged_file(boolean isChanged)
+      throws IOException {
+    on.file.setWriters(hasLostSession -> hasLostSession);
+    on.write(0, filled(10, 1));
+    on.file.flush();
+    on.write(0, filled(100_000, 1));
+    on.meta.loseSession();
+    if (isChanged) {
+      VolumeFile successor = on.open();
+      successor.write(0, ByteBuffer.wrap(filled(50_000, 2)));
+      successor.flush();
+      on.flushFails();
+    } else {
+      on.file.flush();
+    }
+    assertThat(on.read(on.open(), 0, 200_000))
+        .isEqualTo(isChanged ? filled(50_000, 2) : filled(100_000, 1));
   }
 
   @Test
