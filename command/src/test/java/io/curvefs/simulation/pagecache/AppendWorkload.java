@@ -105,16 +105,21 @@ public final class AppendWorkload implements Workload {
 
   /** Reads a log to its end, and then polls for more. */
   private void follow(SimulatedMount host, LogModel log, int polls) throws IOException {
+    boolean hasJournal = scenario.dataMount(host).disk() != null;
     List<Integer> required = log.acknowledged();
     ByteArrayOutputStream content = new ByteArrayOutputStream();
     try (Descriptor file = programs.open(host, log.inode, Flags.O_RDONLY)) {
       readToEnd(file, log, content);
-      log.check(content.toByteArray(), required, true);
+      log.checkVisible(content.toByteArray(), required);
       for (int left = polls; left > 0; left--) {
         programs.think(host, Duration.ofSeconds(1));
         readToEnd(file, log, content);
       }
-      log.check(content.toByteArray(), required, true);
+      if (hasJournal) {
+        log.checkVisible(content.toByteArray(), required);
+      } else {
+        log.check(content.toByteArray(), required, true);
+      }
     }
     simulation.count("appends.read");
   }

@@ -52,6 +52,19 @@ final class LogModel {
     return List.copyOf(acknowledged);
   }
 
+  /** Holds even for a reader that has seen its host's journaled appends at provisional offsets. */
+  void checkVisible(byte[] content, List<Integer> required) {
+    String text = new String(content, ISO_8859_1);
+    if (text.indexOf(0) >= 0) {
+      throw violation("has zeros at " + (start + text.indexOf(0)));
+    }
+    for (int number : required) {
+      if (!text.contains(lines.get(number).text)) {
+        throw violation("hides record " + number + ", and ends at " + (start + content.length));
+      }
+    }
+  }
+
   /**
    * Checks that the content after the hole consists of whole records, each at most once and in its
    * writer's order, and includes the required ones.

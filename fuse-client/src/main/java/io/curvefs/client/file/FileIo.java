@@ -104,7 +104,10 @@ public interface FileIo extends FileAttributeView {
     write(offset, src, failuresSeen);
   }
 
-  /** Commits the appends that a read up to an offset needs, and returns whether there were any. */
+  /**
+   * Commits the appends that a read up to an offset needs, and returns whether it had to wait.
+   * Those of a sole appender are only journaled and marked if their upload takes long.
+   */
   @CanIgnoreReturnValue
   default boolean commitAppends(long end) throws IOException {
     return false;

@@ -90,10 +90,11 @@ public final class FileRequests {
   }
 
   /** Serves a read that has reached the cached length, and would end at the one in the reply. */
-  public Attributes getattrForRead(InodeId inode, long handle) throws ErrorCodeException {
+  public Attributes getattrForRead(InodeId inode, long handle) throws IOException {
     if (skipsOpens()) {
       staleReads.checkUnopened(namespace.attributes(inode));
     } else {
+      files.get(handle).data.commitAppends(Long.MAX_VALUE); // while the reader locks no page
       staleReads.checkLength(files.get(handle).cached);
     }
     return reply(attributesEvenIfRemoved(inode, !skipsOpens()));
@@ -137,8 +138,8 @@ public final class FileRequests {
   /** Like {@link HandleOperations#open}. The reply needs {@link #finishOpen}. */
   public OpenResult open(InodeId inode, int flags, int thread) throws ErrorCodeException {
     // The kernel retries the path walk only once. The mount places each append anyway.
-    boolean isRetry = vfs.paths().isRetry(thread);
-    OpenMode write = (flags & APPEND) != 0 && !isRetry ? OpenMode.APPEND : OpenMode.WRITE;
+    OpenMode append = vfs.paths().isRetry(thread) ? OpenMode.RETRIED_APPEND : OpenMode.APPEND;
+    OpenMode write = (flags & APPEND) != 0 ? append : OpenMode.WRITE;
     return vfs.handles().open(inode, (flags & ACCESS_MODE) == READ_ONLY ? OpenMode.READ : write);
   }
 
@@ -176,7 +177,7 @@ public final class FileRequests {
 
   /**
    * Appends wait for a read once it is recorded, so it first waits for their commit, and for that
-   * of later ones in its range. A follower thus cannot hold up a job during an outage.
+   * of later ones in its range. A follower thus does not hold up an appender.
    */
   private void beforeRead(Io read, int bytes) throws IOException {
     if (read.usesPageCache) {

@@ -5,6 +5,7 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
+import io.curvefs.client.meta.lease.EntryName;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MappedFileClient;
 import io.curvefs.client.pagecache.PageCache;
@@ -105,10 +106,9 @@ public final class HandleOperations {
       dropLateData(opened);
     }
     PendingContent content = null;
-    boolean waits =
-        access == OpenMode.READ
-            || (access == OpenMode.APPEND && !pending.isLogTail(opened.attributes()));
-    if (waits && pending.isPending(opened.attributes())) {
+    if (access != OpenMode.WRITE
+        && pending.isPending(opened.attributes())
+        && (access == OpenMode.READ || !isLogTail(opened.attributes()))) {
       AwaitedOpen awaited = awaitUploads(opened, access);
       opened = awaited.opened;
       content = awaited.content;
@@ -144,6 +144,11 @@ public final class HandleOperations {
       namespace.close(opened.attributes().id());
       throw e;
     }
+  }
+
+  private boolean isLogTail(Attributes file) {
+    EntryName entry = writeback.nameOf(file.id());
+    return pending.isLogTail(file, entry == null ? "" : entry.name().toStringUtf8());
   }
 
   /** Sets the test of whether a fatal signal has reached a thread. It must not block. */

@@ -5,5 +5,8 @@ public enum OpenMode {
   READ,
   WRITE,
   /** The kernel writes at the end of the file according to its cached length. */
-  APPEND
+  APPEND,
+
+  /** Like {@link #APPEND}, in the kernel's only retry of an open, which must not fail again. */
+  RETRIED_APPEND
 }

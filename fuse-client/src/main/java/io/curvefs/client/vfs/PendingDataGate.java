@@ -9,6 +9,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.namespace.UploadWaiter;
 import io.curvefs.client.pagecache.StaleReadGuard;
+import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.JournalMark;
@@ -146,10 +147,14 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
 
   /**
    * Whether a new appender may go on even if the pending data is lost. A program that resumes from
-   * the file's length would otherwise leave a gap, so it gets an error.
+   * the file's length would leave a gap, so the file must look like a log, by its name or its data.
+   * Otherwise the appender waits, and gets an error after a loss.
    */
-  boolean isLogTail(Attributes file) {
-    return hasOnlyAppends(file) && requirementOf(file).length - file.length() <= LOG_TAIL_BYTES_MAX;
+  boolean isLogTail(Attributes file, String name) {
+    boolean hasLines =
+        foreignMarks(file).stream().allMatch(PendingWrite::getEndsLine)
+            && requirementOf(file).length - file.length() <= LOG_TAIL_BYTES_MAX;
+    return hasOnlyAppends(file) && (hasLines || CheckpointNames.isLog(name));
   }
 
   /** Fails if data of a file is lost. Costs no request unless other mounts have marks. */

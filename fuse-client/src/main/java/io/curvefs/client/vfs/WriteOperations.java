@@ -158,7 +158,7 @@ public final class WriteOperations {
     }
     Attributes known =
         open.data.withUncommitted(() -> namespace.attributesOrLast(open.data.inode()));
-    long at = pending.hasOnlyAppends(known) ? known.length() : endOf(open.data, 0);
+    long at = pending.hasOnlyAppends(known) ? pending.show(known).length() : endOf(open.data, 0);
     long end = at + src.remaining();
     toWrite(handle, end).overwrite(at, end, () -> open.data.append(at, src, open.failuresAtOpen));
     request.note(RecordKind.APPEND_OFFSET, at, 1);

@@ -32,6 +32,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.slf4j.LoggerFactory;
 
@@ -164,6 +165,7 @@ class SharedLogTest extends WritebackFixture {
   void a_follower_that_waits_for_the_store_does_not_hold_up_the_writer() throws Exception {
     AtomicInteger drops = new AtomicInteger();
     Appender writer = new Appender(mount);
+    mount.data.find(file).setBypassesJournal(true);
     objects.hold(Operation.PUT);
     writer.append(random(1, 70_000));
     long follower = mount.vfs.handles().open(file, OpenMode.READ).handle();
@@ -212,8 +214,10 @@ class SharedLogTest extends WritebackFixture {
       store[0].hold(Operation.PUT);
       for (int turn = 0; turn < 36; turn++) {
         byte[] lines = random(turn, turn < 2 ? 70_000 : 100);
+        lines[lines.length - 1] = '\n';
         closeWithoutUpload(turn % 2 == 0 ? mount : third, lines);
         expected.write(lines);
+        assertThat(lengthElsewhere(file)).isEqualTo(expected.size());
       }
       store[0].heal();
       awaitUploaded();
@@ -222,9 +226,11 @@ class SharedLogTest extends WritebackFixture {
     assertEndsWith(0, expected.toByteArray());
   }
 
-  private void loseHostWith(int pendingBytes) throws Exception {
+  private void loseHostWith(int pendingBytes, boolean endsLine) throws Exception {
     objects.hold(Operation.PUT);
-    closeWithoutUpload(mount, random(1, pendingBytes));
+    byte[] pending = random(1, pendingBytes);
+    pending[pendingBytes - 1] = (byte) (endsLine ? '\n' : 'x');
+    closeWithoutUpload(mount, pending);
     SessionId session = mount.meta.session();
     crashBackTo(new LossySegments());
     try (FaultyLink link = new FaultyLink(cluster)) {
@@ -235,7 +241,7 @@ class SharedLogTest extends WritebackFixture {
   @Test
   void a_lost_host_ends_a_log_neither_for_its_other_writers_nor_for_new_ones() throws Exception {
     Appender survivor = new Appender(other);
-    loseHostWith(100_000);
+    loseHostWith(100_000, true);
     survivor.append("survivor\n");
     other.vfs.writes().flush(survivor.handle);
     Appender requeued = new Appender(other);
@@ -247,12 +253,25 @@ class SharedLogTest extends WritebackFixture {
     assertThat(text(other)).isEqualTo("survivor\nrequeued\n");
   }
 
-  @Test
-  void a_download_cannot_be_continued_after_a_lost_part() throws Exception {
-    loseHostWith(2_000_000);
+  @ParameterizedTest
+  @CsvSource({"500000, false, APPEND", "500000, false, RETRIED_APPEND", "2000000, true, APPEND"})
+  void a_download_cannot_be_continued_after_a_lost_part(int bytes, boolean endsLine, OpenMode mode)
+      throws Exception {
+    file = write("download", new byte[0]);
+    loseHostWith(bytes, endsLine);
 
-    assertThatThrownBy(() -> other.vfs.handles().open(file, OpenMode.APPEND))
+    assertThatThrownBy(() -> other.vfs.handles().open(file, mode))
         .hasMessageContaining("was not uploaded");
+  }
+
+  @Test
+  void a_sole_appender_reads_its_closed_data_in_an_outage() throws Exception {
+    objects.hold(Operation.PUT);
+    byte[] download = random(1, 5_000_000);
+    closeWithoutUpload(mount, download);
+
+    assertThat(Arrays.mismatch(read(mount, file), download)).isEqualTo(-1);
+    assertThat(mount.requests("COMMIT")).isZero();
   }
 
   @Test

@@ -47,6 +47,7 @@ final class PendingWriteOperation {
             .setSequence(given.getSequence())
             .setLength(given.getLength())
             .setAppended(given.getAppended())
+            .setEndsLine(given.getEndsLine())
             .setSession(session)
             .setHost(shortened(given.getHost()))
             .setMountPoint(shortened(given.getMountPoint()))

@@ -207,7 +207,7 @@ final class DirtyBlocks {
     return last.getKey() + ranges.get(ranges.size() - 1).to();
   }
 
-  /** Omits appends, which are read only after their commit. */
+  /** Omits appends, which are sealed before they are read. */
   private Map<Long, DirtyBlock> within(long offset, long end) {
     return areAppends() ? Map.of() : windows.subMap(offset - offset % DirtyBlock.BYTES, end);
   }

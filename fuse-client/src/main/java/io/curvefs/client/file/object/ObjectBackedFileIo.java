@@ -128,23 +128,31 @@ public final class ObjectBackedFileIo implements FileIo {
       return readWithPlacedAppends(stream, offset, dst);
     }
     chunks.requireVersion(attributes.dataVersion());
-    int length = reader.read(stream, offset, dst, attributes.length());
+    int length = reader.read(stream, offset, dst, attributes.length(), false);
     if (offset + length == attributes.length()) {
       parquet.onEndRead(inode, stream, dst, length, attributes.length());
     }
     return length;
   }
 
-  /**
-   * Appends have no offset before their commit, so earlier ones are committed and later omitted.
-   */
+  /** Reads the appends that precede the call, and omits those that have no offset yet. */
   private int readWithPlacedAppends(ReadPatternTracker stream, long offset, ByteBuffer dst)
       throws IOException {
-    commitAppends(offset + dst.remaining());
+    long end = offset + dst.remaining();
+    commitAppends(end);
     long uncommittedEnd = written.endWithoutAppends();
     Attributes committed = store.namespace().lastKnown(inode);
+    long appendsEnd = written.readableAppendsEnd(committed);
+    if (appendsEnd == 0
+        && end > committed.length()
+        && written.hasMarkedBlocks()
+        && written.hasUncommittedAppends()) {
+      writer.drain(); // another appender has appeared, or a commit has just ended
+    }
+    committed = appendsEnd == 0 ? store.namespace().lastKnown(inode) : committed;
     chunks.requireVersion(committed.dataVersion());
-    return reader.read(stream, offset, dst, Math.max(committed.length(), uncommittedEnd));
+    long length = Math.max(committed.length(), Math.max(uncommittedEnd, appendsEnd));
+    return reader.read(stream, offset, dst, length, appendsEnd > 0);
   }
 
   @Override
@@ -157,7 +165,7 @@ public final class ObjectBackedFileIo implements FileIo {
       }
       chunks.requireVersion(content.dataVersion());
       long length = before.lengthWithPending();
-      int count = reader.with(content).read(stream, offset, dst.duplicate(), length);
+      int count = reader.with(content).read(stream, offset, dst.duplicate(), length, false);
       long extentsVersion = chunks.knownVersion();
       Attributes after = store.namespace().lastKnown(inode);
       if (!content.completes(after) || after.dataVersion() < extentsVersion) {
@@ -225,10 +233,24 @@ public final class ObjectBackedFileIo implements FileIo {
   @CanIgnoreReturnValue
   @Override
   public boolean commitAppends(long end) throws IOException {
-    if (!written.hasUncommittedAppends() || end <= store.namespace().lastKnown(inode).length()) {
+    if (!written.hasUncommittedAppends()) {
       return false;
     }
-    writer.drain();
+    Attributes committed = store.namespace().lastKnown(inode);
+    long readableEnd = written.readableAppendsEnd(committed);
+    if (end <= Math.max(committed.length(), readableEnd)
+        || (readableEnd > 0 && !written.hasUnacknowledged())) {
+      return false;
+    }
+    writer.makeDurable();
+    if (readableEnd == 0) {
+      written.awaitCommitBriefly();
+    }
+    uploader.tryAnnounce();
+    if (written.hasSealed()
+        && written.readableAppendsEnd(store.namespace().lastKnown(inode)) == 0) {
+      writer.drain();
+    }
     return true;
   }
 

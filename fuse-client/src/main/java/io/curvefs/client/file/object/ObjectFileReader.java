@@ -56,7 +56,8 @@ final class ObjectFileReader {
   private final AtomicBoolean hasLoggedStale = new AtomicBoolean();
 
   /** One read, with the pattern that its stream detected. */
-  private record ReadContext(ReadPatternTracker stream, long fileLength, ReadPattern pattern) {}
+  private record ReadContext(
+      ReadPatternTracker stream, long fileLength, ReadPattern pattern, boolean withAppends) {}
 
   ObjectFileReader(
       ObjectIoContext store,
@@ -81,14 +82,19 @@ final class ObjectFileReader {
     return remote == null ? id : remote.locate(id);
   }
 
-  int read(ReadPatternTracker stream, long offset, ByteBuffer dst, long fileLength)
+  /**
+   * @param withAppends whether sealed appends are read at their provisional offsets
+   */
+  int read(
+      ReadPatternTracker stream, long offset, ByteBuffer dst, long fileLength, boolean withAppends)
       throws IOException {
     int length = (int) Math.min(dst.remaining(), Math.max(0, fileLength - offset));
     if (length == 0) {
       return 0;
     }
     ReadContext read =
-        new ReadContext(stream, fileLength, readAhead(stream, offset, length, fileLength));
+        new ReadContext(
+            stream, fileLength, readAhead(stream, offset, length, fileLength), withAppends);
     int from = dst.position();
     // copy before fetching the extents: dirty data may move into them concurrently
     List<DirtyBlocks.DirtyDataCopy> dirty = state.copyDirty(offset, length);
@@ -203,7 +209,7 @@ final class ObjectFileReader {
       int from = ChunkLayout.chunkOffset(at);
       int to = Math.min(ChunkLayout.CHUNK_BYTES, from + dst.remaining());
       int done = from;
-      List<Extent> pieces = VisibleExtents.inRange(extents(chunk), from, to);
+      List<Extent> pieces = VisibleExtents.inRange(extents(chunk, read.withAppends), from, to);
       int requested = 1; // this thread fetches the first piece
       for (int i = 0; i < pieces.size(); i++) {
         while (requested < Math.min(pieces.size(), i + PARALLEL_PIECES)) {
@@ -231,8 +237,12 @@ final class ObjectFileReader {
 
   /** Returns a chunk's committed extents, overlaid with those of its pending blocks. */
   private List<Extent> extents(int chunk) throws ErrorCodeException {
+    return extents(chunk, true);
+  }
+
+  private List<Extent> extents(int chunk, boolean withAppends) throws ErrorCodeException {
     while (true) {
-      UncommittedFileWrites.PendingExtents pending = state.pendingExtents(chunk);
+      UncommittedFileWrites.PendingExtents pending = state.pendingExtents(chunk, withAppends);
       List<Extent> committed = chunks.extents(chunk);
       if (!state.isCurrent(pending)) {
         continue; // a block has moved from pending to committed

@@ -221,6 +221,11 @@ public final class PendingBlock {
         && (!isAppend() || (chunk <= next.chunk && predecessors.equals(next.predecessors)));
   }
 
+  /** Returns where its first extent starts, which for an append is provisional. */
+  long fileStart() {
+    return (long) chunk * ChunkLayout.CHUNK_BYTES + extents.get(0).getChunkOffset();
+  }
+
   List<PendingWrite> predecessors() {
     return predecessors;
   }

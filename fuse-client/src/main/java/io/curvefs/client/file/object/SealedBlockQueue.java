@@ -42,6 +42,7 @@ final class SealedBlockQueue {
   private final Deque<PendingBlock> undurable = new ArrayDeque<>(1);
 
   private int appends;
+  private boolean isContiguous;
   private long lastSequence;
 
   boolean isEmpty() {
@@ -49,6 +50,9 @@ final class SealedBlockQueue {
   }
 
   void add(PendingBlock block) {
+    isContiguous =
+        queue.isEmpty()
+            || (isContiguous && block.isAppend() && block.fileStart() == queue.getLast().fileEnd());
     block.queued(++lastSequence);
     queue.add(block);
     byId.put(block.id(), block);
@@ -259,11 +263,10 @@ final class SealedBlockQueue {
     return false;
   }
 
-  /** Omits appends, which are read only after their commit. */
-  List<Extent> extents(int chunk) {
+  List<Extent> extents(int chunk, boolean withAppends) {
     List<Extent> extents = new ArrayList<>();
     for (PendingBlock block : blocksOf(chunk).values()) {
-      if (!block.isAppend()) {
+      if (withAppends || !block.isAppend()) {
         extents.addAll(block.survivingExtents());
       }
     }
@@ -293,6 +296,15 @@ final class SealedBlockQueue {
 
   boolean hasAppends() {
     return appends > 0;
+  }
+
+  /**
+   * Returns where the blocks end, if they are appends that continue a file of this length; or 0.
+   */
+  long endOfAppendsAt(long length) {
+    boolean continues =
+        !isEmpty() && hasOnlyAppends() && isContiguous && queue.getFirst().fileStart() == length;
+    return continues ? queue.getLast().fileEnd() : 0;
   }
 
   boolean hasOnlyAppends() {

@@ -169,6 +169,14 @@ public final class UncommittedFileWrites {
   @GuardedBy("this")
   private List<PendingWrite> endedPredecessors = List.of();
 
+  /** Whether a commit has moved an append, which shows that another mount writes the file too. */
+  @GuardedBy("this")
+  private boolean hasMovedAppends;
+
+  /** Whether the last write ended with a newline. */
+  @GuardedBy("this")
+  private boolean endsLine;
+
   /** Whether other mounts can tell from the data version that this one has been writing. */
   @GuardedBy("this")
   private boolean hasChangedVersion;
@@ -306,6 +314,7 @@ public final class UncommittedFileWrites {
         isAppend
             ? active.append(offset, src, length, pages)
             : active.put(offset, src, length, changes, pages);
+    endsLine = isAppend && src.get(src.position() - 1) == '\n';
     writtenSinceFlush = true;
     writtenEnd = Math.max(writtenEnd, offset + length);
     changed = store.clock().now();
@@ -410,6 +419,34 @@ public final class UncommittedFileWrites {
     }
   }
 
+  /**
+   * Returns where the journaled appends end if they may be read before their commit, and otherwise
+   * 0. They may if no other appender is known, because those that open the file later follow them.
+   */
+  synchronized long readableAppendsEnd(Attributes committed) {
+    PendingBlock first = pending.first();
+    boolean isAlone =
+        first != null && !hasMovedAppends && committed.pending().size() == 1 && marks.cover(first);
+    return isAlone ? pending.endOfAppendsAt(committed.length()) : 0;
+  }
+
+  synchronized boolean hasUnacknowledged() {
+    return !active.isEmpty() || isUnacknowledged(pending.last());
+  }
+
+  synchronized boolean hasSealed() {
+    return !pending.isEmpty();
+  }
+
+  /** Gives the sealed blocks a moment to be committed. */
+  synchronized void awaitCommitBriefly() throws ErrorCodeException {
+    long last = pending.lastSequence();
+    long deadline = store.scheduler().nanoTime() + INLINE_COMMIT_WAIT.toNanos();
+    while (pending.hasUpTo(last) && tryAwaitChange(deadline)) {
+      // The uploaders commit them.
+    }
+  }
+
   /** Returns where the uncommitted data other than appends ends; 0 if there is none. */
   synchronized long endWithoutAppends() {
     return Math.max(pending.endWithoutAppends(), active.areAppends() ? 0 : active.end());
@@ -433,12 +470,12 @@ public final class UncommittedFileWrites {
     }
   }
 
-  PendingExtents pendingExtents(int chunk) {
+  PendingExtents pendingExtents(int chunk, boolean withAppends) {
     if (!hasHadData) {
       return new PendingExtents(List.of(), 0);
     }
     synchronized (this) {
-      return new PendingExtents(pending.extents(chunk), generation);
+      return new PendingExtents(pending.extents(chunk, withAppends), generation);
     }
   }
 
@@ -634,6 +671,7 @@ public final class UncommittedFileWrites {
     requestInFlight = sendsMore;
     attributes.committed(commit.attributes());
     boolean hasMoved = AppendPlacement.hasMoved(commit.request(), after.length());
+    hasMovedAppends |= hasMoved;
     if (hasMoved) {
       chunks.requireVersion(after.dataVersion());
       chunks.lost();
@@ -812,6 +850,11 @@ public final class UncommittedFileWrites {
       if (pending.hasUpTo(flush.last, BlockState.AWAITING_RETRY)) {
         return FlushStep.RETRY_UPLOADS;
       }
+      if (!awaitedPredecessors().isEmpty() && flush.deadline - store.scheduler().nanoTime() <= 0) {
+        throw new ErrorCodeException(
+            ErrorCode.EIO,
+            "inode " + inode + " waits for earlier appends that another host has not uploaded");
+      }
       if (!mayCommit() || pending.readyPrefix() == 0) {
         flush.deadline = extendedDeadline(flush.deadline);
         awaitChange(flush.deadline);
@@ -927,6 +970,7 @@ public final class UncommittedFileWrites {
         .setAppended(
             pending.hasOnlyAppends()
                 && store.namespace().meta().pendingWrites().hasAppendedMarks());
+    mark.getWriteBuilder().setEndsLine(endsLine && mark.getWrite().getAppended());
     for (PendingBlock block : pending.journaledPrefix()) {
       if (!marks.cover(block)) {
         return conflicts.addCondition(mark, block, isLate);
@@ -1169,11 +1213,6 @@ public final class UncommittedFileWrites {
   private synchronized int oldestSession() {
     PendingBlock first = pending.first();
     return (first != null ? first.basis() : conflicts.dirtyBasis()).session();
-  }
-
-  @GuardedBy("this")
-  private boolean hasUnacknowledged() {
-    return !active.isEmpty() || isUnacknowledged(pending.last());
   }
 
   private synchronized boolean isUnacknowledged(@Nullable PendingBlock block) {

@@ -109,8 +109,8 @@ class SealedBlockQueueTest {
     blocks.remove(blocks.writeThroughSuffix(), BlockState.DROPPED, buffer);
 
     assertThat(blocks.all()).containsExactly(replacement, added.get(2));
-    assertThat(blocks.extents(0)).extracting(Extent::getSlice).containsExactly(20L, 3L);
-    assertThat(blocks.extents(1)).isEmpty();
+    assertThat(blocks.extents(0, true)).extracting(Extent::getSlice).containsExactly(20L, 3L);
+    assertThat(blocks.extents(1, true)).isEmpty();
     assertThat(blocks.find(replacement.id())).isSameAs(replacement);
     assertThat(added).filteredOn(block -> blocks.find(block.id()) != null).hasSize(1);
     assertThat(blocks.hasWriteThrough()).isFalse();

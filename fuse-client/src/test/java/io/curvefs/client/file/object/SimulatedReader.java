@@ -74,7 +74,7 @@ public final class SimulatedReader {
     public void read(long offset, long bytes) throws IOException {
       for (long done = 0; done < bytes; done += REQUEST_BYTES) {
         buffer.clear().limit((int) Math.min(REQUEST_BYTES, bytes - done));
-        clock.advance(reader.read(stream, offset + done, buffer, length) / BYTES_PER_NANO);
+        clock.advance(reader.read(stream, offset + done, buffer, length, true) / BYTES_PER_NANO);
       }
     }
 
