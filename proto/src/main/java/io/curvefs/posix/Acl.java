@@ -79,6 +79,13 @@ public record Acl(ByteString bytes) {
     return new Acl(ByteString.copyFrom(changed));
   }
 
+  /** Returns the ACL for a copy that has another group, which gains nothing by it. */
+  public Acl withGroupAsOthers() {
+    byte[] changed = bytes.toByteArray();
+    changed[find(GROUP)] = changed[find(OTHERS)];
+    return new Acl(ByteString.copyFrom(changed));
+  }
+
   /**
    * Returns an ACL that gives a user full access, and everybody else the access that they have.
    *

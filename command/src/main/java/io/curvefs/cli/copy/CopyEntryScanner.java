@@ -5,6 +5,7 @@ import io.curvefs.cli.local.DirectoryWalker;
 import io.curvefs.cli.local.FileStatus;
 import io.curvefs.cli.local.FileStatus.InodeKey;
 import io.curvefs.cli.support.NioExceptionMessages;
+import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.proto.CopyEntry;
 import java.io.Closeable;
@@ -55,7 +56,7 @@ final class CopyEntryScanner implements Closeable {
       return root;
     }
     for (DirectoryWalker.Step<Found> step = walker.next(); step != null; step = walker.next()) {
-      if (step instanceof DirectoryWalker.Entry<Found> entry) {
+      if (step instanceof DirectoryWalker.Entry<Found> entry && !isDiscarded(entry.path())) {
         return visit(entry.parent(), entry.path());
       }
       if (step instanceof DirectoryWalker.End<Found> end && end.failure() != null) {
@@ -63,6 +64,19 @@ final class CopyEntryScanner implements Closeable {
       }
     }
     return null;
+  }
+
+  /** Whether a file's lost data was given up, which a mount shows only by its name and an error. */
+  private static boolean isDiscarded(Path path) {
+    try {
+      if (CheckpointNames.isLost(FileNameCodec.of(path.getFileName()))
+          && Files.isRegularFile(path, LinkOption.NOFOLLOW_LINKS)) {
+        Files.newByteChannel(path).close();
+      }
+      return false;
+    } catch (IOException e) {
+      return NioExceptionMessages.reason(e).startsWith("host is down");
+    }
   }
 
   private Found visit(Found parent, Path path) {

@@ -14,6 +14,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.PendingWrites;
 import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
 import java.util.ArrayDeque;
@@ -29,8 +30,8 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Walks a file system's metadata from the root and passes on every reachable inode, and the {@link
- * HeldTrash}, as the entries of a dump. Not thread-safe.
+ * Walks a file system's metadata from the root and passes on every reachable inode that is not
+ * discarded, and the {@link HeldTrash}, as the entries of a dump. Not thread-safe.
  */
 final class TreeDumper {
   private static final int NAMES_PER_PAGE = 1024;
@@ -96,6 +97,9 @@ final class TreeDumper {
   }
 
   private void write(ByteString path, Inode inode) throws IOException {
+    if (PendingWrites.isDiscarded(inode)) {
+      return; // a load would make it a lost file again
+    }
     PendingLinks known = linked.remove(inode.getId());
     if (known != null) {
       trackLinks(inode, new PendingLinks(known.firstPath, known.namesLeft - 1));

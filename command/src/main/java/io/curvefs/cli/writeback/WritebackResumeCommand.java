@@ -31,8 +31,8 @@ import picocli.CommandLine.Parameters;
           + " the data that was not uploaded. Whatever else you have removed since is put there too.",
       "It changes nothing in a healthy or missing directory. You can interrupt it, repeat it, and"
           + " run it on all ranks at once.",
-      "Exit status: 0 if the job can start, 3 if no earlier checkpoint exists, 4 after the timeout,"
-          + " and 1 after an error."
+      "Exit status: 0 if the job can start, 3 if no earlier checkpoint is known to be complete,"
+          + " 4 after the timeout, and 1 after an error."
     },
     footerHeading = "%nExample:%n",
     footer = "  curvefs writeback resume /mnt/train/run1/checkpoints")
@@ -63,6 +63,8 @@ final class WritebackResumeCommand implements Callable<Integer> {
   private final List<String> restored = new ArrayList<>();
   private final List<String> irreplaceable = new ArrayList<>();
   private final List<String> truncated = new ArrayList<>();
+  private final List<String> held = new ArrayList<>();
+  private boolean isInDoubt;
 
   @Override
   public Integer call() throws IOException {
@@ -76,9 +78,14 @@ final class WritebackResumeCommand implements Callable<Integer> {
               .with("moved", moved)
               .with("restored", restored)
               .with("truncated", truncated)
+              .with("held", held)
               .with("dry_run", isDryRun)
               .with("irreplaceable", irreplaceable));
-    } else if (status == 0 && moved.isEmpty() && restored.isEmpty() && truncated.isEmpty()) {
+    } else if (status == 0
+        && held.isEmpty()
+        && moved.isEmpty()
+        && restored.isEmpty()
+        && truncated.isEmpty()) {
       System.out.println(TerminalEscaper.escape(directory + " has no lost checkpoint"));
     }
     return status;
@@ -109,6 +116,18 @@ final class WritebackResumeCommand implements Callable<Integer> {
       job.warn(wait.timeoutMessage());
       return UploadWait.EXIT_TIMEOUT;
     }
+    if (!held.isEmpty()) {
+      job.warn(
+          "the job can start, but the trash keeps all that you remove, and lost logs may stay"
+              + " unreadable, until you correct that and resume again, or give these entries up with"
+              + " 'curvefs writeback discard'");
+    }
+    if (isInDoubt) {
+      job.warn(
+          "cannot resume. Run 'curvefs writeback restore', move the incomplete steps away, and run"
+              + " 'curvefs writeback discard'");
+      return UploadWait.EXIT_LOST;
+    }
     if (!irreplaceable.isEmpty()) {
       job.warn(
           ("cannot resume. If %s is a single checkpoint, name its parent. Otherwise mount the lost host"
@@ -134,7 +153,13 @@ final class WritebackResumeCommand implements Callable<Integer> {
 
   private void report(WritebackJob job, ResumeEvent event) {
     String path = job.pathOf(event.getPath());
-    if (event.getIrreplaceable()) {
+    if (event.hasStillHeld()) {
+      held.add(path);
+      job.warn(path + " (removed) stays in the trash: " + event.getStillHeld());
+    } else if (!event.getReason().isEmpty()) {
+      isInDoubt = true;
+      job.warn("cannot tell whether the step of " + path + " is complete: " + event.getReason());
+    } else if (event.getIrreplaceable()) {
       irreplaceable.add(path);
       job.warn(path + " is from a lost save, and no earlier version of yours was kept");
     } else if (event.getRestored()) {

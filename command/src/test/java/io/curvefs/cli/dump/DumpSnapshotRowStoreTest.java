@@ -17,10 +17,12 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertDentry;
 import io.curvefs.proto.Partition;
 import io.curvefs.proto.PendingTruncation;
+import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.PendingWrites;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -82,6 +84,16 @@ class DumpSnapshotRowStoreTest {
                 List.of(
                     new DumpEntry.ChunkExtent(0, extent(100, 0)),
                     new DumpEntry.ChunkExtent(chunks - 1, extent(100 + chunks - 1, 0)))));
+  }
+
+  @Test
+  void a_discarded_file_is_left_out_but_a_lost_one_is_not() throws IOException {
+    name(
+        "a.lost", file(2).addPending(PendingWrite.newBuilder().setWriter(PendingWrites.DISCARDED)));
+    name("b", file(3).addPending(PendingWrite.newBuilder().setWriter(5)));
+
+    assertThat(dump().stream().map(entry -> entry.path().toStringUtf8()))
+        .containsExactly("/", "/b");
   }
 
   @Test

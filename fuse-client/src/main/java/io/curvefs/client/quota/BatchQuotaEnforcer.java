@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.usage.FileSystemUsage;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.UsageAccounting;
@@ -73,6 +74,12 @@ public final class BatchQuotaEnforcer {
     } else {
       namespace.mutator().restore(parent, ids);
     }
+  }
+
+  /** Returns how many more bytes the quotas of a directory allow. */
+  public long freeBytes(InodeId directory) throws ErrorCodeException {
+    FileSystemUsage usage = quotas.effectiveUsage(directory, new FileSystemUsage(0, 0, 0, 0));
+    return usage.totalBytes() - usage.bytes();
   }
 
   /** Charges an empty inode that the caller is about to create to the quotas. */

@@ -32,15 +32,6 @@ public final class CheckpointNames {
           "tfevents|(^|[-_.])(log|stdout|stderr)([-_.]?(rank)?[-_]?\\d+)?(\\.txt)?$|\\.(out|err)$");
   private static final Pattern TABLE_OR_CODE =
       pattern("\\.(csv|jsonl|wandb|py|sh|sbatch|md|ipynb)$");
-  private static final Pattern RANK =
-      pattern(
-          "[-_.]?((rank|shard|part|process|worker|host|node)[-_=.]?\\d+|\\d+-of-\\d+|[\\d_]+(?=\\.distcp))");
-  private static final Pattern STEP_AND_RANK =
-      pattern("^(|\\D*[-_=.])(\\d{1,7})[-_](\\d{1,7})(\\D*)$");
-
-  /** Group 1 is a number that tells jobs apart. */
-  private static final Pattern NUMBER =
-      pattern("((?:seed|run|job|fold|trial)[-_=.]?\\d+)|\\d{1,18}");
 
   private CheckpointNames() {}
 
@@ -88,40 +79,6 @@ public final class CheckpointNames {
       }
     }
     return step == 0 ? mountPoint : mountPoint + "/" + String.join("/", path.subList(0, step));
-  }
-
-  /** Returns a name without its rank, which is what the entries of one save have in common. */
-  public static String save(String name) {
-    String rest = RANK.matcher(name).replaceAll("");
-    Matcher pair = STEP_AND_RANK.matcher(rest);
-    long[] numbers = numbersIn(rest);
-    return numbers.length == 2 && pair.matches()
-        ? pair.group(1) + pair.group(numbers[0] < numbers[1] ? 3 : 2) + pair.group(4)
-        : rest;
-  }
-
-  /** Returns what the names of successive saves have in common. */
-  public static String series(String name) {
-    return NUMBER.matcher(save(name)).replaceAll(number -> number.group(1) == null ? "/" : "$1");
-  }
-
-  /** Returns the numbers that order the saves of a series. */
-  public static long[] step(String name) {
-    return numbersIn(save(name));
-  }
-
-  private static long[] numbersIn(String name) {
-    return NUMBER
-        .matcher(name)
-        .results()
-        .filter(number -> number.group(1) == null)
-        .mapToLong(number -> Long.parseLong(number.group()))
-        .toArray();
-  }
-
-  /** Like {@link #save}, but also without the extension. */
-  public static String stem(String name) {
-    return save(name).replaceFirst("\\.[a-zA-Z.]+$", "");
   }
 
   /** Whether a name is that of a checkpoint, or is derived from one. */

@@ -38,11 +38,11 @@ class CheckpointNamesTest {
 
   @Test
   void the_ranks_of_a_step_are_one_save_but_its_seeds_are_not() {
-    assertThat(CheckpointNames.save("step9-rank0.pt"))
-        .isEqualTo(CheckpointNames.save("step9-rank1.pt"));
-    assertThat(CheckpointNames.save("ckpt_9_0.pt")).isEqualTo(CheckpointNames.save("ckpt_9_1.pt"));
-    assertThat(CheckpointNames.series("seed_1_9.pt"))
-        .isEqualTo(CheckpointNames.series("seed_1_10.pt"))
-        .isNotEqualTo(CheckpointNames.series("seed_2_9.pt"));
+    SaveNames names = new SaveNames(List.of("ckpt_9_0.pt", "ckpt_9_1.pt", "seed_1_9.pt"));
+    assertThat(names.save("step9-rank0.pt")).isEqualTo(names.save("step9-rank1.pt"));
+    assertThat(names.save("ckpt_9_0.pt")).isEqualTo(names.save("ckpt_9_1.pt"));
+    assertThat(names.series("seed_1_9.pt"))
+        .isEqualTo(names.series("seed_1_10.pt"))
+        .isNotEqualTo(names.series("seed_2_9.pt"));
   }
 }

@@ -143,8 +143,10 @@ final class CloneBatch {
     List<PlannedCopy> copies = new ArrayList<>(pending.size());
     for (BatchEntry entry : pending) {
       InodeContents source = sources.get(entry.source.value());
-      if (source != null && !mode.isLive() && PendingWrites.isDiscarded(source.getInode())) {
-        continue; // or no snapshot would succeed until the file is removed
+      if (source != null
+          && directory.path() != null
+          && PendingWrites.isDiscarded(source.getInode())) {
+        continue; // or no clone of the tree would succeed until the file is removed
       }
       if (source != null
           && source.getInode().getPendingCount() > 0

@@ -17,10 +17,12 @@ import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.posix.Acl;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ResumeEvent;
+import io.curvefs.proto.SetSecurityAttributes;
 import io.curvefs.proto.WritebackResult;
 import java.io.IOException;
 import java.util.List;
@@ -33,7 +35,7 @@ import org.jspecify.annotations.Nullable;
  */
 record CallerTree(TreeServices mount, TreeJobContext job) {
   /** Leaves room for a suffix within the 255 bytes of a name. */
-  private static final int STEM_BYTES_MAX = 240;
+  private static final int STEM_BYTES_MAX = 226;
 
   Inode inode(InodeId id) throws ErrorCodeException {
     Inode inode = mount.namespace().remover().inodes(List.of(id)).get(id.value());
@@ -133,28 +135,41 @@ record CallerTree(TreeServices mount, TreeJobContext job) {
             .setUid(caller.mayChangeOwners() ? above.getUid() : caller.uid())
             .setGid(keepsGroup ? above.getGid() : caller.gid());
     InodeId made = mount.namespace().mutator().create(create).id();
+    if (!above.getExtras().getAcl().isEmpty()) {
+      Acl acl =
+          Acl.withFullAccess(above.getExtras().getAcl(), above.getMode() | 0700, above.getUid());
+      mount
+          .namespace()
+          .setAcl(
+              SetSecurityAttributes.newBuilder()
+                  .setInode(made.value())
+                  .setAcl((keepsGroup ? acl : acl.withGroupAsOthers()).bytes()));
+    }
     mount.invalidateKernelEntry(parent.id(), bytes(name));
     return new EntryVersion(parent.id(), parent.path() + "/" + name, inode(made));
   }
 
   private static int inheritedBits(Inode parent, boolean keepsGroup) {
-    return keepsGroup && parent.getExtras().getAcl().isEmpty() ? 01777 : 0755;
+    return keepsGroup && parent.getExtras().getAcl().isEmpty() ? 01777 : 01755;
   }
 
   /** Renames an entry to NAME.lost or NAME.lost.N in a directory, and returns that name. */
   @CanIgnoreReturnValue
   ByteString renameToLost(EntryVersion entry, InodeId directory) throws ErrorCodeException {
-    ByteString free = freeName(directory, entry.name(), ".lost");
+    ByteString free = freeName(directory, entry.name(), ".lost", entry.id());
     move(entry, directory, free);
     return free;
   }
 
-  /** Returns a name with a suffix, and with a number too if the directory has that name. */
-  ByteString freeName(InodeId directory, String name, String suffix) throws ErrorCodeException {
+  /** Returns a name with a suffix. If the directory has it, 2 or else the inode id follows. */
+  ByteString freeName(InodeId directory, String name, String suffix, InodeId inode)
+      throws ErrorCodeException {
     ByteString stem = bytes(name).substring(0, Math.min(bytes(name).size(), STEM_BYTES_MAX));
     ByteString free = stem.concat(bytes(suffix));
-    for (int number = 2; mount.namespace().fetchChildOrNull(directory, free) != null; number++) {
-      free = stem.concat(bytes(suffix + "." + number));
+    for (long number = 2;
+        mount.namespace().fetchChildOrNull(directory, free) != null;
+        number = Math.max(number + 1, inode.value())) {
+      free = stem.concat(bytes(suffix + "." + Long.toUnsignedString(number)));
     }
     return free;
   }

@@ -35,10 +35,19 @@ final class DirectoryHistory {
    *
    * @param removed how many of the entries are in the trash
    * @param files those that have data, or have lost it
-   * @param changedMillis the latest ctime of these
+   * @param empty the files without data
+   * @param discarded the lost files that were given up, or the directories of such files
+   * @param changedMillis the latest ctime of those with data
    * @param lostMillis the time of the oldest lost mark, or {@link #NEVER}
    */
-  record Totals(long entries, long removed, long files, long changedMillis, long lostMillis) {
+  record Totals(
+      long entries,
+      long removed,
+      long files,
+      long empty,
+      long discarded,
+      long changedMillis,
+      long lostMillis) {
     boolean isLost() {
       return lostMillis != NEVER;
     }
@@ -48,6 +57,8 @@ final class DirectoryHistory {
           entries + other.entries,
           removed + other.removed,
           files + other.files,
+          empty + other.empty,
+          discarded + other.discarded,
           Math.max(changedMillis, other.changedMillis),
           Math.min(lostMillis, other.lostMillis));
     }
@@ -83,6 +94,21 @@ final class DirectoryHistory {
     return trash.at(path).stream().map(EntryVersion::of).toList();
   }
 
+  /** Returns the last entry that was removed under each name of a directory since a time. */
+  List<EntryVersion> removedFrom(EntryVersion directory, long sinceMillis) throws IOException {
+    List<EntryVersion> removed = new ArrayList<>();
+    trash.visitChildren(
+        directory.inTrash(),
+        same -> {
+          EntryVersion last = EntryVersion.of(same.get(0));
+          if (last.parent().equals(directory.id()) && last.removedMillis() >= sinceMillis) {
+            tree.job().hold(ENTRY_BYTES);
+            removed.add(last);
+          }
+        });
+    return removed;
+  }
+
   /** Returns the versions of each name, oldest first. They count towards the job's memory. */
   Map<String, List<EntryVersion>> versions(EntryVersion directory) throws IOException {
     Map<String, List<EntryVersion>> names = new TreeMap<>();
@@ -115,7 +141,7 @@ final class DirectoryHistory {
       UncachedInodeReader.ResultVisitor<EntryVersion> visitor)
       throws IOException {
     visitor.visit(top);
-    if (!top.isDirectory()) {
+    if (!top.isDirectory() || top.name().equals(CheckpointNames.LOST_DIRECTORY)) {
       return;
     }
     for (List<EntryVersion> same : versions(top).values()) {
@@ -133,16 +159,22 @@ final class DirectoryHistory {
   }
 
   Totals totals(EntryVersion top, long sinceMillis) throws IOException {
-    Totals[] sum = {new Totals(0, 0, 0, 0, NEVER)};
+    Totals[] sum = {new Totals(0, 0, 0, 0, 0, 0, NEVER)};
     visit(top, sinceMillis, top.isRemoved(), entry -> sum[0] = sum[0].plus(totalsOfOne(entry)));
     return sum[0];
   }
 
   private Totals totalsOfOne(EntryVersion entry) {
     Inode inode = entry.inode();
+    long removed = entry.isRemoved() ? 1 : 0;
+    if (entry.name().equals(CheckpointNames.LOST_DIRECTORY)
+        || (PendingWrites.isDiscarded(inode) && CheckpointNames.isLost(entry.name()))) {
+      return new Totals(1, removed, 0, 0, 1, 0, NEVER);
+    }
     long lost = PendingWrites.isDiscarded(inode) ? 0 : lostSince.getOrDefault(inode.getId(), NEVER);
     boolean hasData = inode.getAllocated() > 0 || inode.getPendingCount() > 0 || lost != NEVER;
-    return new Totals(
-        1, entry.isRemoved() ? 1 : 0, hasData ? 1 : 0, hasData ? entry.changedMillis() : 0, lost);
+    return hasData
+        ? new Totals(1, removed, 1, 0, 0, entry.changedMillis(), lost)
+        : new Totals(1, removed, 0, entry.isEmptyFile() ? 1 : 0, 0, 0, NEVER);
   }
 }

@@ -12,6 +12,7 @@ import io.curvefs.client.tree.trash.TrashRestoreJob;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.Deleter;
 import io.curvefs.proto.ResumeEvent;
 import io.curvefs.proto.ResumePlan;
 import io.curvefs.proto.TrashSelection;
@@ -51,27 +52,58 @@ record HeldEntries(
         });
   }
 
-  /** Links the entries into the lost directory, with their former paths as names. */
-  void keep(DirectoryJobLock lock) throws IOException {
+  /**
+   * Links the entries into the lost directory, with their former paths as names.
+   *
+   * @return when the first of those was removed that stay in the trash, or {@link
+   *     DirectoryHistory#NEVER}
+   */
+  long keep(DirectoryJobLock lock) throws IOException {
+    long[] bytes = {0};
+    visit(top -> trash.visitRecursively(top, entry -> bytes[0] += entry.inode().getLength()));
+    // The job needs room for its next save.
+    boolean fits =
+        bytes[0] == 0 || bytes[0] <= tree.mount().quotas().freeBytes(tree.job().directory()) / 2;
+    long[] first = {DirectoryHistory.NEVER};
     visit(
         entry -> {
           lock.requireHeld();
-          EntryVersion target = privateDirectory(entry);
-          EntryVersion linked = link(entry, target.id());
-          String flat =
-              linked.path().substring(1).replace(LOST_DIRECTORY + "/", "").replace('/', '_');
-          ByteString name = tree.freeName(target.id(), flat, SUFFIX);
-          tree.move(linked, target.id(), name);
-          report(entry, EntryVersion.bytes(target.path().substring(1) + "/").concat(name));
+          String obstacle = fits ? tryKeep(entry) : "too little is left of the quota";
+          if (!obstacle.isEmpty()) {
+            first[0] = Math.min(first[0], entry.deleted().toEpochMilli());
+            tree.send(
+                ResumeEvent.newBuilder().setPath(entry.path().substring(1)).setStillHeld(obstacle));
+          }
         });
+    return first[0];
+  }
+
+  /** Returns why it failed, or an empty string. */
+  private String tryKeep(TrashEntry entry) throws IOException {
+    try {
+      EntryVersion target = privateDirectory(entry);
+      EntryVersion linked = link(entry, target.id());
+      String flat = linked.path().substring(1).replace(LOST_DIRECTORY + "/", "").replace('/', '_');
+      ByteString name = tree.freeName(target.id(), flat, SUFFIX, entry.id());
+      tree.move(linked, target.id(), name);
+      report(entry, EntryVersion.bytes(target.path().substring(1) + "/").concat(name));
+      return "";
+    } catch (ErrorCodeException e) {
+      return switch (e.errorCode()) {
+        case EACCES, EPERM, EEXIST, EDQUOT, ENOSPC -> String.valueOf(e.getMessage());
+        default -> throw e;
+      };
+    }
   }
 
   /** An entry may come from a directory that keeps other users out. */
   private EntryVersion privateDirectory(TrashEntry entry) throws ErrorCodeException {
     JobCaller caller = tree.job().caller();
+    Deleter deleter = entry.inode().getTrashed().getDeleter();
+    int uid = deleter.hasUid() ? deleter.getUid() : entry.inode().getUid();
     JobCaller owner =
         caller.mayChangeOwners()
-            ? new JobCaller(entry.inode().getUid(), entry.inode().getGid(), Set.of(), 0, true)
+            ? new JobCaller(uid, entry.inode().getGid(), Set.of(), 0, true)
             : caller;
     EntryVersion parent = tree.lostDirectory(tree.top());
     String name = "uid-" + Integer.toUnsignedString(owner.uid());
@@ -96,7 +128,7 @@ record HeldEntries(
     InodeId holder = tree.mount().namespace().fetchChildOrNull(directory, entry.name());
     if (holder != null) {
       EntryVersion earlier = new EntryVersion(directory, path, tree.inode(holder));
-      tree.move(earlier, directory, tree.freeName(directory, earlier.name(), SUFFIX));
+      tree.move(earlier, directory, tree.freeName(directory, earlier.name(), SUFFIX, holder));
     }
     new TrashRestoreJob(tree.mount(), TrashSelection.getDefaultInstance())
         .link(tree.job(), directory, List.of(entry));

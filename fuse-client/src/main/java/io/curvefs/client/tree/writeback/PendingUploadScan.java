@@ -11,6 +11,7 @@ import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.RpcFutures;
+import io.curvefs.client.trash.TrashEntry;
 import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.trash.TrashScope;
 import io.curvefs.client.tree.TreeJobContext;
@@ -82,6 +83,32 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
     } else {
       files(ByteString.EMPTY, List.of(top));
     }
+  }
+
+  /** Finds the lost files that the caller has removed. Reads the trash only if it has one. */
+  void runOnRemoved(UncachedInodeReader.ResultVisitor<PendingUpload> visitor) throws IOException {
+    Map<Long, List<PendingWrite>> lost = lostMarks(Inode::hasTrashed);
+    if (lost.isEmpty()) {
+      return;
+    }
+    TrashPathFinder finder = trash();
+    TrashPathFinder.TrashEntryVisitor ifLost =
+        entry -> {
+          List<PendingWrite> lostMarks = lost.get(entry.inode().getId());
+          if (lostMarks != null) {
+            Inode file = entry.inode();
+            visitor.visit(
+                new PendingUpload(
+                    entry.path().substring(1), file, file.getPendingList(), lostMarks, null));
+          }
+        };
+    finder.visitBelow(
+        ByteString.EMPTY,
+        same -> {
+          for (TrashEntry entry : same) {
+            finder.visitRecursively(entry, ifLost);
+          }
+        });
   }
 
   /** Returns a finder for what the caller has removed from the same tree. */

@@ -55,7 +55,7 @@ public final class RestoreAfterLossJob {
     List<PendingUpload> pending = new ArrayList<>();
     scan.run(upload -> keep(upload, pending));
     List<PendingUpload> removed = new ArrayList<>();
-    new RemovedUploadScan(scan).run(upload -> keep(upload, removed));
+    scan.runOnRemoved(upload -> keep(upload, removed));
     List<PendingUpload> lost =
         Stream.concat(pending.stream(), removed.stream()).filter(PendingUpload::isLost).toList();
     if (!lost.isEmpty()) {

@@ -82,7 +82,7 @@ public final class ResumeJob {
     ResumePlan plan = storedPlan();
     List<PendingUpload> lost = awaitLostFiles();
     if (plan == null && !lost.isEmpty()) {
-      plan = plan(lost);
+      plan = needsPlan(lost, false) ? plan(lost) : ResumePlan.getDefaultInstance();
     }
     if (plan == null) {
       return;
@@ -114,7 +114,7 @@ public final class ResumeJob {
   /** Adds the lost files in the trash, as several saves may be lost in a row. */
   private List<PendingUpload> withRemoved(List<PendingUpload> lost) throws IOException {
     List<PendingUpload> all = new ArrayList<>(lost);
-    new RemovedUploadScan(scan).run(all::add);
+    scan.runOnRemoved(all::add);
     return all;
   }
 
@@ -125,7 +125,9 @@ public final class ResumeJob {
   private static boolean isLog(PendingUpload file) {
     List<String> path = file.names();
     String name = path.get(path.size() - 1);
-    boolean isInStep = CheckpointNames.stepIndex(path) >= 0 && !CheckpointNames.isUnrelated(name);
+    boolean isInStep =
+        (CheckpointNames.stepIndex(path) >= 0 || CheckpointNames.isStep(name))
+            && !CheckpointNames.isUnrelated(name);
     return file.lost().stream().allMatch(PendingWrite::getAppended)
         ? !isInStep && !CheckpointNames.isSavedState(name)
         : CheckpointNames.isLog(name) && file.inode().getAllocated() >= file.inode().getLength();
@@ -133,6 +135,12 @@ public final class ResumeJob {
 
   private static boolean mustMove(PendingUpload file) {
     return !isLog(file) && !file.names().contains(CheckpointNames.LOST_DIRECTORY);
+  }
+
+  /** The lost files in the trash outlast their plan, so they call for one only once. */
+  private boolean needsPlan(List<PendingUpload> lost, boolean hasRunPlan) throws IOException {
+    boolean isFirst = !hasRunPlan && lost.stream().allMatch(ResumeJob::isLog);
+    return (isFirst ? withRemoved(lost) : lost).stream().anyMatch(ResumeJob::mustMove);
   }
 
   private void resume(DirectoryJobLock lock) throws IOException {
@@ -145,7 +153,7 @@ public final class ResumeJob {
         mount.namespace().removeXattr(job.directory(), PLAN_XATTR);
       }
       List<PendingUpload> lost = awaitLostFiles();
-      if (lost.stream().noneMatch(ResumeJob::mustMove)) {
+      if (!needsPlan(lost, plan != null)) {
         endLoss(lost, lock);
         return;
       }
@@ -166,17 +174,18 @@ public final class ResumeJob {
         "the lost files keep changing: stop the job that writes here, and try again");
   }
 
-  /** Returns null, after it has reported why, if no checkpoint would be left. */
+  /** Returns null, after it has reported why, if no checkpoint would be left or it cannot tell. */
   private @Nullable ResumePlan plan(List<PendingUpload> lost) throws IOException {
     List<PendingUpload> files = withRemoved(lost).stream().filter(ResumeJob::mustMove).toList();
     DirectoryHistory history = new DirectoryHistory(tree, scan.trash(), files);
     ResumePlan.Builder builder = ResumePlan.newBuilder().setUid(job.caller().uid());
-    List<EntryVersion> irreplaceable = new ArrayList<>();
-    new ResumePlanner(history, tree.top(), files).plan(builder, irreplaceable, false);
+    List<ResumeEvent.Builder> obstacles = new ArrayList<>();
+    new ResumePlanner(history, tree.top(), files).plan(builder, obstacles, false);
     ResumePlan plan = builder.build();
-    if (!allowsEmpty && !irreplaceable.isEmpty()) {
-      for (EntryVersion entry : irreplaceable) {
-        tree.send(ResumeEvent.newBuilder().setPath(entry.relativePath()).setIrreplaceable(true));
+    obstacles.removeIf(obstacle -> allowsEmpty && obstacle.getReason().isEmpty());
+    if (!obstacles.isEmpty()) {
+      for (ResumeEvent.Builder obstacle : obstacles) {
+        tree.send(obstacle);
       }
       return null;
     }
@@ -242,10 +251,21 @@ public final class ResumeJob {
 
   /** Otherwise the trash would keep the job's later checkpoints, and its snapshots would fail. */
   private void endLoss(List<PendingUpload> lost, DirectoryJobLock lock) throws IOException {
-    heldEntries(lost).keep(lock);
-    LostFileDiscarder discarder = new LostFileDiscarder(tree, false);
-    new RemovedUploadScan(scan).run(file -> discarder.run(List.of(file)));
-    discarder.run(lost.stream().filter(file -> !isLog(file)).toList());
-    new LostFileDiscarder(tree, true).run(lost.stream().filter(ResumeJob::isLog).toList());
+    long heldSinceMillis = heldEntries(lost).keep(lock);
+    List<PendingUpload> others = lost.stream().filter(file -> !isLog(file)).toList();
+    if (heldSinceMillis == DirectoryHistory.NEVER) {
+      LostFileDiscarder discarder = new LostFileDiscarder(tree, false);
+      scan.runOnRemoved(file -> discarder.run(List.of(file)));
+      discarder.run(others);
+    }
+    // A log stays lost only if its mark is all that holds an entry.
+    boolean isHeld =
+        others.stream().anyMatch(file -> file.isPending() && file.lostMillis() <= heldSinceMillis);
+    new LostFileDiscarder(tree, true)
+        .run(
+            lost.stream()
+                .filter(ResumeJob::isLog)
+                .filter(log -> isHeld || heldSinceMillis == DirectoryHistory.NEVER)
+                .toList());
   }
 }

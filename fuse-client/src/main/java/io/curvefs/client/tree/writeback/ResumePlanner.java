@@ -3,15 +3,15 @@ package io.curvefs.client.tree.writeback;
 import static io.curvefs.client.text.CheckpointNames.isLast;
 import static io.curvefs.client.text.CheckpointNames.isPointer;
 import static io.curvefs.client.text.CheckpointNames.isStep;
-import static io.curvefs.client.text.CheckpointNames.save;
-import static io.curvefs.client.text.CheckpointNames.series;
-import static io.curvefs.client.text.CheckpointNames.stem;
-import static io.curvefs.client.text.CheckpointNames.step;
 import static io.curvefs.client.tree.writeback.DirectoryHistory.NEVER;
 
+import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.text.CheckpointNames;
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.text.SaveNames;
 import io.curvefs.client.tree.writeback.DirectoryHistory.Totals;
 import io.curvefs.proto.FileType;
+import io.curvefs.proto.ResumeEvent;
 import io.curvefs.proto.ResumePlan;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -33,7 +33,8 @@ import org.jspecify.annotations.Nullable;
  * thread-safe.
  *
  * <p>Invariant: an entry without a lost file is moved only if it was written before the loss, or if
- * it is a {@code latest} file or a symbolic link, and no complete step has followed the lost one.
+ * it is a step whose save was interrupted, or a {@code latest} file or a symbolic link that no
+ * complete step has preceded since.
  */
 final class ResumePlanner {
   /** Such files reach the bucket before the large ones of their save. */
@@ -49,6 +50,7 @@ final class ResumePlanner {
   /** The versions that have existed since the oldest lost mark, oldest first. */
   private final Map<String, List<EntryVersion>> versions;
 
+  private final SaveNames names;
   private final Map<String, List<String>> namesOfSeries = new HashMap<>();
   private final Map<String, List<PendingUpload>> lostBelow = new TreeMap<>();
 
@@ -62,6 +64,11 @@ final class ResumePlanner {
   private final Map<String, long[]> rewound = new HashMap<>();
 
   private final Set<String> lostSaves = new HashSet<>();
+  private final Set<String> restoredSteps = new HashSet<>();
+
+  /** Why the plan may be wrong, by name. */
+  private final Map<String, String> doubts = new TreeMap<>();
+
   private long rewindMillis = NEVER;
 
   /** Takes the lost files below the directory, also those in the trash. */
@@ -74,11 +81,14 @@ final class ResumePlanner {
     this.versions = history.versions(directory);
     versions.values().forEach(same -> same.removeIf(each -> each.removedMillis() < sinceMillis));
     versions.values().removeIf(List::isEmpty);
+    this.names = new SaveNames(versions.keySet());
     versions
         .keySet()
         .forEach(
             name ->
-                namesOfSeries.computeIfAbsent(series(name), key -> new ArrayList<>()).add(name));
+                namesOfSeries
+                    .computeIfAbsent(names.series(name), key -> new ArrayList<>())
+                    .add(name));
     for (PendingUpload file : files) {
       lostBelow
           .computeIfAbsent(file.namesBelow(directory).get(0), name -> new ArrayList<>())
@@ -89,9 +99,11 @@ final class ResumePlanner {
   /**
    * Adds the changes here and below. Call once.
    *
-   * @param irreplaceable receives what is moved although the job has nothing in its place
+   * @param obstacles receives what is moved although the job has nothing in its place, and what is
+   *     in doubt
    */
-  void plan(ResumePlan.Builder plan, List<EntryVersion> irreplaceable, boolean hasCheckpointAbove)
+  void plan(
+      ResumePlan.Builder plan, List<ResumeEvent.Builder> obstacles, boolean hasCheckpointAbove)
       throws IOException {
     Map<String, List<PendingUpload>> below = new TreeMap<>();
     for (String name : versions.keySet()) {
@@ -114,9 +126,13 @@ final class ResumePlanner {
       if (!isPublished(name) || (hasCheckpoint && !isStep(name) && !isInSeries(name))) {
         continue; // a by-product
       }
+      if (names.isAmbiguous(name)) {
+        doubts.put(name, "either of its numbers may be the rank");
+      }
       if (!isOutlived(name)) {
-        rewound.merge(series(name), step(name), (a, b) -> Arrays.compare(a, b) < 0 ? a : b);
-        lostSaves.addAll(List.of(save(name), stem(name)));
+        rewound.merge(
+            names.series(name), names.step(name), (a, b) -> Arrays.compare(a, b) < 0 ? a : b);
+        lostSaves.addAll(List.of(names.save(name), names.stem(name)));
         rewindMillis = Math.min(rewindMillis, history.earliest(totals(name).lostMillis()));
       } else if (last(name).isDirectory() && !last(name).isRemoved()) {
         lostNames.remove(name);
@@ -125,9 +141,11 @@ final class ResumePlanner {
     }
     // A lost step is either replaced or reported here, so the subdirectories need no checkpoint.
     boolean hasSteps = hasCheckpoint || !saves.isEmpty();
+    Set<String> steps = new HashSet<>();
     for (Map.Entry<String, List<PendingUpload>> each : below.entrySet()) {
       ResumePlanner inside = new ResumePlanner(history, last(each.getKey()), each.getValue());
-      inside.plan(plan, irreplaceable, hasSteps);
+      inside.plan(plan, obstacles, hasSteps);
+      steps.addAll(inside.restoredSteps);
       rewindMillis = hasSteps ? rewindMillis : Math.min(rewindMillis, inside.rewindMillis);
     }
     Map<String, EntryVersion> wanted = new TreeMap<>();
@@ -139,10 +157,44 @@ final class ResumePlanner {
     }
     for (String name : versions.keySet()) {
       if (!last(name).isRemoved() && !wanted.containsKey(name) && isNeeded(name, wanted.values())) {
-        irreplaceable.add(last(name));
+        obstacles.add(obstacle(name));
       }
       if (!below.containsKey(name)) {
         addChange(plan, last(name), wanted.get(name));
+      }
+    }
+    doubts.forEach((name, why) -> obstacles.add(obstacle(name).setReason(why)));
+    steps.addAll(restoredSteps);
+    for (String name : steps.isEmpty() ? Set.<String>of() : wanted.keySet()) {
+      if (last(name).isDirectory()
+          && !last(name).isRemoved()
+          && !lostBelow.containsKey(name)
+          && !mayReturn(last(name))
+          && isPublished(name)) {
+        restoreOtherParts(plan, last(name), steps);
+      }
+    }
+  }
+
+  private ResumeEvent.Builder obstacle(String name) {
+    return ResumeEvent.newBuilder().setPath(last(name).relativePath()).setIrreplaceable(true);
+  }
+
+  /** A save may be split over directories, as in model/step100.pt and optim/step100.pt. */
+  private void restoreOtherParts(ResumePlan.Builder plan, EntryVersion directory, Set<String> steps)
+      throws IOException {
+    CallerTree tree = history.tree();
+    if (!tree.job().caller().may(directory.inode(), JobCaller.WRITE | JobCaller.SEARCH)) {
+      return;
+    }
+    List<EntryVersion> removed = history.removedFrom(directory, sinceMillis);
+    SaveNames parts = new SaveNames(removed.stream().map(EntryVersion::name).toList());
+    for (EntryVersion entry : removed) {
+      if (steps.contains(Arrays.toString(parts.step(entry.name())))
+          && isPublished(entry.name())
+          && tree.child(directory, entry.name()) == null
+          && !history.totals(entry, sinceMillis).isLost()) {
+        addChange(plan, entry, entry);
       }
     }
   }
@@ -169,12 +221,12 @@ final class ResumePlanner {
   }
 
   private List<String> seriesOf(String name) {
-    return namesOfSeries.getOrDefault(series(name), List.of());
+    return namesOfSeries.getOrDefault(names.series(name), List.of());
   }
 
   private boolean isInSeries(String name) {
     return versionsOf(name).size() > 1
-        || seriesOf(name).stream().anyMatch(other -> !save(other).equals(save(name)));
+        || seriesOf(name).stream().anyMatch(other -> !names.save(other).equals(names.save(name)));
   }
 
   /** Tells a step from the directory of a run, in which one save follows another. */
@@ -189,22 +241,23 @@ final class ResumePlanner {
     ResumePlanner inside = new ResumePlanner(history, last(name), files);
     boolean hasRank0 =
         inside.seriesOf(path.get(1)).stream()
-            .anyMatch(each -> Arrays.equals(step(each), new long[] {0}));
+            .anyMatch(each -> Arrays.equals(inside.names.step(each), new long[] {0}));
     return versionsOf(name).size() > 1 || hasRank0 || !inside.isInSeries(path.get(1));
   }
 
   /** Whether a complete save has followed a lost one, both by its number and by its ctime. */
   private boolean isOutlived(String name) throws IOException {
     NavigableMap<long[], Totals> all =
-        saves.computeIfAbsent(series(name), key -> new TreeMap<>(Arrays::compare));
+        saves.computeIfAbsent(names.series(name), key -> new TreeMap<>(Arrays::compare));
     for (String other : all.isEmpty() ? seriesOf(name) : List.<String>of()) {
-      all.merge(step(other), totals(other), Totals::plus);
+      all.merge(names.step(other), totals(other), Totals::plus);
     }
     long lostMillis = totals(name).lostMillis();
-    return all.tailMap(step(name), false).values().stream()
+    return all.tailMap(names.step(name), false).values().stream()
         .filter(next -> !next.isLost() && next.removed() < next.entries())
         .anyMatch(
-            next -> next.changedMillis() > lostMillis && !isUnfinished(next, all, step(name)));
+            next ->
+                next.changedMillis() > lostMillis && !isUnfinished(next, all, names.step(name)));
   }
 
   /** An interrupted save has no mark, but fewer files than the lost one and its predecessor. */
@@ -231,9 +284,9 @@ final class ResumePlanner {
   /** Whether the removal of an entry, or of its contents, is undone. An empty file is a flag. */
   private boolean mayReturn(EntryVersion entry) {
     String name = entry.name();
-    NavigableMap<long[], Totals> all = saves.get(series(name));
-    if (all != null && !rewound.containsKey(series(name))) {
-      return all.tailMap(step(name), true).values().stream().anyMatch(Totals::isLost);
+    NavigableMap<long[], Totals> all = saves.get(names.series(name));
+    if (all != null && !rewound.containsKey(names.series(name))) {
+      return all.tailMap(names.step(name), true).values().stream().anyMatch(Totals::isLost);
     }
     return rewindMillis != NEVER
         && isPublished(name)
@@ -242,7 +295,7 @@ final class ResumePlanner {
 
   private boolean isOfLostSave(EntryVersion entry, boolean hasReplaced) throws IOException {
     String name = entry.name();
-    long[] lostStep = rewound.get(series(name));
+    long[] lostStep = rewound.get(names.series(name));
     if (!entry.isRemoved()
         && !lostNames.contains(name)
         && (entry.isDirectory() ? lostStep == null : CheckpointNames.isUnrelated(name))) {
@@ -258,35 +311,82 @@ final class ResumePlanner {
           isPointer(name)
               && !entry.isRemoved()
               && Math.min(entry.changedMillis(), entry.modifiedMillis()) >= rewindMillis;
-      return (hasReplaced || isNew) && !hasLaterStep();
+      return (hasReplaced || isNew) && !hasLaterStep() && !pointsPastLoss(entry);
     }
-    if (!entry.isRemoved()
-        && Math.max(entry.changedMillis(), totals.changedMillis()) > lossMillis) {
+    boolean isAfterLoss =
+        !entry.isRemoved() && Math.max(entry.changedMillis(), totals.changedMillis()) > lossMillis;
+    NavigableMap<long[], Totals> all = saves.get(names.series(name));
+    if (all != null && lostStep != null) {
+      Totals lost = all.getOrDefault(lostStep, totals);
+      Totals save = all.getOrDefault(names.step(name), totals);
+      if (totals.discarded() > 0 && save.files() < lost.files()) {
+        return true; // what was given up was no mere by-product
+      }
+      if (Arrays.compare(names.step(name), lostStep) > 0) {
+        if (lostSaves.contains(names.save(name))) {
+          return !isAfterLoss;
+        }
+        if (!isUnfinished(save, all, lostStep)
+            || (save.files() > 0 && save.changedMillis() < rewindMillis)) {
+          return false;
+        }
+        if (!isAfterLoss || save.files() == 0 || save.empty() > lost.empty()) {
+          return true;
+        }
+        if (all.lowerKey(lostStep) != null
+            && versions.keySet().stream().noneMatch(CheckpointNames::isPointer)) {
+          doubts.put(name, "it was written after the loss, but has fewer files than earlier steps");
+        }
+      }
+    }
+    if (isAfterLoss) {
       return false;
-    }
-    NavigableMap<long[], Totals> all = saves.get(series(name));
-    if (all != null && lostStep != null && Arrays.compare(step(name), lostStep) > 0) {
-      return lostSaves.contains(save(name))
-          || isUnfinished(all.getOrDefault(step(name), totals), all, lostStep);
     }
     boolean isSmall = !entry.isDirectory() && entry.inode().getLength() <= SMALL_BYTES_MAX;
     boolean isOtherRank =
-        !lostNames.contains(name) && lostSaves.contains(isSmall ? stem(name) : save(name));
-    return (isOtherRank && (hasReplaced || step(name).length > 0))
+        !lostNames.contains(name)
+            && lostSaves.contains(isSmall ? names.stem(name) : names.save(name));
+    return (isOtherRank && (hasReplaced || names.step(name).length > 0))
         || (isSmall
             && !rewound.isEmpty()
             && (hasReplaced || CheckpointNames.isUnfinishedMarker(name)));
+  }
+
+  /** Whether a link or {@code latest} was written after the loss, for a step that stays. */
+  private boolean pointsPastLoss(EntryVersion pointer) throws IOException {
+    if (pointer.isRemoved()
+        || Math.min(pointer.changedMillis(), pointer.modifiedMillis()) <= lossMillis) {
+      return false;
+    }
+    if (pointer.inode().getType() == FileType.SYMLINK
+        && Arrays.stream(FileNameCodec.of(pointer.inode().getSymlinkTarget()).split("/", -1))
+            .noneMatch(
+                name -> lostBelow.containsKey(name) || lostSaves.contains(names.save(name)))) {
+      return true;
+    }
+    // A job cannot read the file, so it takes a new step for the one that the file names.
+    for (String name : versions.keySet()) {
+      if (isCheckpoint(last(name))
+          && !last(name).isRemoved()
+          && !lostSaves.contains(names.save(name))
+          && totals(name).changedMillis() > lossMillis
+          && last(name).inode().getType() != FileType.SYMLINK
+          && !isOfLostSave(last(name), false)) {
+        return true;
+      }
+    }
+    return false;
   }
 
   /** Whether the lost steps are by-products of a series that has continued. */
   private boolean hasLaterStep() throws IOException {
     for (String name : rewound.isEmpty() ? Set.<String>of() : versions.keySet()) {
       boolean isLater =
-          rewound.values().stream().allMatch(lost -> Arrays.compare(step(name), lost) > 0);
+          rewound.values().stream().allMatch(lost -> Arrays.compare(names.step(name), lost) > 0);
       if (isLater
           && isCheckpoint(last(name))
           && !last(name).isRemoved()
-          && !saves.containsKey(series(name))
+          && !saves.containsKey(names.series(name))
           && totals(name).changedMillis() > rewindMillis) {
         return true;
       }
@@ -302,13 +402,13 @@ final class ResumePlanner {
           || others.stream().noneMatch(other -> isCheckpoint(other) && isLast(other.name()));
     }
     return lostNames.contains(name)
-        && lostSaves.contains(save(name))
+        && lostSaves.contains(names.save(name))
         && others.stream()
-            .filter(other -> !save(other.name()).equals(save(name)))
+            .filter(other -> !names.save(other.name()).equals(names.save(name)))
             .noneMatch(
                 other ->
                     isCheckpoint(other)
-                        || series(other.name()).equals(series(name))
+                        || names.series(other.name()).equals(names.series(name))
                         || (other.isRemoved() && !isPointer(other.name())));
   }
 
@@ -327,6 +427,9 @@ final class ResumePlanner {
             .setSinceMillis(sinceMillis)
             .setWhole(wanted.isRemoved())
             .setEntries(totals.entries());
+        if (names.step(wanted.name()).length > 0) {
+          restoredSteps.add(Arrays.toString(names.step(wanted.name())));
+        }
       }
     }
     if (change.getAside() != 0 || change.getRestored() != 0) {

@@ -59,7 +59,7 @@ public final class UploadsJob {
               .build());
     }
     scan.run(upload -> send(describe(upload)));
-    new RemovedUploadScan(scan).run(upload -> send(describe(upload)));
+    scan.runOnRemoved(upload -> send(describe(upload)));
   }
 
   /** Reports the caller's lost files. Reads no directory if the file system has none. */
@@ -173,7 +173,7 @@ public final class UploadsJob {
           }
         });
     discarder.run(hardLinks);
-    new RemovedUploadScan(scan).run(upload -> discarder.run(List.of(upload)));
+    scan.runOnRemoved(upload -> discarder.run(List.of(upload)));
   }
 
   private PendingFile.Builder describe(PendingUpload upload) {

@@ -3,24 +3,31 @@ package io.curvefs.client.tree.writeback;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.trash.TrashClient;
+import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
+import io.curvefs.client.tree.clone.CloneJob;
 import io.curvefs.client.tree.snapshot.SnapshotCreateJob;
 import io.curvefs.client.vfs.CallerIdentity;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.posix.Acl;
+import io.curvefs.proto.CloneTree;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.PendingWrite;
+import io.curvefs.proto.Quota;
 import io.curvefs.proto.ResumeAfterLoss;
 import io.curvefs.proto.ResumeEvent;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.SetSecurityAttributes;
 import io.curvefs.proto.SnapshotTree;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TreeProblem;
@@ -185,6 +192,11 @@ class ResumeJobTest extends LostFileFixture {
           step2.pt latest !eval-step2.npy step3.pt latest | latest step2.pt step3.pt
           a1/m_1.pt a2/m_1.pt !a1/m_2.pt a2/m_2.pt | a1/m_1.pt a2/m_1.pt a2/m_2.pt
           v1/m_0.pt v1/m_1.pt v2/m_0.pt !v2/m_1.pt | v1/m_0.pt v1/m_1.pt
+          c_1_0.pt c_1_1.pt c_1_2.pt c_2_0.pt c_2_1.pt !c_2_2.pt | c_1_0.pt c_1_1.pt c_1_2.pt
+          c_0_0.pt c_0_1.pt c_9_0.pt !c_9_1.pt | c_0_0.pt c_0_1.pt
+          c_1_50.pt !c_2_99.pt -c_1_50.pt | c_1_50.pt
+          e1-step1/a e1-step1/b e2-step1/a !e1-step2/a !e1-step2/b | e1-step1/a e1-step1/b e2-step1/a
+          m/step1.pt o/step1.pt !m/step2.pt o/step2.pt -m/step1.pt -o/step1.pt | m/step1.pt o/step1.pt o/step2.pt
           """)
   void each_layout_is_left_with_its_complete_saves(String steps, String left) throws IOException {
     play(steps);
@@ -193,6 +205,179 @@ class ResumeJobTest extends LostFileFixture {
         .noneMatch(ResumeEvent::getIrreplaceable)
         .noneMatch(event -> event.getPath().equals(name("latest")) && !event.getRemoved());
     assertThat(String.join(" ", files(top))).isEqualTo(left);
+  }
+
+  private static void changeAfterLoss(InodeId entry) throws IOException {
+    Timestamp.Builder later =
+        Timestamp.newBuilder().setSeconds(WallClock.SYSTEM.millis() / 1000 + 60);
+    SetAttributes.Builder change =
+        SetAttributes.newBuilder().setInode(entry.value()).setMtime(later);
+    mount
+        .meta
+        .mutations()
+        .change(entry, MutateRequest.newBuilder().setTime(later).setSetAttributes(change));
+  }
+
+  private InodeId lostAppend(String name) throws IOException {
+    InodeId file = file(top, name, 0);
+    mark(file, PendingWrite.newBuilder().setWriter(LOST_WRITER).setLength(20).setAppended(true));
+    return file;
+  }
+
+  private List<ResumeEvent> preview() throws IOException {
+    TreeJobContext dry = context(OWNER);
+    dry.run(
+        job ->
+            new ResumeJob(mount.vfs.trees(), job, ResumeAfterLoss.getDefaultInstance()).preview());
+    return events(dry);
+  }
+
+  @Test
+  void a_save_that_was_interrupted_long_after_the_lost_one_is_moved() throws IOException {
+    play("step1/a step1/b step1.pt !step2/a !step2/b !step2.pt step3/a");
+    changeAfterLoss(child("step3"));
+    changeAfterLoss(make(top, "step3.pt", FileType.REGULAR));
+
+    assertThat(resume(context(OWNER), true))
+        .singleElement()
+        .matches(event -> event.getReason().contains("fewer files"));
+    make(child("step3"), "b", FileType.REGULAR);
+    resume();
+    assertThat(names(top)).containsExactly(ASIDE, "step1", "step1.pt");
+  }
+
+  @ParameterizedTest
+  @CsvSource({"c_0_0.pt c_0_1.pt c_1_0.pt !c_1_1.pt", "c_10_1.pt c_10_2.pt c_20_1.pt !c_20_2.pt"})
+  void nothing_changes_if_either_number_may_be_the_rank(String steps) throws IOException {
+    play(steps);
+
+    assertThat(resume())
+        .singleElement()
+        .matches(event -> event.getIrreplaceable() && event.getReason().contains("rank"));
+    assertThat(String.join(" ", names(top))).isEqualTo(steps.replace("!", ""));
+  }
+
+  @Test
+  void a_step_is_complete_without_a_discarded_export_but_not_without_a_shard() throws IOException {
+    play("step1/a step1/b !step1/export step2/a !step2/b");
+    context(OWNER).run(job -> new UploadsJob(mount.vfs.trees(), job).discard(false));
+    play("!step3/a step3/b");
+
+    assertThat(resume()).noneMatch(ResumeEvent::getIrreplaceable);
+    assertThat(names(top)).containsExactly(ASIDE, "step1");
+  }
+
+  @Test
+  void a_step_whose_export_a_resume_has_moved_is_complete_at_the_next_loss() throws IOException {
+    play("step1/m step2/m !step2/export step3/m");
+    resume();
+    removeDirectory("step3");
+    play("!step4/m");
+
+    resume();
+    assertThat(files(top)).containsExactly("step1/m", "step2/m");
+  }
+
+  @Test
+  void an_entry_that_cannot_be_kept_stays_held_and_the_job_starts() throws IOException {
+    play("step1.pt eval/tmp1 !step2.pt -eval/tmp1");
+    InodeId log = lostAppend("train.log");
+    SetAttributes.Builder mode = SetAttributes.newBuilder().setInode(child("eval").value());
+    mount.vfs.attributes().set(mode.setMode(0555));
+
+    assertThat(resume())
+        .filteredOn(ResumeEvent::hasStillHeld)
+        .map(ResumeEvent::getPath)
+        .containsExactly(name("eval/tmp1"));
+    assertThat(files(top)).containsExactly("step1.pt", "train.log");
+    assertThat(mount.namespace.freshAttributes(log).pending()).isEmpty();
+
+    mount.vfs.attributes().set(mode.setMode(0755));
+    resume();
+    assertThat(names(kept())).containsExactly("eval_tmp1.removed");
+  }
+
+  @Test
+  void held_entries_do_not_fill_the_quota() throws IOException {
+    new QuotaClient(mount.meta).set(top, Quota.newBuilder().setBytesMax(5 * LARGE).build());
+    mount.namespace.freshAttributes(top);
+    play("step1.pt !step2.pt step3.pt step4.pt -step3.pt -step4.pt step5.pt");
+
+    assertThat(resume()).filteredOn(ResumeEvent::hasStillHeld).hasSize(2);
+    assertThat(names(child(ASIDE))).containsExactly("step2.pt.lost");
+  }
+
+  @Test
+  void the_lost_directory_admits_the_users_of_an_acl() throws IOException {
+    ByteString team = Acl.withFullAccess(ByteString.EMPTY, 0770, OWNER + 1).bytes();
+    team = Acl.withFullAccess(team, 0770, OWNER + 2).bytes();
+    mount.namespace.setAcl(SetSecurityAttributes.newBuilder().setInode(top.value()).setAcl(team));
+
+    CallerTree tree = new CallerTree(mount.vfs.trees(), context(OWNER + 1));
+    Inode aside = tree.lostDirectory(tree.top()).inode();
+    assertThat(List.of(OWNER, OWNER + 1, OWNER + 2))
+        .allMatch(uid -> context(uid).caller().may(aside, JobCaller.WRITE));
+    assertThat(new JobCaller(7, OWNER + 1, Set.of(), 0, true).may(aside, JobCaller.WRITE))
+        .isFalse();
+  }
+
+  @Test
+  void a_checkpoint_that_was_appended_to_is_no_log() throws IOException {
+    play("checkpoint-1.tar");
+    lostAppend("checkpoint-2.tar");
+    play("-checkpoint-1.tar");
+
+    resume();
+    assertThat(files(top)).containsExactly("checkpoint-1.tar");
+  }
+
+  @Test
+  void a_lost_step_that_was_removed_gets_its_predecessor_back() throws IOException {
+    play("step1.pt");
+    lostAppend("train.log");
+    play("!step2.pt -step1.pt -step2.pt");
+
+    assertThat(preview()).isEqualTo(resume());
+    assertThat(files(top)).containsExactly("step1.pt", "train.log");
+  }
+
+  @Test
+  void latest_stays_if_it_was_written_for_a_step_after_the_loss() throws IOException {
+    play("step10.pt latest !step20.pt latest step15.pt latest");
+    InodeId latest = child("latest");
+    changeAfterLoss(child("step15.pt"));
+    changeAfterLoss(latest);
+
+    resume();
+    assertThat(files(top)).containsExactly("latest", "step10.pt", "step15.pt");
+    assertThat(child("latest")).isEqualTo(latest);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"step0.pt, step0.pt", "step2.pt, step1.pt"})
+  void a_link_from_after_the_loss_stays_unless_it_names_the_lost_step(String target, String left)
+      throws IOException {
+    CallerIdentity owner = new CallerIdentity(OWNER, OWNER);
+    play("step0.pt step1.pt");
+    mount.vfs.entries().symlink(owner, top, name("current"), name("step1.pt"));
+    play("!step2.pt -current");
+    changeAfterLoss(mount.vfs.entries().symlink(owner, top, name("current"), name(target)).id());
+
+    resume();
+    Inode link = new CallerTree(mount.vfs.trees(), context(OWNER)).inode(child("current"));
+    assertThat(link.getSymlinkTarget()).isEqualTo(name(left));
+  }
+
+  @Test
+  void root_keeps_an_entry_for_the_user_who_removed_it() throws IOException {
+    mount
+        .vfs
+        .entries()
+        .make(new CallerIdentity(7, 7), top, name("theirs"), FileType.REGULAR, 0644, 0);
+    play("step1.pt !step2.pt -theirs");
+
+    resume(new TreeJobContext(JobCaller.ROOT, top, 1), false);
+    assertThat(names(kept())).containsExactly("theirs.removed");
   }
 
   @Test
@@ -209,19 +394,7 @@ class ResumeJobTest extends LostFileFixture {
   @Test
   void another_rank_s_file_stays_if_it_was_written_after_the_loss() throws IOException {
     play("step1-rank0.pt step1-rank1.pt !step2-rank0.pt step2-rank1.pt");
-    Timestamp.Builder later =
-        Timestamp.newBuilder().setSeconds(WallClock.SYSTEM.millis() / 1000 + 60);
-    mount
-        .meta
-        .mutations()
-        .change(
-            child("step2-rank1.pt"),
-            MutateRequest.newBuilder()
-                .setTime(later)
-                .setSetAttributes(
-                    SetAttributes.newBuilder()
-                        .setInode(child("step2-rank1.pt").value())
-                        .setMode(0600)));
+    changeAfterLoss(child("step2-rank1.pt"));
 
     resume();
     assertThat(files(top)).containsExactly("step1-rank0.pt", "step1-rank1.pt", "step2-rank1.pt");
@@ -248,8 +421,7 @@ class ResumeJobTest extends LostFileFixture {
   @Test
   void a_log_keeps_its_name_and_its_committed_lines() throws IOException {
     play("step1.pt");
-    InodeId log = file(top, "history", 0);
-    mark(log, PendingWrite.newBuilder().setWriter(LOST_WRITER).setLength(20).setAppended(true));
+    InodeId log = lostAppend("history");
 
     resume();
     assertThat(names(top)).containsExactly("history", "step1.pt");
@@ -263,18 +435,15 @@ class ResumeJobTest extends LostFileFixture {
     rotate(2, LOST_WRITER);
     rotate(3, LOST_WRITER);
 
-    TreeJobContext dry = context(OWNER);
-    dry.run(
-        job ->
-            new ResumeJob(mount.vfs.trees(), job, ResumeAfterLoss.getDefaultInstance()).preview());
+    List<ResumeEvent> dry = preview();
     assertThat(names(top)).containsExactly("latest", "step-3");
     assertThat(hasPlan()).isFalse();
-    assertThat(events(dry).stream().map(ResumeEvent::getPath))
+    assertThat(dry.stream().map(ResumeEvent::getPath))
         .containsExactlyInAnyOrderElementsOf(resume().stream().map(ResumeEvent::getPath).toList());
   }
 
   @Test
-  void a_snapshot_leaves_out_the_files_that_were_given_up() throws IOException {
+  void a_snapshot_and_a_clone_leave_out_the_files_that_were_given_up() throws IOException {
     play("run/step1.pt !run/step2.pt");
     resume();
 
@@ -284,6 +453,12 @@ class ResumeJobTest extends LostFileFixture {
         .run(new SnapshotCreateJob(mount.vfs.trees(), request));
     assertThat(files(mount.namespace.fetchChild(child("run.snapshots"), name("s"))))
         .containsExactly("step1.pt");
+
+    TreeJobContext clone = context(OWNER);
+    clone.run(
+        new CloneJob(
+            mount.vfs.trees(), child("run"), CloneTree.newBuilder().setName(name("c")).build()));
+    assertThat(clone.status().getSkippedList()).isEmpty();
   }
 
   @Test
