@@ -3,6 +3,7 @@ package io.curvefs.simulation.checkpoints;
 import static io.curvefs.simulation.checkpoints.SavedFiles.bytes;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.job.TreeServices;
@@ -24,6 +25,8 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.RemoveTree;
 import io.curvefs.proto.ResumeAfterLoss;
 import io.curvefs.proto.SnapshotTree;
+import io.curvefs.proto.TreeProblem;
+import io.curvefs.proto.WritebackResult;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.DataMount;
 import io.curvefs.simulation.Scenario;
@@ -251,7 +254,16 @@ public final class CheckpointWorkload implements Workload {
             .toList();
 
     ResumeAfterLoss request = ResumeAfterLoss.getDefaultInstance();
-    runCommand(job.directory, context -> new ResumeJob(trees(mount), context, request).run());
+    TreeJobContext ended =
+        runCommand(job.directory, context -> new ResumeJob(trees(mount), context, request).run());
+    for (TreeProblem result : ended.status().getSkippedList()) {
+      // The number of shards varies, so a complete save may look like an interrupted one.
+      if (!WritebackResult.parseFrom(result.getResult()).getResume().getReason().isEmpty()) {
+        job.checkResumable();
+        simulation.count("checkpoints.resume-declined");
+        return;
+      }
+    }
 
     assertThat(readCheckpoints(mount, job, job.directory, false))
         .as("the complete checkpoints in %s after 'writeback resume'", job.style)
@@ -294,10 +306,12 @@ public final class CheckpointWorkload implements Workload {
   }
 
   /** Runs the job of a {@code curvefs writeback} command. */
-  static void runCommand(InodeId directory, TreeJob command) throws TreeJobException {
+  @CanIgnoreReturnValue
+  static TreeJobContext runCommand(InodeId directory, TreeJob command) throws TreeJobException {
     TreeJobContext context = new TreeJobContext(JobCaller.ROOT, directory, 1);
     context.offerInput(ByteString.EMPTY);
     context.run(command);
+    return context;
   }
 
   private TreeServices trees(SimulatedMount mount) {

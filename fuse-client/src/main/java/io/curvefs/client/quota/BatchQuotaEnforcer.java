@@ -76,10 +76,17 @@ public final class BatchQuotaEnforcer {
     }
   }
 
-  /** Returns how many more bytes the quotas of a directory allow. */
-  public long freeBytes(InodeId directory) throws ErrorCodeException {
-    FileSystemUsage usage = quotas.effectiveUsage(directory, new FileSystemUsage(0, 0, 0, 0));
-    return usage.totalBytes() - usage.bytes();
+  /**
+   * Returns how many more bytes the quotas of a directory allow; no limit if a Raft group is slow
+   * to answer.
+   */
+  public long freeBytes(InodeId directory) {
+    try {
+      FileSystemUsage usage = quotas.effectiveUsage(directory, new FileSystemUsage(0, 0, 0, 0));
+      return usage.totalBytes() - usage.bytes();
+    } catch (ErrorCodeException e) {
+      return Long.MAX_VALUE; // each charge is still checked
+    }
   }
 
   /** Charges an empty inode that the caller is about to create to the quotas. */
