@@ -103,6 +103,14 @@ public final class WriteOrder {
         .anyMatch(step -> step.getVersion() > version(file, block));
   }
 
+  /** Whether a writer has a mark that anything but its own commits has followed. */
+  public static boolean isMarkOvertaken(InodeOrBuilder file, long writer) {
+    return file.getPendingList().stream()
+        .filter(mark -> mark.getWriter() == writer && mark.getStepsCount() > 0)
+        .anyMatch(
+            mark -> mark.getSteps(mark.getStepsCount() - 1).getVersion() != file.getDataVersion());
+  }
+
   /** Returns the parts of a block's extents, which are in file order, outside the holes. */
   public static List<Extent> without(List<Extent> extents, List<Extent> holes) {
     if (holes.isEmpty() || extents.isEmpty()) {

@@ -14,6 +14,7 @@ import io.curvefs.client.vfs.OpenFiles.HandleOwner;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
@@ -183,6 +184,8 @@ public final class HandleOperations {
       if (access == OpenMode.READ) {
         content = pending.awaitComplete(opened.attributes());
       } else {
+        // The caller may resume from the marked length. A change keeps late data from extending it.
+        namespace.commit(CommitExtents.newBuilder().setInode(inode.value()));
         pending.awaitAll(opened.attributes());
       }
       // Content is used only after a response, and its reader must follow the coming commits.

@@ -15,6 +15,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.List;
+import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -155,6 +156,26 @@ class LateDataTest extends WritebackFixture {
 
     assertThat(failure != null).isEqualTo(isKilled);
     assertEndsAs(FIRST, THEIRS, isKilled ? new byte[0] : LATE);
+  }
+
+  @Test
+  void late_data_yields_to_a_successor_that_waits_for_the_closed_part() throws Exception {
+    objects.hold(Operation.PUT);
+    long handle = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
+    append(mount, handle, FIRST);
+    mount.vfs.writes().flushOnClose(handle);
+    append(mount, handle, LATE);
+    mount.data.find(file).makeDurable();
+    mount.vfs.handles().onAbandoned(handle);
+    FutureTask<OpenResult> successor =
+        new FutureTask<>(() -> other.vfs.handles().open(file, OpenMode.RETRIED_APPEND));
+    new Thread(successor).start();
+    awaitThat("the successor waits", () -> other.vfs.pending().waiting() == 1);
+    awaitUploaded();
+    append(other, successor.get().handle(), THEIRS);
+    other.vfs.handles().release(successor.get().handle());
+
+    assertEndsAs(FIRST, THEIRS);
   }
 
   @Test

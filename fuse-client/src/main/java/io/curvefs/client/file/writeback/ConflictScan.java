@@ -103,7 +103,9 @@ final class ConflictScan {
   /** Whether another writer has marked, truncated or written any part of the file after a block. */
   private boolean isChangedAfter(BlockOrigin block, Inode file) throws ErrorCodeException {
     boolean isChanged =
-        WriteOrder.isTruncatedAfter(file, block) || WriteOrder.isMarkedAfter(file, block);
+        WriteOrder.isTruncatedAfter(file, block)
+            || WriteOrder.isMarkedAfter(file, block)
+            || WriteOrder.isMarkOvertaken(file, block.getWriter());
     int last = ChunkLayout.chunkIndex(file.getLength());
     for (int first = 0; first <= last && !isChanged; first += CHUNKS_PER_REQUEST) {
       first = first < CHUNKS_MAX ? first : Math.max(first, last - 1);
