@@ -38,14 +38,24 @@ public interface BlockDevice extends ReadableDevice, AutoCloseable {
 
   /**
    * Writes the buffer to the device. A write that returns normally is complete. After a failure,
-   * each block of the range may be old, new or torn, and may still change, because an abandoned
-   * write can take effect until the server has terminated it. No other data may be written to the
-   * range until the write has been retried successfully or another operation timeout has elapsed.
+   * each block of the range may be old, new or torn. In both cases, an unanswered copy of the write
+   * may still take effect later; see {@link UnansweredWriteListener}.
    *
    * <p>The written data is visible to other readers on this host, and on other hosts unless the
    * page cache of {@code file:} holds it.
    */
   void write(ByteBuffer from, long offset) throws IOException;
+
+  /** Writes, and reports the unanswered copies. By default, every failed write counts as one. */
+  default void write(ByteBuffer from, long offset, UnansweredWriteListener listener)
+      throws IOException {
+    try {
+      write(from, offset);
+    } catch (IOException e) {
+      listener.onUnanswered(() -> false);
+      throw e;
+    }
+  }
 
   /**
    * Makes all previously completed writes durable.
@@ -82,6 +92,24 @@ public interface BlockDevice extends ReadableDevice, AutoCloseable {
    * @return whether the device supports discard
    */
   boolean discard(long offset, long length) throws IOException;
+
+  /**
+   * Discards, and reports the unanswered copies. By default, every failed discard counts as one.
+   */
+  default boolean discard(long offset, long length, UnansweredWriteListener listener)
+      throws IOException {
+    try {
+      return discard(offset, length);
+    } catch (IOException e) {
+      listener.onUnanswered(() -> false);
+      throw e;
+    }
+  }
+
+  /** Whether writes are system calls, which the kernel finishes before this process is gone. */
+  default boolean completesWritesOnExit() {
+    return false;
+  }
 
   /**
    * Whether no abandoned write can still take effect, as far as this host can tell. A system call

@@ -3,6 +3,7 @@ package io.curvefs.space.device.identity;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceTimeoutException;
+import io.curvefs.space.device.UnansweredWriteListener;
 import io.curvefs.space.device.UnusableDeviceException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -104,9 +105,15 @@ public final class IdentityCheckedDevice implements BlockDevice {
 
   @Override
   public void write(ByteBuffer from, long offset) throws IOException {
+    write(from, offset, UnansweredWriteListener.NONE);
+  }
+
+  @Override
+  public void write(ByteBuffer from, long offset, UnansweredWriteListener listener)
+      throws IOException {
     checked(
         () -> {
-          device.write(from, offset);
+          device.write(from, offset, listener);
           return true;
         });
   }
@@ -127,7 +134,18 @@ public final class IdentityCheckedDevice implements BlockDevice {
 
   @Override
   public boolean discard(long offset, long length) throws IOException {
-    return checked(() -> device.discard(offset, length));
+    return discard(offset, length, UnansweredWriteListener.NONE);
+  }
+
+  @Override
+  public boolean discard(long offset, long length, UnansweredWriteListener listener)
+      throws IOException {
+    return checked(() -> device.discard(offset, length, listener));
+  }
+
+  @Override
+  public boolean completesWritesOnExit() {
+    return device.completesWritesOnExit();
   }
 
   @Override

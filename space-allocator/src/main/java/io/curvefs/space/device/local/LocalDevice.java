@@ -282,6 +282,11 @@ public final class LocalDevice implements BlockDevice {
   }
 
   @Override
+  public boolean completesWritesOnExit() {
+    return true;
+  }
+
+  @Override
   public boolean isSettled() {
     return ioPool.isSettled();
   }
