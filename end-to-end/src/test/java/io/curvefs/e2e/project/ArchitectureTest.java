@@ -694,6 +694,7 @@ class ArchitectureTest {
                       "io.curvefs.client.meta..",
                       "io.curvefs.client.vfs..",
                       PAGE_CACHE,
+                      "io.curvefs.client.file.volume..",
                       "io.curvefs.client.file.writeback..")
                   .or(nameMatching(".*[.]LeaderClient([$].*)?"))
                   .and(not(SYSTEM_ADAPTERS)))

@@ -12,7 +12,6 @@ import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.WritebackOptions;
 import io.curvefs.client.state.MountState;
 import io.curvefs.runtime.rpc.Deadline;
-import io.curvefs.runtime.time.WallClock;
 import io.curvefs.space.device.UnusableDeviceException;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
@@ -59,7 +58,6 @@ final class VolumeDataPath implements DataPath {
             namespace,
             options.readOnly() ? volumes : volumes.forWriting(),
             writeBuffer,
-            WallClock.SYSTEM,
             COMMIT_AGE,
             listener,
             meters);

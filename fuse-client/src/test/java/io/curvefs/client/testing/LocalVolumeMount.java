@@ -16,7 +16,6 @@ import io.curvefs.client.vfs.Vfs;
 import io.curvefs.client.vfs.VfsOptions;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.time.Scheduler;
-import io.curvefs.runtime.time.WallClock;
 import io.curvefs.space.device.BlockDevice;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -67,7 +66,6 @@ public final class LocalVolumeMount implements AutoCloseable {
             namespace,
             (number, bound) -> faults.apply(volumes.open(number, DEVICE_TIMEOUT)),
             new DirtyMemoryLimiter(pool, 48 << 20, Duration.ofSeconds(200)),
-            WallClock.SYSTEM,
             LocalMount.COMMIT_AGE,
             seen,
             meters);

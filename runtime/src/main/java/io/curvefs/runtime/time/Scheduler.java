@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>The simulation runs one thread at a time and switches only in the waits of this interface. A
  * caller must therefore not wait here while it holds a monitor or a lock that another thread takes;
- * it uses {@link #newSemaphore} for such mutual exclusion.
+ * it uses {@link #newSemaphore} or {@link SchedulerLock} for such mutual exclusion.
  */
 public interface Scheduler extends HostClock {
   /** The operating system's clocks and threads. */

@@ -4,8 +4,8 @@ import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Discard;
 import io.curvefs.proto.Discards;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.BlockRange;
-import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -13,7 +13,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -61,8 +60,7 @@ final class BlockDiscarder implements AutoCloseable {
   private int rangesAtOnce = RANGES_MIN;
 
   /** A dedicated thread, because a discard can be slow. */
-  private final ScheduledExecutorService thread =
-      Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("volume-discard", true));
+  private final ScheduledExecutorService thread;
 
   /** Set when a writer is waiting for blocks: the next round polls all groups. */
   private final AtomicBoolean pollAllRequested = new AtomicBoolean();
@@ -77,11 +75,13 @@ final class BlockDiscarder implements AutoCloseable {
       VolumeMetadataClient meta,
       VolumeDevices devices,
       BlockMapTtl freshness,
+      Scheduler scheduler,
       LongSupplier nanoTime) {
     this.meta = meta;
     this.devices = devices;
     this.freshness = freshness;
     this.nanoTime = nanoTime;
+    this.thread = scheduler.newScheduledPool("volume-discard", 1);
   }
 
   /**

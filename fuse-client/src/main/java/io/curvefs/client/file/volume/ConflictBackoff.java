@@ -4,7 +4,8 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import java.util.concurrent.ThreadLocalRandom;
+import io.curvefs.runtime.time.Scheduler;
+import java.time.Duration;
 
 /**
  * Randomized backoff for a file change that is conditional on a data version. When several mounts
@@ -18,10 +19,12 @@ final class ConflictBackoff {
   private static final int PAUSE_MILLIS_MAX = 50;
 
   private final InodeId inode;
+  private final Scheduler scheduler;
   private int conflicts;
 
-  ConflictBackoff(InodeId inode) {
+  ConflictBackoff(InodeId inode, Scheduler scheduler) {
     this.inode = inode;
+    this.scheduler = scheduler;
   }
 
   /**
@@ -33,10 +36,9 @@ final class ConflictBackoff {
     if (++conflicts == TRIES_MAX) {
       throw FileIo.keepsChanging(inode);
     }
-    try {
-      Thread.sleep(ThreadLocalRandom.current().nextInt(Math.min(conflicts, PAUSE_MILLIS_MAX)));
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
+    int millis = scheduler.random().nextInt(Math.min(conflicts, PAUSE_MILLIS_MAX));
+    scheduler.pause(Duration.ofMillis(millis));
+    if (Thread.currentThread().isInterrupted()) {
       throw new ErrorCodeException(ErrorCode.EINTR);
     }
   }

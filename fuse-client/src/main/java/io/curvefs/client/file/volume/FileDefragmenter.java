@@ -177,7 +177,7 @@ public final class FileDefragmenter {
   private void copy(List<BlockRun> target, FileVersion of, SessionId session, LongConsumer copied)
       throws IOException, InterruptedException {
     VolumeDevices.UnflushedVolumes unflushed = new VolumeDevices.UnflushedVolumes();
-    ParallelTransferRunner transfers = new ParallelTransferRunner(mover.transfers);
+    ParallelTransferRunner transfers = new ParallelTransferRunner(mover.transfers, mover.scheduler);
     try {
       for (BlockRun run : target) {
         for (long at = run.fileBlock(); at < run.end(); at += PIECE_BLOCKS) {

@@ -104,7 +104,7 @@ final class PageFlusher {
     this.owner = owner;
     this.pages = pages;
     this.unflushed = unflushed;
-    this.writes = new ParallelTransferRunner(store.transfers());
+    this.writes = new ParallelTransferRunner(store.transfers(), store.scheduler());
   }
 
   List<BlockRun> added() {

@@ -1,5 +1,6 @@
 package io.curvefs.client.file.volume;
 
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -17,11 +18,13 @@ final class ParallelTransferRunner {
   private static final int MAX = 4;
 
   private final Executor threads;
+  private final Scheduler scheduler;
   private final Deque<CompletableFuture<?>> running = new ArrayDeque<>();
   private @Nullable IOException failure;
 
-  ParallelTransferRunner(Executor threads) {
+  ParallelTransferRunner(Executor threads, Scheduler scheduler) {
     this.threads = threads;
+    this.scheduler = scheduler;
   }
 
   @FunctionalInterface
@@ -72,7 +75,7 @@ final class ParallelTransferRunner {
   private void awaitUntil(int left) throws IOException {
     while (running.size() > left) {
       try {
-        running.removeFirst().join();
+        scheduler.join(running.removeFirst());
       } catch (CompletionException e) {
         if (failure == null) {
           failure =

@@ -3,7 +3,6 @@ package io.curvefs.client.file.volume;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Volume;
-import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.VolumeUri;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
@@ -106,7 +105,7 @@ public final class RegisteredVolumeOpener implements VolumeOpener {
             DeviceOptions.DEFAULT
                 .withTimeout(operationMax)
                 .withVerifier(VolumeHeaderOperations.verifierFor(expected))
-                .withLeaseClock(Scheduler.SYSTEM::bootNanos));
+                .withLeaseClock(meta.scheduler()::bootNanos));
     boolean right = false;
     try {
       VolumeHeaderOperations.check(device, expected);

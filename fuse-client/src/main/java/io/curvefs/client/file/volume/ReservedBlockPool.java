@@ -7,6 +7,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.runtime.flow.ExponentialBackoff;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.BlockRange;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -55,6 +56,7 @@ final class ReservedBlockPool {
   private final Executor background;
   private final Runnable shortage;
   private final SpaceWaitReporter waits;
+  private final Scheduler scheduler;
   private final LongSupplier nanoTime;
   private final ReservedBlockQuarantine abandoned;
 
@@ -121,6 +123,7 @@ final class ReservedBlockPool {
       Executor background,
       Runnable shortage,
       SpaceWaitReporter waits,
+      Scheduler scheduler,
       LongSupplier nanoTime) {
     this.meta = meta;
     this.group = group;
@@ -129,6 +132,7 @@ final class ReservedBlockPool {
     this.background = background;
     this.shortage = shortage;
     this.waits = waits;
+    this.scheduler = scheduler;
     this.nanoTime = nanoTime;
     this.abandoned = new ReservedBlockQuarantine(meta, group, nanoTime);
   }
@@ -298,10 +302,8 @@ final class ReservedBlockPool {
 
     /** Sleeps with exponential backoff. */
     void pause() throws ErrorCodeException {
-      try {
-        Thread.sleep(pauseMillis);
-      } catch (InterruptedException e) {
-        Thread.currentThread().interrupt();
+      scheduler.pause(Duration.ofMillis(pauseMillis));
+      if (Thread.currentThread().isInterrupted()) {
         throw new ErrorCodeException(ErrorCode.EINTR);
       }
       pauseMillis = BACKOFF_MILLIS.after(pauseMillis);
@@ -315,7 +317,7 @@ final class ReservedBlockPool {
   @GuardedBy("this")
   private void awaitResponse() throws ErrorCodeException {
     try {
-      TimeUnit.MILLISECONDS.timedWait(this, RETRY_MILLIS);
+      scheduler.waitOn(this, TimeUnit.MILLISECONDS.toNanos(RETRY_MILLIS));
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new ErrorCodeException(ErrorCode.EINTR);
@@ -376,7 +378,7 @@ final class ReservedBlockPool {
 
   private synchronized void finishRequest() {
     requestInFlight = false;
-    notifyAll();
+    scheduler.signalAll(this);
   }
 
   private void reserve(

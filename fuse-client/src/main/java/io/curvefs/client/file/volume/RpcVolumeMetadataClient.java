@@ -18,14 +18,13 @@ import io.curvefs.proto.Reserve;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Volume;
 import io.curvefs.runtime.fault.CrashPoint;
-import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeNumber;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.TreeSet;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -63,7 +62,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
         new InheritedReservations(
             namespace.state(),
             RegisteredVolumeOpener.quarantineOf(meta.fileSystem()),
-            Scheduler.SYSTEM::bootNanos);
+            meta.scheduler()::bootNanos);
   }
 
   @Override
@@ -107,7 +106,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   }
 
   private Set<Integer> usableVolumes() {
-    Set<Integer> usable = new HashSet<>(devices.reachableVolumes());
+    Set<Integer> usable = new TreeSet<>(devices.reachableVolumes());
     usable.removeAll(avoidedVolumes());
     return usable;
   }

@@ -9,6 +9,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.TreeSet;
 
 /**
  * Keeps a copy of uncommitted data that was written in place to a file's last block. Another mount
@@ -67,7 +68,7 @@ final class UncommittedTailBlockCopy {
 
   /** Returns the file blocks that have saved data. */
   synchronized Set<Long> blocks() {
-    return Set.copyOf(blocks.keySet());
+    return new TreeSet<>(blocks.keySet());
   }
 
   synchronized void clear() {

@@ -254,7 +254,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     stamp++;
     earmarked += blocks;
     writtenEnd = Math.max(writtenEnd, at + length);
-    changed = store.clock().now();
+    changed = store.scheduler().now();
     mtime = changed;
     store.buffer().written(this);
     scheduler.onBuffered(buffered.count());
@@ -474,7 +474,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     if (committing || (buffered.isEmpty() && writtenEnd == 0)) {
       return false;
     }
-    changed = store.clock().now();
+    changed = store.scheduler().now();
     mtime = set.hasMtime() ? set.getMtime() : mtime;
     attributes.add(set.build());
     return true;

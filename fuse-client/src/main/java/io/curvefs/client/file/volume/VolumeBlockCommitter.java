@@ -138,7 +138,7 @@ final class VolumeBlockCommitter {
    * @throws ErrorCodeException EIO if another mount has freed blocks that were written to
    */
   CommitResult run(CommitInput written, ReservedBlockPool from) throws IOException {
-    ConflictBackoff backoff = new ConflictBackoff(inode);
+    ConflictBackoff backoff = new ConflictBackoff(inode, store.scheduler());
     BlockRunMap yielded = new BlockRunMap();
     List<BlockRange> unused = new ArrayList<>();
     while (true) {
@@ -440,7 +440,7 @@ final class VolumeBlockCommitter {
       BlockRun end = last == null ? null : copyLastBlock(last, now.length(), from);
       long version = now.dataVersion();
       if (end != null) {
-        Timestamp time = store.clock().now();
+        Timestamp time = store.scheduler().now();
         List<BlockRun> added = List.of(end);
         CommitInput zeros =
             new CommitInput(added, now.length(), time, time, AttributesToCommit.NONE);

@@ -4,15 +4,13 @@ import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.PoolShutdown;
 import io.curvefs.runtime.time.Scheduler;
-import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 
 /**
@@ -31,9 +29,8 @@ public final class VolumeDefragmenter implements AutoCloseable {
   final BlockMapTtl freshness;
   final ByteRateLimiter bandwidth;
   final LongSupplier nanoTime;
-  final ExecutorService transfers =
-      Executors.newFixedThreadPool(
-          TRANSFER_THREADS, new DefaultThreadFactory("volume-transfer", true));
+  final Scheduler scheduler;
+  final ExecutorService transfers;
   private final BlockDiscarder discarder;
   private final Map<Integer, ReservedBlockQuarantine> abandoned = new ConcurrentHashMap<>();
 
@@ -42,13 +39,16 @@ public final class VolumeDefragmenter implements AutoCloseable {
       VolumeDevices devices,
       BlockMapTtl freshness,
       ByteRateLimiter bandwidth,
+      Scheduler scheduler,
       LongSupplier nanoTime) {
     this.meta = meta;
     this.devices = devices;
     this.freshness = freshness;
     this.bandwidth = bandwidth;
     this.nanoTime = nanoTime;
-    this.discarder = new BlockDiscarder(meta, devices, freshness, nanoTime);
+    this.scheduler = scheduler;
+    this.transfers = scheduler.newElasticPool("volume-transfer", TRANSFER_THREADS);
+    this.discarder = new BlockDiscarder(meta, devices, freshness, scheduler, nanoTime);
   }
 
   /**
@@ -63,20 +63,24 @@ public final class VolumeDefragmenter implements AutoCloseable {
       List<Integer> numbers,
       ByteRateLimiter bandwidth)
       throws IOException {
+    Scheduler scheduler = namespace.meta().scheduler();
     BlockMapTtl freshness =
         new BlockMapTtl(
             RegisteredVolumeOpener.quarantineOf(namespace.meta().fileSystem()),
-            Scheduler.SYSTEM::bootNanos);
+            scheduler::bootNanos);
     VolumeDevices devices =
         new VolumeDevices(
-            number -> volumes.open(number, freshness.transferTimeout()), new VolumeMeters());
+            number -> volumes.open(number, freshness.transferTimeout()),
+            new VolumeMeters(),
+            scheduler);
     VolumeDefragmenter mover =
         new VolumeDefragmenter(
             new RpcVolumeMetadataClient(namespace, devices),
             devices,
             freshness,
             bandwidth,
-            Scheduler.SYSTEM::bootNanos);
+            scheduler,
+            scheduler::bootNanos);
     boolean opened = false;
     try {
       for (int number : numbers) {
@@ -120,12 +124,7 @@ public final class VolumeDefragmenter implements AutoCloseable {
   @Override
   public void close() {
     discarder.close();
-    transfers.shutdown();
-    try {
-      transfers.awaitTermination(freshness.transferTimeout().toMillis(), TimeUnit.MILLISECONDS);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-    }
+    PoolShutdown.drain(scheduler, freshness.transferTimeout(), transfers);
     devices.close();
   }
 }

@@ -1,11 +1,12 @@
 package io.curvefs.client.file.volume;
 
 import io.curvefs.runtime.fault.CrashPoint;
+import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.runtime.time.SchedulerLock;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceTimeoutException;
 import io.curvefs.space.device.LostWritesException;
-import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -14,17 +15,17 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -69,18 +70,16 @@ final class VolumeDevices implements AutoCloseable {
   private final List<BlockDevice> replaced = new CopyOnWriteArrayList<>();
 
   private final VolumeMeters meters;
+  private final Scheduler scheduler;
 
   /** Several threads, so that an unresponsive volume does not delay reopening the others. */
-  private final ScheduledExecutorService reopenExecutor =
-      Executors.newScheduledThreadPool(
-          REOPEN_THREADS, new DefaultThreadFactory("volume-renew", true));
+  private final ScheduledExecutorService reopenExecutor;
 
-  private final ExecutorService earlyFlushes =
-      Executors.newSingleThreadExecutor(new DefaultThreadFactory("volume-flush", true));
+  private final ExecutorService earlyFlushes;
 
   /** The state of the attempts to open one volume. Only one attempt runs at a time. */
-  private static final class OpenAttempts {
-    final ReentrantLock lock = new ReentrantLock();
+  private final class OpenAttempts {
+    final SchedulerLock lock = new SchedulerLock(scheduler);
 
     /** The last attempt's error, or null if there was none or it was reset. */
     volatile @Nullable String failure;
@@ -90,20 +89,20 @@ final class VolumeDevices implements AutoCloseable {
     /** Whether a background attempt is queued or running. */
     final AtomicBoolean planned = new AtomicBoolean();
 
-    /** Released when the first background attempt has finished or a wait for it has timed out. */
-    final CountDownLatch first = new CountDownLatch(1);
+    /** Completed when the first background attempt has finished or a wait for it has timed out. */
+    final CompletableFuture<Boolean> first = new CompletableFuture<>();
 
     volatile boolean loggedUnreachable;
 
     boolean failedRecently() {
-      return failure != null && System.nanoTime() - failedAt < REOPEN_INTERVAL_NANOS;
+      return failure != null && scheduler.nanoTime() - failedAt < REOPEN_INTERVAL_NANOS;
     }
 
     void awaitFirst(long nanosMax) {
       try {
-        if (!first.await(nanosMax, TimeUnit.NANOSECONDS)) {
-          first.countDown();
-        }
+        scheduler.await(first, Duration.ofNanos(nanosMax));
+      } catch (ExecutionException | TimeoutException e) {
+        first.complete(false);
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
       }
@@ -112,8 +111,7 @@ final class VolumeDevices implements AutoCloseable {
     /** Fails fast if the last attempt failed recently or another thread is retrying it. */
     void failFastIfFailing() throws IOException {
       String last = failure;
-      if (last != null
-          && (failedRecently() || (lock.isLocked() && !lock.isHeldByCurrentThread()))) {
+      if (last != null && (failedRecently() || lock.isHeldByAnotherThread())) {
         throw new IOException(last);
       }
     }
@@ -153,9 +151,12 @@ final class VolumeDevices implements AutoCloseable {
     T run(BlockDevice device) throws IOException;
   }
 
-  VolumeDevices(DeviceOpener opener, VolumeMeters meters) {
+  VolumeDevices(DeviceOpener opener, VolumeMeters meters, Scheduler scheduler) {
     this.opener = opener;
     this.meters = meters;
+    this.scheduler = scheduler;
+    this.reopenExecutor = scheduler.newScheduledPool("volume-renew", REOPEN_THREADS);
+    this.earlyFlushes = scheduler.newElasticPool("volume-flush", 1);
   }
 
   private <T> T use(OpenVolume volume, DeviceOperation<T> operation) throws IOException {
@@ -273,7 +274,7 @@ final class VolumeDevices implements AutoCloseable {
     try {
       return opener.open(number);
     } catch (IOException e) {
-      state.failedAt = System.nanoTime();
+      state.failedAt = scheduler.nanoTime();
       state.failure = String.valueOf(e.getMessage());
       throw e;
     }
@@ -320,7 +321,7 @@ final class VolumeDevices implements AutoCloseable {
                 attempt(number, state);
               } finally {
                 state.planned.set(false);
-                state.first.countDown();
+                state.first.complete(true);
               }
             });
       }
@@ -334,13 +335,13 @@ final class VolumeDevices implements AutoCloseable {
    *     for again
    */
   void openUntried(List<Integer> numbers, Duration waitMax) {
-    long end = System.nanoTime() + waitMax.toNanos();
+    long end = scheduler.nanoTime() + waitMax.toNanos();
     List<Integer> untried =
         numbers.stream()
             .filter(number -> !open.containsKey(number) && attemptsOf(number).failure == null)
             .toList();
     openMissing(untried);
-    untried.forEach(number -> attemptsOf(number).awaitFirst(end - System.nanoTime()));
+    untried.forEach(number -> attemptsOf(number).awaitFirst(end - scheduler.nanoTime()));
   }
 
   private void attempt(int number, OpenAttempts state) {

@@ -241,7 +241,7 @@ final class VolumeFile implements FileIo {
   /** Changes the length, conditional on the file version whose tail was zeroed. */
   private Attributes setLength(SetAttributes.Builder set, AttributeSource action)
       throws IOException {
-    ConflictBackoff backoff = new ConflictBackoff(inode);
+    ConflictBackoff backoff = new ConflictBackoff(inode, store.scheduler());
     while (true) {
       boolean zeroed = false;
       try {
@@ -267,7 +267,7 @@ final class VolumeFile implements FileIo {
     writer.lockInSession();
     try {
       flush();
-      ConflictBackoff backoff = new ConflictBackoff(inode);
+      ConflictBackoff backoff = new ConflictBackoff(inode, store.scheduler());
       while (true) {
         committed.invalidate();
         FileVersion now = committed.version();

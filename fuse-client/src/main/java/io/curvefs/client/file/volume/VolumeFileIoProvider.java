@@ -9,15 +9,13 @@ import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.PoolShutdown;
 import io.curvefs.runtime.time.Scheduler;
-import io.curvefs.runtime.time.WallClock;
-import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -41,6 +39,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
    */
   private static final Duration RECLAIM_WAIT_MARGIN = Duration.ofSeconds(30);
 
+  private final Scheduler scheduler;
   private final RpcVolumeMetadataClient meta;
   private final VolumeIoContext store;
   private final VolumeDevices devices;
@@ -76,31 +75,26 @@ public final class VolumeFileIoProvider implements FileIoProvider {
       NamespaceClient namespace,
       VolumeOpener volumes,
       DirtyMemoryLimiter buffer,
-      WallClock clock,
       Duration commitAge,
       FileDataListener listener,
       VolumeMeters meters) {
-    this.background =
-        Executors.newFixedThreadPool(
-            BACKGROUND_THREADS, new DefaultThreadFactory("volume-write", true));
-    this.transfers =
-        Executors.newFixedThreadPool(
-            TRANSFER_THREADS, new DefaultThreadFactory("volume-transfer", true));
-    this.reads =
-        Executors.newFixedThreadPool(
-            TRANSFER_THREADS, new DefaultThreadFactory("volume-read", true));
-    this.readAhead = new VolumeReadAheadCache(buffer.pool(), reads, Scheduler.SYSTEM::bootNanos);
-    this.timer =
-        Executors.newSingleThreadScheduledExecutor(new DefaultThreadFactory("volume-timer", true));
+    this.scheduler = namespace.meta().scheduler();
+    this.background = scheduler.newElasticPool("volume-write", BACKGROUND_THREADS);
+    this.transfers = scheduler.newElasticPool("volume-transfer", TRANSFER_THREADS);
+    this.reads = scheduler.newElasticPool("volume-read", TRANSFER_THREADS);
+    this.readAhead =
+        new VolumeReadAheadCache(buffer.pool(), reads, scheduler, scheduler::bootNanos);
+    this.timer = scheduler.newScheduledPool("volume-timer", 1);
     this.quarantine = RegisteredVolumeOpener.quarantineOf(namespace.meta().fileSystem());
     this.reclaimWaitMax = quarantine.multipliedBy(2).plus(RECLAIM_WAIT_MARGIN);
     this.spaceWaits =
         new SpaceWaitReporter(
             () -> RegisteredVolumeOpener.quarantineOf(namespace.meta().fileSystem()),
-            Scheduler.SYSTEM::bootNanos);
-    BlockMapTtl freshness = new BlockMapTtl(quarantine, Scheduler.SYSTEM::bootNanos);
+            scheduler::bootNanos);
+    BlockMapTtl freshness = new BlockMapTtl(quarantine, scheduler::bootNanos);
     this.devices =
-        new VolumeDevices(number -> volumes.open(number, freshness.transferTimeout()), meters);
+        new VolumeDevices(
+            number -> volumes.open(number, freshness.transferTimeout()), meters, scheduler);
     this.meta = new RpcVolumeMetadataClient(namespace, devices);
     this.store =
         new VolumeIoContext(
@@ -110,14 +104,14 @@ public final class VolumeFileIoProvider implements FileIoProvider {
             freshness,
             buffer,
             listener,
-            clock,
+            scheduler,
             background,
             transfers,
             readAhead,
-            Scheduler.SYSTEM::bootNanos);
+            scheduler::bootNanos);
     this.siblings = new SiblingReadAhead(namespace, file -> {});
     timer.scheduleWithFixedDelay(() -> runMaintenance(commitAge), 1, 1, TimeUnit.SECONDS);
-    this.discarder = new BlockDiscarder(meta, devices, freshness, Scheduler.SYSTEM::bootNanos);
+    this.discarder = new BlockDiscarder(meta, devices, freshness, scheduler, scheduler::bootNanos);
   }
 
   /**
@@ -171,7 +165,8 @@ public final class VolumeFileIoProvider implements FileIoProvider {
                 background,
                 this::scheduleSpaceRelease,
                 spaceWaits,
-                Scheduler.SYSTEM::bootNanos));
+                scheduler,
+                scheduler::bootNanos));
   }
 
   /**
@@ -237,7 +232,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
 
   @Override
   public Map<InodeId, String> flushAll() {
-    return files.flushAll(Scheduler.SYSTEM);
+    return files.flushAll(scheduler);
   }
 
   /**
@@ -245,16 +240,8 @@ public final class VolumeFileIoProvider implements FileIoProvider {
    * page.
    */
   private void awaitTransfers() {
-    transfers.shutdown();
-    reads.shutdown();
-    try {
-      long end = System.nanoTime() + quarantine.toNanos();
-      if (!transfers.awaitTermination(quarantine.toNanos(), TimeUnit.NANOSECONDS)
-          || !reads.awaitTermination(end - System.nanoTime(), TimeUnit.NANOSECONDS)) {
-        log.warn("volume I/O is still in flight and does not finish");
-      }
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
+    if (!PoolShutdown.drain(scheduler, quarantine, transfers, reads)) {
+      log.warn("volume I/O is still in flight and does not finish");
     }
   }
 

@@ -4,7 +4,7 @@ import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.Scheduler;
 import java.util.concurrent.Executor;
 import java.util.function.LongSupplier;
 
@@ -24,7 +24,7 @@ record VolumeIoContext(
     BlockMapTtl freshness,
     DirtyMemoryLimiter buffer,
     FileDataListener listener,
-    WallClock clock,
+    Scheduler scheduler,
     Executor background,
     Executor transfers,
     VolumeReadAheadCache readAhead,

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.readahead.FileRange;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -31,6 +32,7 @@ final class VolumeReadAheadCache implements AutoCloseable {
 
   private final PagePool pool;
   private final Executor threads;
+  private final Scheduler scheduler;
   private final LongSupplier nanoTime;
   private final int segmentsMax;
   private final PagePool.PageReclaimer reclaimer = this::reclaim;
@@ -106,9 +108,11 @@ final class VolumeReadAheadCache implements AutoCloseable {
    * @param pool the page pool, of which a quarter may be used
    * @param threads the executor for fetches
    */
-  VolumeReadAheadCache(PagePool pool, Executor threads, LongSupplier nanoTime) {
+  VolumeReadAheadCache(
+      PagePool pool, Executor threads, Scheduler scheduler, LongSupplier nanoTime) {
     this.pool = pool;
     this.threads = threads;
+    this.scheduler = scheduler;
     this.nanoTime = nanoTime;
     this.segmentsMax = pool.capacity() / SEGMENT_PAGES / SHARE;
     pool.addReclaimer(reclaimer);
@@ -200,7 +204,7 @@ final class VolumeReadAheadCache implements AutoCloseable {
       segment.users++;
     }
     try {
-      if (segment.version.join() < version) {
+      if (scheduler.join(segment.version) < version) {
         synchronized (this) {
           drop(key, segment);
         }

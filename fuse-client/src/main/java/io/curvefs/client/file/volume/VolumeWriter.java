@@ -5,9 +5,9 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
+import io.curvefs.runtime.time.SchedulerLock;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -38,13 +38,14 @@ final class VolumeWriter {
    * Serializes write-outs, commits and length changes. Fair, so that a flush is not starved by
    * back-to-back write-outs.
    */
-  private final ReentrantLock orderingLock = new ReentrantLock(true);
+  private final SchedulerLock orderingLock;
 
   VolumeWriter(VolumeIoContext store, InodeId inode, BlockMapCache committed, VolumeReader reader) {
     this.store = store;
     this.inode = inode;
     this.committed = committed;
     this.reader = reader;
+    this.orderingLock = new SchedulerLock(store.scheduler());
     BlockRunMap pending = new BlockRunMap();
     this.commit = new VolumeBlockCommitter(store, inode, committed, pending);
     this.writes =

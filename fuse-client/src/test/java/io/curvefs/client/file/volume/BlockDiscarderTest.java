@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.proto.BlockRange;
 import io.curvefs.proto.Discard;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.device.fault.FaultyDevice.Operation;
 import java.time.Duration;
 import java.util.Collections;
@@ -21,7 +22,7 @@ class BlockDiscarderTest {
   }
 
   private BlockDiscarder discarder() {
-    return new BlockDiscarder(on.meta, on.devices, on.freshness, on.nanos::get);
+    return new BlockDiscarder(on.meta, on.devices, on.freshness, Scheduler.SYSTEM, on.nanos::get);
   }
 
   private static ByteString key(int block) {
@@ -55,7 +56,7 @@ class BlockDiscarderTest {
     long each = VolumeFixture.QUARANTINE.dividedBy(8).toNanos();
     LongSupplier clock = () -> on.nanos.get() + on.device.discards().size() * each;
     BlockMapTtl freshness = new BlockMapTtl(VolumeFixture.QUARANTINE, clock);
-    new BlockDiscarder(on.meta, on.devices, freshness, clock).runRound();
+    new BlockDiscarder(on.meta, on.devices, freshness, Scheduler.SYSTEM, clock).runRound();
     assertThat(on.device.discards()).hasSize(2).allMatch(range -> range.length() == piece * 4096L);
   }
 
@@ -68,7 +69,7 @@ class BlockDiscarderTest {
     long each = Duration.ofMillis(50).toNanos(); // all of them take longer than the quarantine
     LongSupplier clock = () -> on.nanos.get() + on.device.discards().size() * each;
     BlockMapTtl freshness = new BlockMapTtl(VolumeFixture.QUARANTINE, clock);
-    new BlockDiscarder(on.meta, on.devices, freshness, clock).runRound();
+    new BlockDiscarder(on.meta, on.devices, freshness, Scheduler.SYSTEM, clock).runRound();
     assertThat(on.device.discards()).hasSize(ranges);
   }
 

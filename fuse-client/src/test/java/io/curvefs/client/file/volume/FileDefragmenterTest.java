@@ -10,6 +10,7 @@ import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.device.fault.FaultyDevice.Operation;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -36,6 +37,7 @@ class FileDefragmenterTest {
           on.devices,
           on.freshness,
           new ByteRateLimiter(1, on.nanos::get, nanos -> pause.sleepNanos(nanos)),
+          Scheduler.SYSTEM,
           on.nanos::get);
 
   FileDefragmenterTest() {

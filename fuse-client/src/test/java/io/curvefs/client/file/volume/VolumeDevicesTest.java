@@ -3,6 +3,7 @@ package io.curvefs.client.file.volume;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.device.BlockDevice;
@@ -45,7 +46,8 @@ class VolumeDevicesTest {
               }
               return new MemoryDevice(1 << 20);
             },
-            new VolumeMeters());
+            new VolumeMeters(),
+            Scheduler.SYSTEM);
     VolumeDevices.UnflushedVolumes written = new VolumeDevices.UnflushedVolumes();
     written.add(devices, new BlockRange(FakeVolumeMeta.VOLUME | 1, 1));
     Thread opens = new Thread(() -> open(devices));
@@ -72,7 +74,8 @@ class VolumeDevicesTest {
               }
               return new MemoryDevice(1 << 20);
             },
-            new VolumeMeters());
+            new VolumeMeters(),
+            Scheduler.SYSTEM);
     devices.openUntried(List.of(1, 2), Duration.ofDays(1));
     devices.openUntried(List.of(1, 2), Duration.ofDays(1));
     assertThat(tried).containsExactlyInAnyOrder(1, 2);
@@ -92,7 +95,8 @@ class VolumeDevicesTest {
               await(answers);
               return new MemoryDevice(1 << 20);
             },
-            new VolumeMeters());
+            new VolumeMeters(),
+            Scheduler.SYSTEM);
     devices.openUntried(List.of(2), Duration.ofMillis(1));
     devices.openUntried(List.of(2), Duration.ofDays(1));
     assertThat(devices.reachableVolumes()).isEmpty();
@@ -108,7 +112,8 @@ class VolumeDevicesTest {
       throws IOException {
     FaultyDevice faults = new FaultyDevice(new MemoryDevice(4 << 20));
     RecordingDevice device = new RecordingDevice(faults);
-    VolumeDevices devices = new VolumeDevices(number -> device, new VolumeMeters());
+    VolumeDevices devices =
+        new VolumeDevices(number -> device, new VolumeMeters(), Scheduler.SYSTEM);
     VolumeDevices.UnflushedVolumes written = new VolumeDevices.UnflushedVolumes();
 
     write(devices, written, VolumeDevices.UNFLUSHED_BYTES_MAX);
@@ -134,7 +139,8 @@ class VolumeDevicesTest {
     FaultyDevice takenAway = new FaultyDevice(new MemoryDevice(4 << 20));
     MemoryDevice putBack = new MemoryDevice(4 << 20);
     Deque<BlockDevice> present = new ConcurrentLinkedDeque<>(List.of(takenAway, putBack));
-    VolumeDevices devices = new VolumeDevices(number -> present.remove(), new VolumeMeters());
+    VolumeDevices devices =
+        new VolumeDevices(number -> present.remove(), new VolumeMeters(), Scheduler.SYSTEM);
     VolumeDevices.UnflushedVolumes before = new VolumeDevices.UnflushedVolumes();
     write(devices, before, MIB);
 
@@ -170,7 +176,8 @@ class VolumeDevicesTest {
               }
               return next;
             },
-            new VolumeMeters());
+            new VolumeMeters(),
+            Scheduler.SYSTEM);
     VolumeDevices.UnflushedVolumes written = new VolumeDevices.UnflushedVolumes();
     write(devices, written, MIB);
     device.failNth(FaultyDevice.Operation.WRITE, 1);
@@ -194,7 +201,7 @@ class VolumeDevicesTest {
           }
           return present.remove();
         };
-    try (VolumeDevices devices = new VolumeDevices(opener, new VolumeMeters())) {
+    try (VolumeDevices devices = new VolumeDevices(opener, new VolumeMeters(), Scheduler.SYSTEM)) {
       device.failNth(FaultyDevice.Operation.WRITE, 1);
       assertThatThrownBy(() -> write(devices, new VolumeDevices.UnflushedVolumes(), MIB))
           .isInstanceOf(IOException.class);

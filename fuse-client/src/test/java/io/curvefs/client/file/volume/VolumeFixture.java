@@ -11,7 +11,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileChunks;
-import io.curvefs.runtime.time.WallClock;
+import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.fault.FaultyDevice;
 import io.curvefs.space.device.fault.RecordingDevice;
@@ -62,12 +62,20 @@ final class VolumeFixture implements AutoCloseable {
 
   VolumeFixture(UnaryOperator<BlockDevice> wrapper) {
     faults = new FaultyDevice(wrapper.apply(device));
-    devices = new VolumeDevices(this::open, new VolumeMeters());
+    devices = new VolumeDevices(this::open, new VolumeMeters(), Scheduler.SYSTEM);
     spaceWaits = new SpaceWaitReporter(() -> QUARANTINE, nanos::get);
     pool =
         new ReservedBlockPool(
-            meta, 1, "default", QUARANTINE, background, () -> {}, spaceWaits, nanos::get);
-    readAhead = new VolumeReadAheadCache(pages, transfers, nanos::get);
+            meta,
+            1,
+            "default",
+            QUARANTINE,
+            background,
+            () -> {},
+            spaceWaits,
+            Scheduler.SYSTEM,
+            nanos::get);
+    readAhead = new VolumeReadAheadCache(pages, transfers, Scheduler.SYSTEM, nanos::get);
     store = store(inode -> pool);
     meta.create(INODE);
     file = open();
@@ -89,7 +97,7 @@ final class VolumeFixture implements AutoCloseable {
         freshness,
         new DirtyMemoryLimiter(pages, 48 << 20, Duration.ofSeconds(200)),
         new Deaf(),
-        WallClock.SYSTEM,
+        Scheduler.SYSTEM,
         background,
         transfers,
         readAhead,
