@@ -9,8 +9,7 @@ import io.curvefs.metaserver.raft.RaftGroupMetrics;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.ReplicaRaftProgress;
 import io.curvefs.metaserver.state.RetainedObjects;
-import io.curvefs.metaserver.state.VolumeSpaceRows;
-import io.curvefs.metaserver.state.VolumeSpaceRows.HeldBlockGroupRow;
+import io.curvefs.metaserver.state.SpaceTotals;
 import io.curvefs.metaserver.store.HoldKeys;
 import io.curvefs.metaserver.store.ReplicaRowStore.SizeStats;
 import io.curvefs.metaserver.store.RowKeys;
@@ -204,10 +203,10 @@ public final class ServerMetrics implements AutoCloseable {
     backlog("curvefs.inline.backlog.bytes", group, InlineUploadQueues::bytes);
     backlog("curvefs.inline.backlog.blocks", group, InlineUploadQueues::blocks);
     backlog("curvefs.inline.backlog.age.seconds", group, InlineUploadQueues::ageSeconds);
-    space("total", group, HeldBlockGroupRow::usableBlocks);
-    space("used", group, HeldBlockGroupRow::fileBlocks);
-    space("reserved", group, HeldBlockGroupRow::sessionBlocks);
-    space("quarantined", group, held -> held.group().getQuarantined());
+    space("total", group, SpaceTotals::usable);
+    space("used", group, SpaceTotals::files);
+    space("reserved", group, SpaceTotals::reserved);
+    space("quarantined", group, SpaceTotals::quarantined);
     gauge(
         "curvefs.group.open.files",
         group.id(),
@@ -243,16 +242,13 @@ public final class ServerMetrics implements AutoCloseable {
   }
 
   /** Registers a gauge of bytes in the group's block groups, across all file systems. */
-  private void space(
-      String what, MetadataRaftGroup group, ToLongFunction<HeldBlockGroupRow> blocks) {
+  private void space(String what, MetadataRaftGroup group, ToLongFunction<SpaceTotals> blocks) {
     LongSupplier bytes =
         () ->
             group.leadership() == null
                 ? 0
                 : VolumeLayout.BLOCK_BYTES
-                    * VolumeSpaceRows.ofAllFileSystems(group.rows()).stream()
-                        .mapToLong(blocks)
-                        .sum();
+                    * blocks.applyAsLong(SpaceTotals.of(group.rows(), volume -> true));
     gauge(
         "curvefs.space." + what + ".bytes",
         group.id(),

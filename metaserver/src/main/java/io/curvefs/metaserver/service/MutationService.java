@@ -286,7 +286,7 @@ record MutationService(
       boolean isHeldOpen;
       try (RowSnapshot now = group.raft().freezeRows()) {
         ReclaimableSpaceChecker reclaimable =
-            new ReclaimableSpaceChecker(now, leadership.opens(), pool);
+            new ReclaimableSpaceChecker(now, group.rows(), leadership.opens(), pool);
         boolean cameFree = !request.getReserve().getMoving() && reclaimable.hasFree(blocks);
         if (cameFree || reclaimable.hasPendingFrees() || reclaimable.isReserved()) {
           return new ErrorCodeException(ErrorCode.SPACE_QUARANTINED);

@@ -9,17 +9,16 @@ import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.SpaceAudit;
+import io.curvefs.metaserver.state.SpaceTotals;
 import io.curvefs.metaserver.state.TrashRowReader;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.state.VolumeSpaceRows.HeldBlockGroupRow;
-import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.BlockGroupUsage;
 import io.curvefs.proto.Discards;
 import io.curvefs.proto.GetDiscards;
 import io.curvefs.proto.GetSpace;
-import io.curvefs.proto.HeldBlockGroup;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.SpaceUsage;
@@ -75,8 +74,11 @@ final class SpaceQueryService {
         .barrier(leadership)
         .thenApplyAsync(
             passed -> {
+              if (!get.getByBlockGroup()) {
+                return totals(group.rows(), leadership, fileSystem);
+              }
               try (RowSnapshot rows = group.raft().freezeRows()) {
-                return usage(rows, leadership, fileSystem, get);
+                return blockGroups(rows, leadership, fileSystem, get.getAfter());
               }
             },
             readers);
@@ -101,7 +103,7 @@ final class SpaceQueryService {
                       .addAllAssigned(
                           leadership.discards().handOut(fileSystem, session, get.getRangesMax()));
               discards.setHasQuarantined(
-                  !group.rows().scan(RowKeys.quarantine(fileSystem), null, 1).isEmpty());
+                  SpaceTotals.of(group.rows(), fileSystem).hasExpiringQuarantine());
               return ReadReply.newBuilder().setDiscards(discards).build();
             },
             readers);
@@ -134,41 +136,60 @@ final class SpaceQueryService {
     return check.copy();
   }
 
-  private static ReadReply usage(
-      RowView rows, LeaderState leadership, int fileSystem, GetSpace get) {
-    VolumeSpaceRows space = new VolumeSpaceRows(rows, fileSystem);
-    TrashRowReader trash = new TrashRowReader(rows, fileSystem);
+  private static ReadReply totals(RowView rows, LeaderState leadership, int fileSystem) {
     Map<String, SpaceUsage.Builder> pools = new TreeMap<>();
-    List<HeldBlockGroupRow> some =
-        get.getByBlockGroup()
-            ? space.heldBlockGroups(get.getAfter(), BLOCK_GROUPS_MAX)
-            : space.heldBlockGroups();
+    SpaceTotals.byVolume(rows)
+        .forEach(
+            (volume, totals) -> {
+              if (volume.fileSystem() == fileSystem) {
+                add(pool(pools, volume.poolSet()), totals);
+              }
+            });
+    return reply(rows, leadership, fileSystem, pools).build();
+  }
+
+  /** Returns one page of block groups, with the totals of that page. */
+  private static ReadReply blockGroups(
+      RowView rows, LeaderState leadership, int fileSystem, long after) {
+    VolumeSpaceRows space = new VolumeSpaceRows(rows, fileSystem);
+    Map<String, SpaceUsage.Builder> pools = new TreeMap<>();
+    List<HeldBlockGroupRow> some = space.heldBlockGroups(after, BLOCK_GROUPS_MAX);
     for (HeldBlockGroupRow held : some) {
-      HeldBlockGroup counted = held.group();
-      SpaceUsage.Builder pool =
-          pools.computeIfAbsent(
-              counted.getPoolSet(), name -> SpaceUsage.newBuilder().setPoolSet(name));
-      pool.setTotal(pool.getTotal() + held.usableBlocks());
-      pool.setLent(pool.getLent() + held.lent());
-      pool.setBorrowed(pool.getBorrowed() + held.borrowed());
-      pool.setUsed(pool.getUsed() + held.fileBlocks());
-      pool.setReserved(pool.getReserved() + held.sessionBlocks());
-      pool.setQuarantined(pool.getQuarantined() + counted.getQuarantined());
-      if (get.getByBlockGroup()) {
-        pool.addBlockGroups(usage(held, space.bitmap(held)));
-      }
+      SpaceUsage.Builder pool = pool(pools, held.group().getPoolSet());
+      add(pool, SpaceTotals.of(held));
+      pool.addBlockGroups(usage(held, space.bitmap(held)));
     }
-    ReadReply.Builder reply = ReadReply.newBuilder();
-    if (get.getByBlockGroup() && some.size() == BLOCK_GROUPS_MAX) {
+    ReadReply.Builder reply = reply(rows, leadership, fileSystem, pools);
+    if (some.size() == BLOCK_GROUPS_MAX) {
       reply.setSpaceAfter(some.get(some.size() - 1).address());
     }
+    return reply.build();
+  }
+
+  private static SpaceUsage.Builder pool(Map<String, SpaceUsage.Builder> pools, String poolSet) {
+    return pools.computeIfAbsent(poolSet, name -> SpaceUsage.newBuilder().setPoolSet(name));
+  }
+
+  private static void add(SpaceUsage.Builder pool, SpaceTotals more) {
+    pool.setTotal(pool.getTotal() + more.usable());
+    pool.setLent(pool.getLent() + more.lent());
+    pool.setBorrowed(pool.getBorrowed() + more.borrowed());
+    pool.setUsed(pool.getUsed() + more.files());
+    pool.setReserved(pool.getReserved() + more.reserved());
+    pool.setQuarantined(pool.getQuarantined() + more.quarantined());
+  }
+
+  private static ReadReply.Builder reply(
+      RowView rows, LeaderState leadership, int fileSystem, Map<String, SpaceUsage.Builder> pools) {
+    TrashRowReader trash = new TrashRowReader(rows, fileSystem);
+    ReadReply.Builder reply = ReadReply.newBuilder();
     pools.forEach(
         (name, pool) ->
             reply.addSpace(
                 pool.setLargestFree(
                         leadership.space().longestFree(new VolumePool(fileSystem, name)))
                     .setTrashed(trash.bytes(name) / VolumeLayout.BLOCK_BYTES)));
-    return reply.build();
+    return reply;
   }
 
   private static BlockGroupUsage usage(HeldBlockGroupRow held, Bitmap bitmap) {

@@ -208,7 +208,7 @@ public final class FreeBlockAllocator {
       return List.of();
     }
     List<BlockGroupId> closed = new ArrayList<>();
-    for (BlockGroupOccupancy usage : allocator.usages()) {
+    for (BlockGroupOccupancy usage : isBorrowed ? allocator.usages() : borrowedUsages(pool)) {
       if (!usage.closed() && isBorrowed != isBorrowed(pool, usage)) {
         allocator.setClosed(usage.id(), true);
         closed.add(usage.id());
@@ -232,15 +232,31 @@ public final class FreeBlockAllocator {
 
   /** How many borrowed blocks are free. */
   public synchronized long freeBorrowed(VolumePool pool) {
-    SpaceAllocator allocator = allocators.get(pool.unrestricted());
-    long free = 0;
-    if (allocator != null && !borrowed.isEmpty()) {
-      for (BlockGroupOccupancy usage : allocator.usages()) {
-        boolean counts = pool.volumes().includes(usage.id().volume()) && isBorrowed(pool, usage);
-        free += counts ? usage.free() : 0;
+    return borrowedUsages(pool).stream()
+        .filter(usage -> pool.volumes().includes(usage.id().volume()))
+        .mapToLong(BlockGroupOccupancy::free)
+        .sum();
+  }
+
+  @GuardedBy("this")
+  private List<BlockGroupOccupancy> borrowedUsages(VolumePool pool) {
+    VolumePool whole = pool.unrestricted();
+    SpaceAllocator allocator = allocators.get(whole);
+    List<BlockGroupOccupancy> usages = new ArrayList<>();
+    for (GroupAddress group : borrowed) {
+      if (allocator != null && whole.equals(pools.get(group))) {
+        usages.add(allocator.usage(groupAt(group.address())));
       }
     }
-    return free;
+    return usages;
+  }
+
+  /** Returns the addresses of the block groups from which blocks are borrowed. */
+  public synchronized List<Long> borrowedBlockGroups(int fileSystem) {
+    return borrowed.stream()
+        .filter(group -> group.fileSystem() == fileSystem)
+        .map(GroupAddress::address)
+        .toList();
   }
 
   /**

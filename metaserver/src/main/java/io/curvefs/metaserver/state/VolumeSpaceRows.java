@@ -82,7 +82,9 @@ public record VolumeSpaceRows(RowView view, int fileSystem) {
 
   /** All block groups that are held, by address. */
   public List<HeldBlockGroupRow> heldBlockGroups() {
-    return heldBlockGroups(view, RowKeys.heldBlockGroups(fileSystem));
+    List<HeldBlockGroupRow> held = new ArrayList<>();
+    view.forEachRow(RowKeys.heldBlockGroups(fileSystem), row -> held.add(held(row)));
+    return held;
   }
 
   /**
@@ -98,19 +100,8 @@ public record VolumeSpaceRows(RowView view, int fileSystem) {
         .toList();
   }
 
-  private static HeldBlockGroupRow held(Row row) {
+  static HeldBlockGroupRow held(Row row) {
     return new HeldBlockGroupRow(RowKeys.addressOf(row.key()), row.parse(HeldBlockGroup.parser()));
-  }
-
-  /** All block groups that a group holds of any file system. */
-  public static List<HeldBlockGroupRow> ofAllFileSystems(RowView view) {
-    return heldBlockGroups(view, RowKeys.heldBlockGroups());
-  }
-
-  private static List<HeldBlockGroupRow> heldBlockGroups(RowView view, byte[] prefix) {
-    List<HeldBlockGroupRow> held = new ArrayList<>();
-    view.forEachRow(prefix, row -> held.add(held(row)));
-    return held;
   }
 
   /** Returns the allocation bitmap of a held block group. */

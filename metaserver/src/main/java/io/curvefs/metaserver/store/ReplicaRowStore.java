@@ -6,6 +6,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -39,6 +40,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
   private final Path directory;
   private final SharedRocksDbMemory resources;
   private final RowCache rowCache;
+  private final RunningTotals totals = new RunningTotals();
 
   /** Guards the native handle against being replaced under a reader. */
   private final ReentrantReadWriteLock handleLock = new ReentrantReadWriteLock();
@@ -171,6 +173,11 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     }
   }
 
+  @Override
+  public <K, V> Map<K, V> totals(TableSum<K, V> sum) {
+    return totals.get(sum, this);
+  }
+
   /**
    * Takes a snapshot of the rows without blocking writes. Close it promptly, because it keeps old
    * rows on disk.
@@ -293,12 +300,16 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
 
   /** Writes all changes atomically. Neither the set nor its contents may be modified afterwards. */
   public void write(WriteSet changes) {
+    written(totals.write(changes, this, () -> writeAndCache(changes)));
+  }
+
+  private long writeAndCache(WriteSet changes) {
     // Invalidate first: a reader that has seen one new row must not find an old one in the cache.
     changes.forEach((key, value) -> rowCache.remove(this, key), key -> rowCache.remove(this, key));
     long bytes = writeThrough(changes);
     changes.forEach(
         (key, value) -> rowCache.add(this, key, value), key -> rowCache.add(this, key, null));
-    written(bytes);
+    return bytes;
   }
 
   /** Adds rows in bulk, bypassing the row cache. Only before the first {@link #write} or read. */
@@ -428,6 +439,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
       db = openDb(directory, options);
     } finally {
       handleLock.writeLock().unlock();
+      totals.clear();
     }
   }
 

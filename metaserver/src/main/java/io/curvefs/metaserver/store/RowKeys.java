@@ -648,6 +648,11 @@ public final class RowKeys {
     return key(ASSIGNED_BLOCK_GROUP, fileSystem, address, 0).array();
   }
 
+  /** Prefix of the assigned block groups of all file systems. */
+  public static byte[] assignedBlockGroups() {
+    return new byte[] {ASSIGNED_BLOCK_GROUP};
+  }
+
   /** Prefix of the assigned block groups of a file system. */
   public static byte[] assignedBlockGroups(int fileSystem) {
     return table(ASSIGNED_BLOCK_GROUP, fileSystem);

@@ -4,6 +4,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.MessageLite;
 import com.google.protobuf.Parser;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -46,6 +47,14 @@ public interface RowView {
    * Returns the row with the greatest key below the given key among those with the prefix, or null.
    */
   @Nullable Row lower(byte[] prefix, byte[] key);
+
+  /**
+   * Returns the totals of a table. A replica's current rows answer from memory; other views,
+   * including snapshots, scan the table.
+   */
+  default <K, V> Map<K, V> totals(TableSum<K, V> sum) {
+    return sum.scan(this);
+  }
 
   /** Parses a stored value. A corrupt value stops the replica. */
   static <T extends MessageLite> T parse(byte[] bytes, Parser<T> parser) {

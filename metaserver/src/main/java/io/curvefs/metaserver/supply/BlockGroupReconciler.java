@@ -5,6 +5,7 @@ import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.space.VolumePool;
+import io.curvefs.metaserver.state.SpaceTotals;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.proto.AssignBlockGroups;
 import io.curvefs.proto.BlockGroup;
@@ -66,6 +67,7 @@ public final class BlockGroupReconciler {
             ListBlockGroupsRequest.newBuilder()
                 .setFileSystem(fileSystem)
                 .setGroup(group.id().value())
+                .setHeldBlocks(SpaceTotals.of(group.rows(), fileSystem).assigned())
                 .build())
         .thenCompose(given -> hold(group, leadership, fileSystem, given));
   }

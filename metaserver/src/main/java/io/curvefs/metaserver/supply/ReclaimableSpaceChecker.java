@@ -4,15 +4,15 @@ import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.NamespaceRows;
+import io.curvefs.metaserver.state.SpaceTotals;
 import io.curvefs.metaserver.state.TrashRowReader;
 import io.curvefs.metaserver.state.VolumeFileSearch;
-import io.curvefs.metaserver.state.VolumeSpaceRows;
-import io.curvefs.metaserver.state.VolumeSpaceRows.HeldBlockGroupRow;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.space.VolumeNumber;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -32,8 +32,7 @@ public final class ReclaimableSpaceChecker {
   private final SessionOpenInodeTracker opens;
   private final VolumePool pool;
 
-  /** Block groups of the pool. */
-  private final List<HeldBlockGroupRow> held;
+  private final SpaceTotals held;
 
   private final VolumeFileSearch blocks;
 
@@ -47,21 +46,25 @@ public final class ReclaimableSpaceChecker {
    * Creates a view of one pool.
    *
    * @param rows a snapshot, because a block moves from table to table while it is being freed
+   * @param current the replica's rows, for their totals. Those may be newer than the snapshot,
+   *     which misses no block, because they count the last stages of being freed
    */
-  public ReclaimableSpaceChecker(RowView rows, SessionOpenInodeTracker opens, VolumePool pool) {
+  public ReclaimableSpaceChecker(
+      RowView rows, RowView current, SessionOpenInodeTracker opens, VolumePool pool) {
     this.rows = rows;
     this.opens = opens;
     this.pool = pool;
-    this.held =
-        new VolumeSpaceRows(rows, pool.fileSystem())
-            .heldBlockGroups().stream()
-                .filter(
-                    one ->
-                        one.group().getPoolSet().equals(pool.poolSet())
-                            && pool.volumes().includes(one.volume()))
-                .toList();
+    Map<SpaceTotals.HeldVolume, SpaceTotals> totals = SpaceTotals.byVolume(current);
+    totals
+        .keySet()
+        .removeIf(
+            volume ->
+                volume.fileSystem() != pool.fileSystem()
+                    || !volume.poolSet().equals(pool.poolSet())
+                    || !pool.volumes().includes(volume.number()));
+    this.held = totals.values().stream().reduce(SpaceTotals.NONE, SpaceTotals::plus);
     Set<VolumeNumber> volumes =
-        held.stream().map(HeldBlockGroupRow::volume).collect(Collectors.toSet());
+        totals.keySet().stream().map(SpaceTotals.HeldVolume::number).collect(Collectors.toSet());
     NamespaceRows files = new NamespaceRows(rows, pool.fileSystem());
     this.blocks = new VolumeFileSearch(files, volumes::contains, EXTENTS_MAX);
     this.blocksInTrash = new VolumeFileSearch(files, volumes::contains, EXTENTS_MAX);
@@ -72,22 +75,17 @@ public final class ReclaimableSpaceChecker {
    * slightly later, and a block group that is being released can be reassigned.
    */
   public boolean hasFree(int blocks) {
-    return held.stream()
-            .mapToLong(one -> (long) one.group().getBlocks() - one.group().getUsed())
-            .sum()
-        >= blocks;
+    return held.free() >= blocks;
   }
 
   /** Returns the number of blocks that this group has lent, minus those that it has borrowed. */
   long loanBalance() {
-    return held.stream()
-        .mapToLong(one -> one.isBorrowed() ? -one.usableBlocks() : one.lent())
-        .sum();
+    return held.lent() - held.borrowed();
   }
 
   /** Whether blocks of deleted data will be freed soon. */
   public boolean hasPendingFrees() {
-    return held.stream().anyMatch(one -> one.group().getQuarantined() > 0)
+    return held.hasExpiringQuarantine()
         || mayHaveBlocks(RowKeys.garbage(pool.fileSystem()))
         || mayHaveBlocks(RowKeys.pendingTruncations(pool.fileSystem()))
         || isRemovalPrepared()
@@ -120,7 +118,7 @@ public final class ReclaimableSpaceChecker {
 
   /** Whether clients have reserved blocks. Clients return the blocks that they do not need. */
   public boolean isReserved() {
-    return held.stream().anyMatch(one -> one.sessionBlocks() > 0);
+    return held.reserved() > 0;
   }
 
   /**

@@ -28,6 +28,7 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
@@ -304,7 +305,7 @@ public final class SpaceBorrower {
       boolean isHere;
       try (RowSnapshot now = group.raft().freezeRows()) {
         ReclaimableSpaceChecker resting =
-            new ReclaimableSpaceChecker(now, leadership.opens(), pool);
+            new ReclaimableSpaceChecker(now, group.rows(), leadership.opens(), pool);
         if (resting.hasFree(blocks)
             || isLoanInTransit(resting, refusals)
             || resting.hasPendingFrees()) {
@@ -438,9 +439,11 @@ public final class SpaceBorrower {
 
     /** Returns the highest loan number of a lender that is recorded in the rows. */
     private long lastNumber(int lender) {
-      return rows.heldBlockGroups().stream()
-          .filter(held -> held.group().getLender() == lender)
-          .mapToLong(held -> held.group().getAssignmentIndex())
+      return leadership.space().borrowedBlockGroups(fileSystem).stream()
+          .map(rows::heldBlockGroup)
+          .filter(Objects::nonNull)
+          .filter(held -> held.getLender() == lender)
+          .mapToLong(HeldBlockGroup::getAssignmentIndex)
           .max()
           .orElse(0);
     }

@@ -82,7 +82,8 @@ public final class SpaceLender {
   private static Loan refusal(
       MetadataRaftGroup group, LeaderState leadership, VolumePool pool, RequestLoan request) {
     try (RowSnapshot now = group.raft().freezeRows()) {
-      ReclaimableSpaceChecker resting = new ReclaimableSpaceChecker(now, leadership.opens(), pool);
+      ReclaimableSpaceChecker resting =
+          new ReclaimableSpaceChecker(now, group.rows(), leadership.opens(), pool);
       return Loan.newBuilder()
           .setAvailability(availability(resting, leadership, pool, request))
           .setBalance(resting.loanBalance())

@@ -152,7 +152,11 @@ abstract class SpaceFixture {
         .read(
             local.group(),
             request
-                .setTarget(Target.newBuilder().setFileSystem(LocalGroup.FILE_SYSTEM).setGroup(1))
+                .setTarget(
+                    Target.newBuilder()
+                        .setFileSystem(LocalGroup.FILE_SYSTEM)
+                        .setGroup(1)
+                        .setSession(SESSION))
                 .build(),
             Deadline.in(Duration.ofSeconds(10)))
         .get(60, TimeUnit.SECONDS);

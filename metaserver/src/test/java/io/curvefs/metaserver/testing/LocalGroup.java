@@ -32,6 +32,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.UnaryOperator;
 
 /**
  * A raft group with one member, and a data group in it that leads: raft, log and store are real.
@@ -48,6 +49,7 @@ public final class LocalGroup implements AutoCloseable {
   private final RaftHost host;
   private final ForegroundLoad foreground = new ForegroundLoad(() -> 0);
   private MetadataRaftGroup group;
+  private UnaryOperator<RaftGroupReplica<Outcome>> decorator = UnaryOperator.identity();
 
   public LocalGroup(Path directory) throws Exception {
     this(directory, new RaftGroupId(1));
@@ -70,7 +72,7 @@ public final class LocalGroup implements AutoCloseable {
   private void start() throws Exception {
     group =
         new MetadataRaftGroup(
-            startGroup(id, host, address, directory, new DataGroupStateMachine()),
+            decorator.apply(startGroup(id, host, address, directory, new DataGroupStateMachine())),
             LeasePeriods.DEFAULT,
             session -> false,
             fileSystem -> false,
@@ -115,6 +117,12 @@ public final class LocalGroup implements AutoCloseable {
   public void restart() throws Exception {
     group.raft().close();
     start();
+  }
+
+  /** Restarts the group with a decorated replica. */
+  public void restart(UnaryOperator<RaftGroupReplica<Outcome>> with) throws Exception {
+    decorator = with;
+    restart();
   }
 
   public Outcome apply(LogEntry.Builder entry) throws Exception {

@@ -140,15 +140,8 @@ public record VolumeRequestHandler(Coordinator coordinator) {
         fileSystem.getVolumeStorage().getVolumesList().stream()
             .collect(Collectors.toMap(Volume::getNumber, Function.identity()));
     Map<Integer, AssignedBlockGroups.Builder> byGroup = new TreeMap<>();
-    byte[] after =
-        list.getAfter() == 0
-            ? null
-            : RowKeys.assignedBlockGroup(fileSystem.getId(), list.getAfter());
     List<RowView.Row> rows =
-        coordinator
-            .raft()
-            .rows()
-            .scan(RowKeys.assignedBlockGroups(fileSystem.getId()), after, LISTED_MAX);
+        AssignedBlockGroupRows.page(coordinator.raft().rows(), list, LISTED_MAX);
     for (RowView.Row row : rows) {
       AssignedBlockGroup assigned = row.parse(AssignedBlockGroup.parser());
       if (list.getGroup() == 0 || list.getGroup() == assigned.getGroup()) {

@@ -147,4 +147,37 @@ class VolumeRequestHandlerTest extends CoordinatorFixture {
     assertThatThrownBy(() -> assign(id, 9, 1)).hasMessageContaining("no Raft group 9");
     assertThatThrownBy(() -> blockGroups(99, 0, 0)).hasMessageContaining("no file system 99");
   }
+
+  private List<BlockGroup> listedFor(int fileSystem, long heldBlocks) throws Exception {
+    return ask(
+            CoordinateRequest.newBuilder()
+                .setListBlockGroups(
+                    ListBlockGroupsRequest.newBuilder()
+                        .setFileSystem(fileSystem)
+                        .setGroup(1)
+                        .setHeldBlocks(heldBlocks)))
+        .getBlockGroupsList()
+        .stream()
+        .flatMap(some -> some.getBlockGroupsList().stream())
+        .toList();
+  }
+
+  @Test
+  void a_group_that_holds_all_its_block_groups_is_told_only_of_those_that_have_grown()
+      throws Exception {
+    create(onVolumes("v", volume(1, (4 << 15) + 100)));
+    int id = routing("v").getFileSystem().getId();
+    assign(id, 2, 1);
+    assign(id, 1, 2);
+    assertThat(listedFor(id, 2 << 15)).isEmpty();
+
+    assign(id, 1, 2);
+    assertThat(listedFor(id, 2 << 15)).as("after a lost response").hasSize(4);
+    assertThat(listedFor(id, (3 << 15) + 100)).isEmpty();
+
+    putVolumes("v", volume(1, (4 << 15) + 200));
+    assertThat(listedFor(id, (3 << 15) + 100))
+        .extracting(BlockGroup::getBlocks)
+        .containsExactly(200);
+  }
 }
