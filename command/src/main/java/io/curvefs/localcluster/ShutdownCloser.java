@@ -31,7 +31,7 @@ public final class ShutdownCloser implements AutoCloseable {
     try {
       closeAll();
     } catch (IOException e) { // the process exits anyway
-      System.err.println("curvefs: benchmark cleanup is incomplete: " + e.getMessage());
+      System.err.println("curvefs: cleanup is incomplete: " + e.getMessage());
     }
   }
 

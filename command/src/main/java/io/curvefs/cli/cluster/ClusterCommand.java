@@ -5,6 +5,8 @@ import io.curvefs.cli.support.BackupStatusReport;
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.volume.HeldSpaceReport;
+import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.slice.FormatHold;
 import java.time.Instant;
 import java.util.List;
@@ -41,8 +43,14 @@ public final class ClusterCommand extends MetaServerRequestCommand {
   @Override
   public Integer call() {
     ReportedClusterStatus view;
+    HeldSpaceReport held;
     try (AdminClient client = connect()) {
       view = ClusterStatusCollector.collect(client, metaservers());
+      held =
+          HeldSpaceReport.ofAvailable(
+              client,
+              view.routing(),
+              view.fileSystems().stream().map(FileSystemStatus::getFileSystem).toList());
     }
     ClusterHealthReport verdict = new ClusterHealthReport(view, Instant.now());
     FormatHold format = FormatHold.of(view.routing());
@@ -51,6 +59,7 @@ public final class ClusterCommand extends MetaServerRequestCommand {
           ClusterStatusFormatter.toJson(
               view.servers(), BackupStatusReport.toJson(view.fileSystems()));
       servers.forEach(server -> server.putAll(ClusterStatusFormatter.toJson(format)));
+      servers.forEach(server -> server.with("held_space", held.toJson()));
       JsonOutput.print(servers);
     } else {
       System.out.println(ClusterStatusFormatter.table(view.servers()));
@@ -59,6 +68,7 @@ public final class ClusterCommand extends MetaServerRequestCommand {
       }
       view.fileSystems()
           .forEach(status -> BackupStatusReport.summary(status).ifPresent(System.out::println));
+      held.print();
       verdict.lines().forEach(System.out::println);
     }
     return verdict.isHealthy() ? 0 : 1;

@@ -3,18 +3,22 @@ package io.curvefs.cli.fs;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
+import io.curvefs.cli.volume.HeldSpaceReport;
 import io.curvefs.cli.volume.VolumeProvisioner;
+import io.curvefs.client.file.volume.HostHold;
 import io.curvefs.localcluster.ChildProcesses;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.DeleteFsRequest;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.Routing;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.nio.charset.Charset;
 import java.time.Duration;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -44,11 +48,19 @@ final class FsDeleteCommand extends FileSystemArgumentCommand {
       throw new IOException("not deleted: the name was not confirmed; in scripts, use --yes");
     }
     try (AdminClient client = connect()) {
-      FileSystem fileSystem = client.route(name, CommandTimeouts.SHORT_TIMEOUT).getFileSystem();
+      Routing routing = client.route(name, CommandTimeouts.SHORT_TIMEOUT);
+      FileSystem fileSystem = routing.getFileSystem();
       UnownedBucketMarker parked = UnownedBucketMarker.of(fileSystem);
       if (parked != null || keepObjects) {
         deleteWithoutObjects(client, fileSystem, parked);
         return 0;
+      }
+      for (HostHold hold :
+          HeldSpaceReport.ofAvailable(client, routing, List.of(fileSystem)).holds()) {
+        System.err.printf(
+            "curvefs: unanswered writes of host %s may still reach the volumes: reboot or fence it"
+                + " before you reuse them%n",
+            hold.host());
       }
       CoordinateRequest.Builder request =
           CoordinateRequest.newBuilder().setDeleteFs(DeleteFsRequest.newBuilder().setName(name));

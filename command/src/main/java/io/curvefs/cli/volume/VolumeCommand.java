@@ -26,6 +26,7 @@ import picocli.CommandLine.Parameters;
       VolumeCommand.ExpandVolumes.class,
       VolumeCommand.SetVolumeUri.class,
       VolumeUsageCommand.class,
+      VolumeFenceCommand.class,
       VolumeDefragCommand.class
     })
 public final class VolumeCommand {

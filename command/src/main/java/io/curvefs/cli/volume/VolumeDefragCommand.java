@@ -15,6 +15,7 @@ import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.throttle.ByteRateLimiter;
+import io.curvefs.localcluster.ShutdownCloser;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -72,8 +73,10 @@ final class VolumeDefragCommand extends FileSystemArgumentCommand {
         return 0;
       }
       RegisteredVolumeOpener volumes = new RegisteredVolumeOpener(meta);
-      try (VolumeDefragmenter mover =
-          VolumeDefragmenter.open(namespace, volumes.forWriting(), volumes.numbers(), limit)) {
+      try (ShutdownCloser closer = new ShutdownCloser()) { // or Ctrl-C would leave space held
+        VolumeDefragmenter mover =
+            closer.add(
+                VolumeDefragmenter.open(namespace, volumes.forWriting(), volumes.numbers(), limit));
         DefragReport report = new DefragReport(name, defragmenter.survey());
         report.ended(defragment(defragmenter, mover, report));
         report.print(json);

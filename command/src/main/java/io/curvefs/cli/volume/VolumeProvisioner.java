@@ -4,6 +4,7 @@ import static io.curvefs.cli.volume.PoolSetUsage.text;
 
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.SettingsWait;
+import io.curvefs.client.file.volume.HeldSpaceClient;
 import io.curvefs.client.file.volume.RegisteredVolumeOpener;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.error.ErrorCode;
@@ -82,11 +83,14 @@ public final class VolumeProvisioner {
     UUID uuid = new UUID(uuidPrefix, UUID.randomUUID().getLeastSignificantBits());
     try (VolumeDeviceFormatter devices = VolumeDeviceFormatter.open(uris)) {
       int usual = quarantineSeconds(uris);
+      boolean needsTimeout = lacksWriteIntents(client);
       int quarantine =
           given.quarantineSeconds == null
-              ? Math.max(usual, (int) devices.minQuarantine().toSeconds())
+              ? Math.max(usual, needsTimeout ? (int) devices.minQuarantine().toSeconds() : 0)
               : given.quarantineSeconds;
-      devices.requireQuarantine(quarantine, "--quarantine");
+      if (needsTimeout) {
+        devices.requireQuarantine(quarantine, "--quarantine");
+      }
       devices.awaitOthers();
       List<FileSystem> known = all(client);
       Predicate<VolumeHeader> leftovers =
@@ -122,6 +126,11 @@ public final class VolumeProvisioner {
       throws IOException {
     client.callCoordinator(
         CoordinateRequest.newBuilder().setCreateFs(request.setVolumeStorage(storage)), TIMEOUT);
+  }
+
+  /** Whether mounts will have only the quarantine against late writes. */
+  private static boolean lacksWriteIntents(AdminClient client) throws IOException {
+    return !HeldSpaceClient.isSupported(client.route("", TIMEOUT));
   }
 
   /** Returns the default quarantine period for these volumes. */
@@ -272,7 +281,9 @@ public final class VolumeProvisioner {
       }
       devices.requireUnused(all(client), leftovers);
       int quarantine = fileSystem.getVolumeStorage().getQuarantineSeconds();
-      devices.requireQuarantine(quarantine, RegisteredVolumeOpener.quarantineCommand(name));
+      if (lacksWriteIntents(client)) {
+        devices.requireQuarantine(quarantine, RegisteredVolumeOpener.quarantineCommand(name));
+      }
       if (quarantine < quarantineSeconds(wanted)) {
         System.err.printf(
             "curvefs: the quarantine of '%s' is only %d s: if the new storage can be"
@@ -353,7 +364,9 @@ public final class VolumeProvisioner {
     Volume volume = chosen(fileSystem, which).get(0);
     try (BlockDevice device = BlockDeviceFactory.open(uri, DeviceOptions.DEFAULT)) {
       VolumeHeaderOperations.check(device, identity(fileSystem, volume));
-      RegisteredVolumeOpener.requireSafeQuarantine(device, fileSystem);
+      if (lacksWriteIntents(client)) {
+        RegisteredVolumeOpener.requireSafeQuarantine(device, fileSystem);
+      }
       put(client, name, List.of(volume.toBuilder().setUri(uri).build()));
       return "volume %d of '%s' is at %s; mounts switch to it when the old address fails"
           .formatted(volume.getNumber(), name, device.name());

@@ -68,6 +68,10 @@ public final class VolumeUsageClient {
     return PoolSetUsage.of(volumes(), given, held);
   }
 
+  HeldSpaceReport held() throws IOException {
+    return HeldSpaceReport.of(client, routing, TIMEOUT);
+  }
+
   /** A block group and the Raft group that owns it. */
   public record OwnedBlockGroup(BlockGroup block, int group) {}
 

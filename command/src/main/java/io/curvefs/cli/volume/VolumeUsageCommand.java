@@ -24,7 +24,8 @@ import picocli.CommandLine.Option;
     name = "usage",
     description = {
       "Show the space usage of a file system's volumes, by pool set.",
-      "Freed space is quarantined for a while before it becomes free.",
+      "Freed space is quarantined for a while before it becomes free, and for as long as"
+          + " an unanswered write may reach it.",
       "A block group is 128 MiB of a volume; it is either assigned to one Raft group"
           + " or unassigned."
     })
@@ -42,11 +43,13 @@ final class VolumeUsageCommand extends FileSystemArgumentCommand {
   public Integer call() throws IOException {
     List<Volume> volumes;
     List<PoolSetUsage> sums;
+    HeldSpaceReport held;
     SortedMap<Long, BlockGroupUsageRow> lines = new TreeMap<>();
     try (AdminClient client = connect()) {
       VolumeUsageClient space = VolumeUsageClient.of(client, name);
       volumes = space.volumes();
       sums = space.sums();
+      held = space.held();
       if (groups || map) {
         space.blockGroups(
             (group, usage) ->
@@ -57,10 +60,11 @@ final class VolumeUsageCommand extends FileSystemArgumentCommand {
       }
     }
     if (json) {
-      JsonOutput.print(toJson(sums, lines));
+      JsonOutput.print(toJson(sums, lines).with("held_space", held.toJson()));
       return 0;
     }
     print(sums);
+    held.print();
     if (groups) {
       printGroups(lines);
     }

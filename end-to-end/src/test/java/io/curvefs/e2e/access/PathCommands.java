@@ -126,6 +126,7 @@ final class PathCommands {
           quickstart, stop, metaserver, s3, csi, mount, clients, top, fsck, gc, dump, load, backup, restore, recover,
           fs create, fs list, fs info, fs set, fs delete, fs backup, fs release-held,
           volume list, volume add, volume expand, volume set, volume usage, volume defrag,
+          volume fence,
           trash empty, quota set, quota list, quota remove, quota check, source list, source set, source remove,
           cluster, cluster enable-auth, cluster rebuild, cluster replace, cluster remove, cluster rotate-key,
           cluster token create, cluster token list, cluster token revoke, cluster format-version,

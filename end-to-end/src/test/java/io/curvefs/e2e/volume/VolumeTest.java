@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.Covers;
+import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
@@ -20,6 +22,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -27,6 +30,8 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.json.JsonMapper;
 
 /** Files on real volumes, to the last block and through what goes wrong. */
 @Timeout(300)
@@ -200,6 +205,8 @@ class VolumeTest {
     requireSound("killed");
 
     mount.mount();
+    Await.until("the end of its session", SETTLED_MAX, () -> !held(cluster, "killed").isEmpty());
+    cluster.volume("fence", "killed", held(cluster, "killed").at("/0/host").asString()).ok();
     SpaceUsage after = settled("killed");
     assertThat(after.used()).isEqualTo(allocated(mount)).isGreaterThanOrEqualTo(before);
     requireSound("killed");
@@ -277,10 +284,77 @@ class VolumeTest {
         SETTLED_MAX,
         () -> {
           SpaceUsage usage = cluster.usage("fenced");
-          return usage.used() == 0 && usage.quarantined() == 0 && usage.reserved() == 0;
+          return usage.used() == 0
+              && usage.quarantined() == heldBytes(cluster, "fenced")
+              && usage.reserved() == 0;
         });
     fill(other, "taken");
     return Shell.bash(other.root(), "md5sum < taken");
+  }
+
+  private static JsonNode held(Cluster cluster, String fileSystem) {
+    return JsonMapper.shared()
+        .readTree(cluster.volume("usage", fileSystem, "--json").ok().out())
+        .at("/held_space");
+  }
+
+  private static long heldBytes(Cluster cluster, String fileSystem) {
+    return held(cluster, fileSystem).at("/0/held_bytes").asLong(0);
+  }
+
+  @Test
+  @Covers("volume fence")
+  void the_blocks_of_a_lost_host_stay_held_through_a_restore_until_it_is_fenced()
+      throws IOException {
+    try (Cluster own = new Cluster(1)) {
+      own.createOnVolume("held", own.newVolume("volume", 129 * MIB), "--quarantine", "12");
+      Mount mount = own.mount("held");
+      Shell.bash(mount.root(), "head -c 1M /dev/urandom > old");
+      CompletableFuture<Void> overwritten = new CompletableFuture<>();
+      CompletableFuture<Void> writer =
+          CompletableFuture.runAsync(() -> overwriteUntilError(mount.path("old"), overwritten));
+      CompletableFuture.anyOf(overwritten, writer).join();
+      mount.kill();
+      writer.join();
+
+      Path backup = own.directory().resolve("backup");
+      own.run(List.of("backup", backup.toString())).ok();
+      own.metaserver(1).stop();
+      Files.move(own.dataDirectory(1), own.directory().resolve("old"));
+      InProcessCommand.curvefs("restore", backup, "--data-dir", own.dataDirectory(1)).ok();
+      own.startMetaserver(1);
+      mount.mount();
+      Shell.bash(mount.root(), ": > old");
+
+      long room = fill(mount, "new");
+      assertThat(heldBytes(own, "held")).isGreaterThanOrEqualTo(MIB).isEqualTo(128 * MIB - room);
+      String host = held(own, "held").at("/0/host").asString();
+      String command = "curvefs volume fence held " + host;
+      assertThat(own.volume("usage", "held").ok().out()).contains(command);
+      assertThat(own.members().out()).contains(command);
+      Await.until("the warning", SETTLED_MAX, () -> mount.log().contains(command));
+      assertThat(own.fsck("held").ok().out()).contains("is consistent");
+
+      assertThat(own.volume("fence", "held", "other").ok().out())
+          .contains("no space is held", command);
+      assertThat(own.volume("fence", "held", host).ok().out())
+          .contains("is released")
+          .doesNotContain(command);
+      assertThat(settled(own, "held").free()).isEqualTo(128 * MIB - room);
+      mount.unmount();
+    }
+  }
+
+  private static void overwriteUntilError(Path path, CompletableFuture<Void> started) {
+    try (FileChannel file = FileChannel.open(path, StandardOpenOption.WRITE)) {
+      while (true) {
+        file.write(ByteBuffer.allocate(4096), 0);
+        file.force(false);
+        started.complete(null);
+      }
+    } catch (IOException e) {
+      // The mount is killed.
+    }
   }
 
   private static void signal(String name, long pid) {

@@ -4,6 +4,7 @@ import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIoProvider;
+import io.curvefs.client.file.volume.HostIdentity;
 import io.curvefs.client.file.volume.RegisteredVolumeOpener;
 import io.curvefs.client.file.volume.VolumeFileIoProvider;
 import io.curvefs.client.file.volume.VolumeMeters;
@@ -57,6 +58,7 @@ final class VolumeDataPath implements DataPath {
         new VolumeFileIoProvider(
             namespace,
             options.readOnly() ? volumes : volumes.forWriting(),
+            HostIdentity.local(),
             writeBuffer,
             COMMIT_AGE,
             listener,

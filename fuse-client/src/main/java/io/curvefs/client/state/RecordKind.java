@@ -95,6 +95,15 @@ public enum RecordKind {
 
   /** A directory in the kernel: node id, the parent's node id, the FNV-1a hash of its name or 0. */
   DIRECTORY_NODE(24),
+  /**
+   * Volumes: a Raft group that may have write intents of a worker, and that worker's id in them.
+   */
+  INTENT_WRITER(25),
+  /**
+   * Volumes, a write or discard without a reply: Raft group, address, number of blocks, and 1 if
+   * the device has given it up.
+   */
+  VOLUME_WRITE(26),
 
   // ---- the session: 40 to 69 ----
 

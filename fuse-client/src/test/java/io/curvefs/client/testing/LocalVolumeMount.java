@@ -3,6 +3,7 @@ package io.curvefs.client.testing;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.file.volume.HostIdentity;
 import io.curvefs.client.file.volume.RegisteredVolumeOpener;
 import io.curvefs.client.file.volume.VolumeFileIoProvider;
 import io.curvefs.client.file.volume.VolumeMeters;
@@ -65,6 +66,7 @@ public final class LocalVolumeMount implements AutoCloseable {
         new VolumeFileIoProvider(
             namespace,
             (number, bound) -> faults.apply(volumes.open(number, DEVICE_TIMEOUT)),
+            HostIdentity.local(),
             new DirtyMemoryLimiter(pool, 48 << 20, Duration.ofSeconds(200)),
             LocalMount.COMMIT_AGE,
             seen,

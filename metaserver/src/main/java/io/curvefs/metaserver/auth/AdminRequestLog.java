@@ -142,6 +142,7 @@ final class AdminRequestLog {
           SET_TRASH,
           SET_WRITEBACK_RETENTION,
           ENABLE_SNAPSHOT_LIMITS,
+          ENABLE_WRITE_INTENTS,
           SET_BACKUP_INTERVAL,
           BACK_UP_NOW,
           SET_SMALL_WRITES,

@@ -98,6 +98,7 @@ public record RequestAuthorizer(
           GET_VERSIONS,
           GET_SPACE,
           CHECK_SPACE,
+          GET_HELD_SPACE,
           LIST_TRASH,
           GET_LOCKS,
           GET_QUOTAS,

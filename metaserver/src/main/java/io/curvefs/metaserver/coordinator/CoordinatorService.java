@@ -206,7 +206,17 @@ public final class CoordinatorService {
       case SET_WRITEBACK_RETENTION ->
           fileSystems.setWritebackRetention(leaderTerm, request.getSetWritebackRetention());
       case ENABLE_SNAPSHOT_LIMITS ->
-          fileSystems.enableSnapshotLimits(leaderTerm, request.getEnableSnapshotLimits());
+          fileSystems.raiseFormatVersion(
+              leaderTerm,
+              request.getEnableSnapshotLimits(),
+              FormatVersionGate.VERSION_9,
+              "snapshots can be limited");
+      case ENABLE_WRITE_INTENTS ->
+          fileSystems.raiseFormatVersion(
+              leaderTerm,
+              request.getEnableWriteIntents(),
+              FormatVersionGate.VERSION_11,
+              "space can be held for unanswered writes");
       case SET_BACKUP_INTERVAL -> backups.setInterval(leaderTerm, request.getSetBackupInterval());
       case BACK_UP_NOW ->
           coordinator.query(tables -> backups.backUpNow(tables, request.getBackUpNow()));

@@ -5,16 +5,20 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.state.BlockRangeProtoConverter;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
+import io.curvefs.metaserver.state.WriteIntentRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.ReleaseQuarantine;
 import io.curvefs.space.BlockRange;
+import io.curvefs.space.BlockRangeMap;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Deque;
 import java.util.HashMap;
@@ -23,10 +27,10 @@ import java.util.Map;
 import java.util.function.LongSupplier;
 
 /**
- * Releases blocks whose quarantine has expired. The time is measured on this server's monotonic
- * clock, by sampling the applied index in each round, so no client's or server's wall clock
- * matters. A new leader restarts the measurement, which only lengthens the quarantine.
- * Single-threaded.
+ * Releases blocks whose quarantine has expired, and withholds those that have a write intent until
+ * it ends. The time is measured on this server's monotonic clock, by sampling the applied index in
+ * each round, so no client's or server's wall clock matters. A new leader restarts the measurement,
+ * which only lengthens the quarantine. Single-threaded.
  */
 final class QuarantineReleaser {
   /** Added to the file system's quarantine to cover in-flight requests and device writes. */
@@ -55,6 +59,9 @@ final class QuarantineReleaser {
 
     /** By file system, the key up to which all rows are released. New rows have greater keys. */
     final Map<Integer, byte[]> releasedUpTo = new HashMap<>();
+
+    /** By file system, the key after which the check of the withheld rows continues. */
+    final Map<Integer, byte[]> withheldCheckedUpTo = new HashMap<>();
 
     TermSamples(LeaderState leadership) {
       this.leadership = leadership;
@@ -119,48 +126,92 @@ final class QuarantineReleaser {
         expiredIndex = note.index;
       }
     }
-    ReleaseQuarantine.Builder release =
-        ReleaseQuarantine.newBuilder().setFileSystem(fileSystem.getId());
-    List<Row> some =
-        group
-            .rows()
-            .scan(
-                RowKeys.quarantine(fileSystem.getId()),
-                watch.releasedUpTo.get(fileSystem.getId()),
-                ROWS_PER_STEP);
+    int id = fileSystem.getId();
+    byte[] after = watch.releasedUpTo.getOrDefault(id, RowKeys.quarantine(id, 1, 0));
+    List<Row> some = group.rows().scan(RowKeys.quarantine(id), after, ROWS_PER_STEP);
+    List<Row> due = new ArrayList<>();
     long blocks = 0;
     for (Row row : some) {
-      if (blocks >= BLOCKS_PER_STEP) {
-        break;
-      }
-      ByteString key = ByteString.copyFrom(row.key());
       BlockRange range = VolumeSpaceRows.blocksOf(row);
-      if (RowKeys.quarantineNumberOf(row.key()) <= expiredIndex
-          && leadership.discards().mayRelease(fileSystem.getId(), key, range, quarantine)) {
-        release.addKeys(key);
+      if (blocks < BLOCKS_PER_STEP
+          && RowKeys.quarantineNumberOf(row.key()) <= expiredIndex
+          && leadership
+              .discards()
+              .mayRelease(id, ByteString.copyFrom(row.key()), range, quarantine)) {
+        due.add(row);
         blocks += range.count();
       }
     }
-    if (release.getKeysCount() > 0) {
-      BlockingProposer.proposeYielding(
-          group,
-          leadership,
-          release.getKeysCount(),
-          (from, to) ->
-              LogEntry.newBuilder()
-                  .setReleaseQuarantine(
-                      ReleaseQuarantine.newBuilder()
-                          .setFileSystem(fileSystem.getId())
-                          .addAllKeys(release.getKeysList().subList(from, to))));
-      // release entries that were abandoned earlier precede this one in the log
-      leadership.discards().released();
+    List<Row> withheld = nextWithheld(group, watch, id);
+    if (due.isEmpty() && withheld.isEmpty()) {
+      return false;
     }
-    for (int i = 0;
-        i < release.getKeysCount()
-            && Arrays.equals(release.getKeys(i).toByteArray(), some.get(i).key());
-        i++) {
-      watch.releasedUpTo.put(fileSystem.getId(), some.get(i).key());
+    // Read last: a writer whose intent arrives later finds that its right to the blocks has
+    // expired.
+    BlockRangeMap<Boolean> intents = WriteIntentRows.blocks(group.rows(), id);
+    propose(group, leadership, id, due, intents);
+    for (int i = 0; i < due.size() && Arrays.equals(due.get(i).key(), some.get(i).key()); i++) {
+      watch.releasedUpTo.put(id, due.get(i).key());
     }
-    return release.getKeysCount() == ROWS_PER_STEP || blocks >= BLOCKS_PER_STEP;
+    withheld.removeIf(
+        row -> {
+          BlockRange range = VolumeSpaceRows.blocksOf(row);
+          return intents.countWithin(range) == range.count();
+        });
+    propose(group, leadership, id, withheld, intents);
+    return isFullStep(due) || isFullStep(withheld);
+  }
+
+  private static List<Row> nextWithheld(
+      MetadataRaftGroup group, TermSamples watch, int fileSystem) {
+    byte[] after = watch.withheldCheckedUpTo.remove(fileSystem);
+    List<Row> rows = new ArrayList<>();
+    long blocks = 0;
+    for (Row row : group.rows().scan(RowKeys.withheld(fileSystem), after, ROWS_PER_STEP)) {
+      if (blocks >= BLOCKS_PER_STEP) {
+        break;
+      }
+      rows.add(row);
+      blocks += VolumeSpaceRows.blocksOf(row).count();
+    }
+    if (isFullStep(rows)) {
+      watch.withheldCheckedUpTo.put(fileSystem, rows.get(rows.size() - 1).key());
+    }
+    return rows;
+  }
+
+  private static boolean isFullStep(List<Row> rows) {
+    return rows.size() == ROWS_PER_STEP
+        || rows.stream().mapToLong(row -> VolumeSpaceRows.blocksOf(row).count()).sum()
+            >= BLOCKS_PER_STEP;
+  }
+
+  private static void propose(
+      MetadataRaftGroup group,
+      LeaderState leadership,
+      int fileSystem,
+      List<Row> rows,
+      BlockRangeMap<Boolean> intents)
+      throws ErrorCodeException {
+    if (rows.isEmpty()) {
+      return;
+    }
+    BlockingProposer.proposeYielding(
+        group,
+        leadership,
+        rows.size(),
+        (from, to) -> {
+          ReleaseQuarantine.Builder release =
+              ReleaseQuarantine.newBuilder().setFileSystem(fileSystem);
+          for (Row row : rows.subList(from, to)) {
+            release.addKeys(ByteString.copyFrom(row.key()));
+            for (var part : intents.within(VolumeSpaceRows.blocksOf(row))) {
+              release.addWithheld(BlockRangeProtoConverter.message(part.range()));
+            }
+          }
+          return LogEntry.newBuilder().setReleaseQuarantine(release);
+        });
+    // release entries that were abandoned earlier precede this one in the log
+    leadership.discards().released();
   }
 }

@@ -63,6 +63,8 @@ public final class MutationPlanner {
           SetAttributesOperation.withAttributes(
               request, CommitBlocksOperation.plan(request.getCommitBlocks(), context));
       case RETURN_BLOCKS -> ReturnBlocksOperation.plan(request.getReturnBlocks(), context);
+      case PUT_WRITE_INTENT -> WriteIntentOperation.plan(request.getPutWriteIntent(), context);
+      case END_WRITE_INTENTS -> WriteIntentOperation.plan(request.getEndWriteIntents(), context);
       case PUNCH_HOLE -> PunchHoleOperation.plan(request.getPunchHole(), context);
       case RESTORE -> RestoreFromTrashOperation.plan(request.getRestore(), context);
       case EMPTY_TRASH -> EmptyTrashOperation.plan(request.getEmptyTrash());

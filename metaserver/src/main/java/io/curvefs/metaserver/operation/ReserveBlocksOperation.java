@@ -10,6 +10,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.Reserve;
 import io.curvefs.proto.ReserveBlocks;
 import io.curvefs.proto.VolumeStorage;
+import io.curvefs.proto.WriteIntent;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeSet;
 import java.util.List;
@@ -50,9 +51,15 @@ final class ReserveBlocksOperation {
             poolSet, VolumeSet.of(reserve.getVolumesList()), allocationRequest(reserve));
     ReserveBlocks.Builder effect = ReserveBlocks.newBuilder();
     taken.forEach(range -> effect.addRanges(BlockRangeProtoConverter.message(range)));
-    return MutationPlan.builder()
-        .step(MutationPlan.LOCAL_GROUP, Effect.newBuilder().setReserveBlocks(effect))
-        .build();
+    MutationPlan.Builder plan =
+        MutationPlan.builder()
+            .step(MutationPlan.LOCAL_GROUP, Effect.newBuilder().setReserveBlocks(effect));
+    if (reserve.hasIntent()) {
+      WriteIntent.Builder intent =
+          reserve.getIntent().toBuilder().clearRanges().addAllRanges(effect.getRangesList());
+      plan.step(MutationPlan.LOCAL_GROUP, Effect.newBuilder().setPutWriteIntent(intent));
+    }
+    return plan.build();
   }
 
   private static AllocationRequest allocationRequest(Reserve reserve) throws ErrorCodeException {

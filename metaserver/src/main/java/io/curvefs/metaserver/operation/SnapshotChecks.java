@@ -78,7 +78,14 @@ final class SnapshotChecks {
       // These accompany a change of a directory entry.
       case REMOVE_DIRECTORY, REPARENT, RESTORE_INODE, HOLD_RENAME_LOCK -> true;
       // Snapshots are never on volumes or in the trash.
-      case RESERVE_BLOCKS, COMMIT_BLOCKS, RETURN_BLOCKS, PUNCH_HOLE, EMPTY_TRASH -> true;
+      case RESERVE_BLOCKS,
+          COMMIT_BLOCKS,
+          RETURN_BLOCKS,
+          PUT_WRITE_INTENT,
+          END_WRITE_INTENTS,
+          PUNCH_HOLE,
+          EMPTY_TRASH ->
+          true;
       // These change nothing that a reader sees.
       case SET_LOCK, SHARE_CHUNKS, SET_TREES, RECOUNT, KIND_NOT_SET -> true;
     };

@@ -100,7 +100,10 @@ record NamespaceReadService(
     if (request.hasAwaitUploads() || request.hasAwaitUploadRequests() || request.hasListPending()) {
       return pendingWrites.handle(group, leadership, request);
     }
-    if (request.hasGetSpace() || request.hasCheckSpace() || request.hasGetDiscards()) {
+    if (request.hasGetSpace()
+        || request.hasCheckSpace()
+        || request.hasGetDiscards()
+        || request.hasGetHeldSpace()) {
       return space.handle(group, leadership, request);
     }
     return group
@@ -261,6 +264,7 @@ record NamespaceReadService(
           GET_VERSIONS,
           GET_SPACE,
           CHECK_SPACE,
+          GET_HELD_SPACE,
           GET_DISCARDS,
           GET_LOST_REPLY,
           AWAIT_MAPPED_RECALL,
@@ -303,6 +307,7 @@ record NamespaceReadService(
           GET_QUOTAS,
           GET_SPACE,
           CHECK_SPACE,
+          GET_HELD_SPACE,
           GET_DISCARDS,
           GET_LOST_REPLY,
           AWAIT_MAPPED_RECALL,

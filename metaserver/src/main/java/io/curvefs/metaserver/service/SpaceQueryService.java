@@ -13,6 +13,7 @@ import io.curvefs.metaserver.state.SpaceTotals;
 import io.curvefs.metaserver.state.TrashRowReader;
 import io.curvefs.metaserver.state.VolumeSpaceRows;
 import io.curvefs.metaserver.state.VolumeSpaceRows.HeldBlockGroupRow;
+import io.curvefs.metaserver.state.WriteIntentRows;
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.BlockGroupUsage;
@@ -68,6 +69,18 @@ final class SpaceQueryService {
     }
     if (request.hasGetDiscards()) {
       return discards(group, leadership, request);
+    }
+    if (request.hasGetHeldSpace()) {
+      return group
+          .barrier(leadership)
+          .thenApplyAsync(
+              passed ->
+                  ReadReply.newBuilder()
+                      .addAllWriterHolds(
+                          WriteIntentRows.holds(
+                              group.rows(), fileSystem, request.getGetHeldSpace()))
+                      .build(),
+              readers);
     }
     GetSpace get = request.getGetSpace();
     return group

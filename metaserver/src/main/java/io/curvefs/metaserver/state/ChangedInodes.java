@@ -123,6 +123,8 @@ public final class ChangedInodes {
           HOLD_RENAME_LOCK,
           RESERVE_BLOCKS,
           RETURN_BLOCKS,
+          PUT_WRITE_INTENT,
+          END_WRITE_INTENTS,
           KIND_NOT_SET ->
           Stream.of();
     };

@@ -105,6 +105,11 @@ final class EffectApplier {
       case RESERVE_BLOCKS -> blocks.reserve(effect.getReserveBlocks());
       case COMMIT_BLOCKS -> blocks.commit(effect.getCommitBlocks());
       case RETURN_BLOCKS -> blocks.returnBlocks(effect.getReturnBlocks());
+      case PUT_WRITE_INTENT -> {
+        space.requireFileSystem();
+        WriteIntentRows.put(rows, fileSystem, session, effect.getPutWriteIntent());
+      }
+      case END_WRITE_INTENTS -> WriteIntentRows.end(rows, fileSystem, effect.getEndWriteIntents());
       case PUNCH_HOLE -> blocks.punchHole(effect.getPunchHole());
       case RESTORE_INODE -> trash.restore(effect.getRestoreInode());
       case EMPTY_TRASH -> trash.empty(effect.getEmptyTrash());

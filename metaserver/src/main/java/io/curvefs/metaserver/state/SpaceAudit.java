@@ -41,6 +41,7 @@ public final class SpaceAudit {
     long reserved;
     long away;
     long quarantined;
+    long withheld;
 
     BlockGroupTally(HeldBlockGroup group, Bitmap set) {
       this.group = group;
@@ -94,6 +95,9 @@ public final class SpaceAudit {
           check.setQuarantined(check.getQuarantined() + range.count());
           markOwned(range, "the quarantine");
           tally(range, (tally, blocks) -> tally.quarantined += blocks);
+          if (RowKeys.isWithheld(row.key())) {
+            tally(range, (tally, blocks) -> tally.withheld += blocks);
+          }
         });
     checkUnknownSegments();
     groups.forEach(this::compare);
@@ -268,6 +272,11 @@ public final class SpaceAudit {
       }
     }
     HeldBlockGroup group = tally.group;
+    if (group.getWithheld() != tally.withheld) {
+      problem(
+          "block group of %s counts %d blocks held for unanswered writes, but has %d"
+              .formatted(new BlockRange(address, 1), group.getWithheld(), tally.withheld));
+    }
     if (group.getUsed() != tally.set.count()
         || group.getReserved() != tally.reserved
         || group.getUnavailable() != tally.away

@@ -18,6 +18,7 @@ import io.curvefs.proto.Outcome;
 import io.curvefs.proto.ReleaseQuarantine;
 import io.curvefs.proto.ReturnBorrowed;
 import io.curvefs.space.BlockRange;
+import io.curvefs.space.BlockRangeMap;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -115,8 +116,11 @@ record SpaceEntryApplier(WriteSet rows, long logIndex) {
   /** Frees quarantined blocks. Skips missing rows, which were already released. */
   Outcome release(ReleaseQuarantine release) throws StalePlanException {
     VolumeSpaceTable space = requireTable(release.getFileSystem());
+    BlockRangeMap<Boolean> withheld = new BlockRangeMap<>();
+    BlockRangeProtoConverter.of(release.getWithheldList())
+        .forEach(part -> withheld.put(part, true));
     for (ByteString key : release.getKeysList()) {
-      space.release(key.toByteArray());
+      space.release(key.toByteArray(), withheld);
     }
     return freed(space);
   }

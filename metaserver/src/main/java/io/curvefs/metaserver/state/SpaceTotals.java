@@ -13,6 +13,7 @@ import java.util.function.Predicate;
  * HeldBlockGroupRow block counters}.
  *
  * @param reserved the blocks reserved by sessions
+ * @param withheld the quarantined blocks that only a write intent keeps
  */
 public record SpaceTotals(
     long blockGroups,
@@ -21,8 +22,9 @@ public record SpaceTotals(
     long borrowed,
     long files,
     long reserved,
-    long quarantined) {
-  public static final SpaceTotals NONE = new SpaceTotals(0, 0, 0, 0, 0, 0, 0);
+    long quarantined,
+    long withheld) {
+  public static final SpaceTotals NONE = new SpaceTotals(0, 0, 0, 0, 0, 0, 0, 0);
 
   /** A volume of which block groups are held. */
   public record HeldVolume(int fileSystem, String poolSet, VolumeNumber number) {}
@@ -69,7 +71,8 @@ public record SpaceTotals(
         held.borrowed(),
         held.fileBlocks(),
         held.sessionBlocks(),
-        held.group().getQuarantined());
+        held.group().getQuarantined(),
+        held.group().getWithheld());
   }
 
   public SpaceTotals plus(SpaceTotals other) {
@@ -84,7 +87,8 @@ public record SpaceTotals(
         borrowed + sign * other.borrowed,
         files + sign * other.files,
         reserved + sign * other.reserved,
-        quarantined + sign * other.quarantined);
+        quarantined + sign * other.quarantined,
+        withheld + sign * other.withheld);
   }
 
   public long free() {
@@ -98,6 +102,6 @@ public record SpaceTotals(
 
   /** Whether blocks will leave the quarantine in time. */
   public boolean hasExpiringQuarantine() {
-    return quarantined > 0;
+    return quarantined > withheld;
   }
 }

@@ -61,6 +61,8 @@ public final class TransactionLocks {
           RESERVE_BLOCKS,
           COMMIT_BLOCKS,
           RETURN_BLOCKS,
+          PUT_WRITE_INTENT,
+          END_WRITE_INTENTS,
           PUNCH_HOLE,
           SET_LOCK,
           SET_SECURITY_ATTRIBUTES,

@@ -36,8 +36,11 @@ record VolumeBlockEffectApplier(
   void returnBlocks(ReturnBlocks giveBack) throws StalePlanException {
     space.requireFileSystem();
     long numberMax = giveBack.getNumberMax() == 0 ? Long.MAX_VALUE : giveBack.getNumberMax();
-    for (BlockRange range : BlockRangeProtoConverter.of(giveBack.getRangesList())) {
-      space.returnReserved(session, range, numberMax);
+    List<BlockRange> ranges = BlockRangeProtoConverter.of(giveBack.getRangesList());
+    if (giveBack.getQuarantine()) {
+      space.quarantineReserved(session, ranges, numberMax);
+    } else {
+      ranges.forEach(range -> space.returnReserved(session, range, numberMax));
     }
   }
 

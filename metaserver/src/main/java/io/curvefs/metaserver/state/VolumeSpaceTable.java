@@ -7,6 +7,7 @@ import io.curvefs.proto.BlockCount;
 import io.curvefs.proto.BlockGroup;
 import io.curvefs.proto.HeldBlockGroup;
 import io.curvefs.space.BlockRange;
+import io.curvefs.space.BlockRangeMap;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.allocator.Bitmap;
 import java.util.ArrayList;
@@ -108,6 +109,16 @@ final class VolumeSpaceTable {
     }
   }
 
+  /** Like {@link #returnReserved}, for blocks that a write may still reach. */
+  void quarantineReserved(int session, List<BlockRange> ranges, long numberMax) {
+    List<BlockRange> reserved = new ArrayList<>();
+    ranges.forEach(range -> reserved.addAll(takeReserved(session, range, numberMax)));
+    for (BlockRange range : reserved) {
+      count(range, (group, blocks) -> countReserved(group, session, -blocks));
+    }
+    quarantine(reserved);
+  }
+
   /**
    * Removes blocks from the session's reservation rows and returns those that were found.
    *
@@ -182,14 +193,31 @@ final class VolumeSpaceTable {
     }
   }
 
-  /** Ends the quarantine of a row. Does nothing if the row no longer exists. */
-  void release(byte[] key) {
+  /**
+   * Ends the quarantine of a row. Does nothing if the row no longer exists.
+   *
+   * @param withheld the blocks that stay in quarantine, because a write may still reach them
+   */
+  void release(byte[] key, BlockRangeMap<Boolean> withheld) {
     byte[] value = rows.get(key);
-    if (value != null) {
-      BlockRange range = VolumeSpaceRows.blocksOf(new Row(key, value));
-      rows.delete(key);
-      count(range, (group, blocks) -> group.setQuarantined(group.getQuarantined() - blocks));
-      clear(range);
+    if (value == null) {
+      return;
+    }
+    BlockRange range = VolumeSpaceRows.blocksOf(new Row(key, value));
+    rows.delete(key);
+    if (RowKeys.isWithheld(key)) {
+      count(range, (group, blocks) -> group.setWithheld(group.getWithheld() - blocks));
+    }
+    BlockRangeMap<Boolean> free = new BlockRangeMap<>();
+    free.put(range, true);
+    for (BlockRangeMap.Part<Boolean> part : withheld.within(range)) {
+      free.remove(part.range());
+      rows.put(RowKeys.quarantine(fileSystem, 0, part.range().address()), value(part.range(), 0));
+      count(part.range(), (group, blocks) -> group.setWithheld(group.getWithheld() + blocks));
+    }
+    for (BlockRange part : free.ranges()) {
+      count(part, (group, blocks) -> group.setQuarantined(group.getQuarantined() - blocks));
+      clear(part);
     }
   }
 

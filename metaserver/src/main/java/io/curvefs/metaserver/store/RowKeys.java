@@ -37,6 +37,7 @@ public final class RowKeys {
   private static final byte PENDING_TRUNCATION = 0x65;
   static final byte RETAINED_SLICE = 0x66;
   static final byte RETAINED_BYTES = 0x67;
+  private static final byte WRITE_INTENT = 0x68;
   private static final byte ORPHAN = 0x70;
   private static final byte TRASHED_NAME = 0x71;
   private static final byte TRASHED_TIME = 0x72;
@@ -188,7 +189,8 @@ public final class RowKeys {
         table(PENDING_WRITE, fileSystem),
         table(PENDING_WRITES_ENABLED, fileSystem),
         table(RETAINED_SLICE, fileSystem),
-        table(RETAINED_BYTES, fileSystem));
+        table(RETAINED_BYTES, fileSystem),
+        table(WRITE_INTENT, fileSystem));
   }
 
   /** Key that indexes a file by the log index of its oldest pending mark. */
@@ -410,6 +412,29 @@ public final class RowKeys {
   /** Prefix of the quarantine of one file system. */
   public static byte[] quarantine(int fileSystem) {
     return table(QUARANTINE, fileSystem);
+  }
+
+  /** Prefix of the quarantine rows that only a write intent keeps. They have the log index 0. */
+  public static byte[] withheld(int fileSystem) {
+    return key(QUARANTINE, fileSystem, 0, 0).array();
+  }
+
+  public static boolean isWithheld(byte[] quarantineKey) {
+    return quarantineNumberOf(quarantineKey) == 0;
+  }
+
+  public static byte[] writeIntent(int fileSystem, long writer, int slot) {
+    return key(WRITE_INTENT, fileSystem, writer, 4).putInt(slot).array();
+  }
+
+  /** Prefix of the write intents of one process. */
+  public static byte[] writeIntents(int fileSystem, long writer) {
+    return key(WRITE_INTENT, fileSystem, writer, 0).array();
+  }
+
+  /** Prefix of the write intents of one file system. */
+  public static byte[] writeIntents(int fileSystem) {
+    return table(WRITE_INTENT, fileSystem);
   }
 
   /** The log index of the entry that put a row into quarantine. */

@@ -405,6 +405,7 @@ class RequestAuthorizerTest {
             "READ get_versions",
             "READ get_space",
             "READ check_space",
+            "READ get_held_space",
             "READ list_trash",
             "READ get_locks",
             "READ get_quotas",

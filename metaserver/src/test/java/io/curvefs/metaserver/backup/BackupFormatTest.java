@@ -84,6 +84,12 @@ class BackupFormatTest {
   }
 
   @Test
+  void a_cluster_of_format_eleven_has_backups_of_version_eight() {
+    assertThat(BackupFormat.versionFor(HEADER.toBuilder().setFormatVersion(11).build()))
+        .isEqualTo(8);
+  }
+
+  @Test
   void a_cluster_of_format_nine_has_backups_of_version_six() {
     assertThat(BackupFormat.versionFor(HEADER.toBuilder().setFormatVersion(9).build()))
         .isEqualTo(6);
@@ -143,9 +149,9 @@ class BackupFormatTest {
   @Test
   void one_of_a_newer_format_is_refused_by_its_number() throws IOException {
     byte[] newer = backup();
-    newer[BackupFormat.FILE_HEADER_BYTES - 1] = 8;
+    newer[BackupFormat.FILE_HEADER_BYTES - 1] = 9;
     assertThatThrownBy(() -> read(newer))
-        .hasMessageContaining("night.backup is a backup in format 8")
+        .hasMessageContaining("night.backup is a backup in format 9")
         .hasMessageContaining("newer one");
   }
 }

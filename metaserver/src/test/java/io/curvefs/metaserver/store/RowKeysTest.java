@@ -43,6 +43,8 @@ class RowKeysTest {
     assertThat(hex(RowKeys.quarantine(1, 2, 3)))
         .isEqualTo("640000000100000000000000020000000000000003");
     assertThat(hex(RowKeys.pendingTruncation(1, 2))).isEqualTo("65000000010000000000000002");
+    assertThat(hex(RowKeys.withheld(1))).isEqualTo("64000000010000000000000000");
+    assertThat(hex(RowKeys.writeIntent(1, 2, 3))).isEqualTo("6800000001000000000000000200000003");
     assertThat(hex(RowKeys.orphan(1, 2))).isEqualTo("70000000010000000000000002");
     assertThat(hex(RowKeys.trashedName(1, 2, NAME, 3)))
         .isEqualTo("710000000100000000000000026e000000000000000003");

@@ -5,8 +5,8 @@ import io.curvefs.space.device.UnusableDeviceException;
 import java.time.Duration;
 
 /**
- * The minimum quarantine before freed blocks of a volume are reused: 1.5 times the longest time
- * that a host can delay a write to them.
+ * The minimum quarantine in a cluster without write intents: 1.5 times the longest time that a host
+ * can delay a write to them.
  */
 public final class QuarantinePeriod {
   /** The longest quarantine that a file system can be configured with. */

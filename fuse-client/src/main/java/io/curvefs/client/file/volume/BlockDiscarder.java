@@ -51,6 +51,7 @@ final class BlockDiscarder implements AutoCloseable {
 
   private final VolumeMetadataClient meta;
   private final VolumeDevices devices;
+  private final WriteIntents intents;
   private final BlockMapTtl freshness;
   private final LongSupplier nanoTime;
 
@@ -74,11 +75,13 @@ final class BlockDiscarder implements AutoCloseable {
   BlockDiscarder(
       VolumeMetadataClient meta,
       VolumeDevices devices,
+      WriteIntents intents,
       BlockMapTtl freshness,
       Scheduler scheduler,
       LongSupplier nanoTime) {
     this.meta = meta;
     this.devices = devices;
+    this.intents = intents;
     this.freshness = freshness;
     this.nanoTime = nanoTime;
     this.thread = scheduler.newScheduledPool("volume-discard", 1);
@@ -155,7 +158,8 @@ final class BlockDiscarder implements AutoCloseable {
     }
     group.hasQuarantinedBlocks = response.getHasQuarantined();
     group.done = new ArrayList<>();
-    if (discard(response.getAssignedList(), requestedAt)) {
+    if (response.getAssignedCount() > 0
+        && discard(number, merged(response.getAssignedList()), requestedAt)) {
       response.getAssignedList().forEach(one -> group.done.add(one.getKey()));
     }
     if (nanoTime.getAsLong() - requestedAt > BATCH_TARGET_NANOS) {
@@ -171,20 +175,28 @@ final class BlockDiscarder implements AutoCloseable {
    *
    * @return false if a discard failed and may still be in flight at the device
    */
-  private boolean discard(List<Discard> handed, long requestedAt) {
-    for (BlockRange range : merged(handed)) {
-      if (!freshness.mayChange(requestedAt)) {
-        log.debug(
-            "skipping the rest of {} ranges: the deadline for discarding them has passed",
-            handed.size());
-        return true;
+  private boolean discard(int group, List<BlockRange> ranges, long requestedAt) {
+    try (WriteIntents.Permit permit = intents.permitOnce(group, ranges)) {
+      for (BlockRange range : ranges) {
+        if (!freshness.mayChange(requestedAt)) {
+          log.debug(
+              "skipping the rest of {} ranges: the deadline for discarding them has passed",
+              ranges.size());
+          break;
+        }
+        permit.discard(range);
       }
-      try {
-        devices.discard(range);
-      } catch (IOException e) {
-        log.warn("blocks {} could not be discarded: {}", range, e.getMessage());
-        return false;
-      }
+    } catch (ErrorCodeException e) {
+      log.debug("group {}: skipping {} ranges: {}", group, ranges.size(), e.getMessage());
+      return true;
+    } catch (IOException e) {
+      log.warn("freed blocks could not be discarded: {}", e.getMessage());
+      return false;
+    }
+    try {
+      intents.endUnused(group);
+    } catch (ErrorCodeException e) {
+      log.debug("group {}: the discards' intent ends later: {}", group, e.getMessage());
     }
     return true;
   }

@@ -12,6 +12,7 @@ import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -29,6 +30,9 @@ import java.util.function.LongSupplier;
  */
 final class BlockMapCache {
   private static final int CHUNKS_PER_REQUEST = 16;
+
+  /** Keeps a write intent below 4 KiB. */
+  private static final int NEAR_RUNS_MAX = 128;
 
   /** Maximum consecutive fetches that concurrent changes may invalidate. */
   private static final int FETCH_ATTEMPTS_MAX = 20;
@@ -182,6 +186,11 @@ final class BlockMapCache {
       }
     }
     return version();
+  }
+
+  /** Returns the cached blocks near a block that is being overwritten, for its write intent. */
+  synchronized List<BlockRange> blocksNear(long block) {
+    return BlockRun.ranges(runs.around(block, CHUNKS_PER_REQUEST * CHUNK_BLOCKS, NEAR_RUNS_MAX));
   }
 
   private static int chunkOf(long block) {

@@ -6,10 +6,10 @@ import java.util.function.LongSupplier;
 /**
  * Limits how long a block mapping from a metaserver may be used. Blocks freed just after the
  * response are reallocated once the quarantine period has passed. A write or discard must therefore
- * start within a quarter of that period: a kernel that has lost its storage connection may delay
- * the operation for two thirds of the period and then execute it, although the caller timed out
- * after a quarter. A reader checks the time again after reading, and refreshes mappings after half
- * the period. The metaservers' safety margin covers clock drift between hosts.
+ * start within a quarter of that period. Its {@linkplain WriteIntents intent} covers any further
+ * delay; before format version 11, only the rest of the period does. A reader checks the time again
+ * after reading, and refreshes mappings after half the period. The metaservers' safety margin
+ * covers clock drift between hosts.
  */
 final class BlockMapTtl {
   private static final long TRANSFER_NANOS_MAX = Duration.ofHours(1).toNanos();

@@ -1,6 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import io.curvefs.space.BlockRange;
+import java.util.List;
 
 /**
  * Consecutive blocks of a file and their location on a volume.
@@ -41,5 +42,9 @@ record BlockRun(long fileBlock, int count, long address) {
   boolean isContinuedBy(BlockRun other) {
     return other.fileBlock == end()
         && (isHole() ? other.isHole() : other.address == address + count);
+  }
+
+  static List<BlockRange> ranges(List<BlockRun> runs) {
+    return runs.stream().map(BlockRun::range).toList();
   }
 }

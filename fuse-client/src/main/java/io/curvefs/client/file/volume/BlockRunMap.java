@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 
 /** Non-overlapping block runs of one file, excluding holes. Not thread-safe. */
 final class BlockRunMap {
@@ -93,5 +94,20 @@ final class BlockRunMap {
       whole.add(new BlockRun(at, (int) (to - at), BlockRun.HOLE));
     }
     return whole;
+  }
+
+  /**
+   * Returns the runs nearest to a block: on each side at most {@code runsMax}, clipped to {@code
+   * distance} blocks.
+   */
+  List<BlockRun> around(long block, int distance, int runsMax) {
+    long from = block - distance;
+    long to = block + distance;
+    return Stream.concat(
+            byBlock.headMap(block, true).descendingMap().values().stream().limit(runsMax),
+            byBlock.tailMap(block, false).values().stream().limit(runsMax))
+        .filter(run -> run.end() > from && run.fileBlock() < to)
+        .map(run -> run.part(Math.max(from, run.fileBlock()), Math.min(to, run.end())))
+        .toList();
   }
 }

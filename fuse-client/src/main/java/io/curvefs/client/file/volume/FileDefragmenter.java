@@ -183,7 +183,7 @@ public final class FileDefragmenter {
         for (long at = run.fileBlock(); at < run.end(); at += PIECE_BLOCKS) {
           BlockRun piece = run.part(at, Math.min(run.end(), at + PIECE_BLOCKS));
           unflushed.add(mover.devices, piece.range());
-          transfers.submit(() -> copy(piece, of, session));
+          transfers.submit(() -> copy(piece, target, of, session));
           mover.bandwidth.throttle(piece.range().bytes());
           copied.accept(piece.range().bytes());
         }
@@ -194,7 +194,8 @@ public final class FileDefragmenter {
     mover.devices.flush(unflushed);
   }
 
-  private void copy(BlockRun piece, FileVersion of, SessionId session) throws IOException {
+  private void copy(BlockRun piece, List<BlockRun> target, FileVersion of, SessionId session)
+      throws IOException {
     ByteBuffer content = ByteBuffer.allocate(piece.count() * BLOCK);
     FileVersion read =
         reader.readCommitted(
@@ -203,7 +204,11 @@ public final class FileDefragmenter {
       throw new ErrorCodeException(ErrorCode.CHANGED);
     }
     ByteBuffer written = BounceBuffer.of(content.capacity()).put(content).flip();
-    mover.meta.requireCurrent(session);
-    mover.devices.write(piece.range(), written);
+    try (WriteIntents.Permit permit =
+        mover.intents.permit(
+            mover.meta.groupOf(inode), piece.range(), () -> BlockRun.ranges(target))) {
+      mover.meta.requireCurrent(session);
+      permit.write(piece.range(), written);
+    }
   }
 }

@@ -21,7 +21,8 @@ import org.slf4j.LoggerFactory;
  * Returns the blocks that earlier workers of this mount had reserved, which the session would
  * otherwise keep until the unmount. Grants in a Raft group have increasing numbers, so a number is
  * enough to tell their blocks from this worker's. A dead worker's write may still reach the device,
- * so the blocks are returned a quarantine period after the restart. Thread-safe.
+ * so the blocks pass through a quarantine: here, or with write intents in the metaserver.
+ * Thread-safe.
  */
 final class InheritedReservations {
   private static final Logger log = LoggerFactory.getLogger(InheritedReservations.class);

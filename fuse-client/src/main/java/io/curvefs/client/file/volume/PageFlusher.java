@@ -422,22 +422,38 @@ final class PageFlusher {
       throws IOException {
     writes.awaitSlot(); // this wait may leave the lease in doubt or the mapping expired
     ownership.await(store); // wait here rather than on a shared transfer thread
+    permit(run, ownership).close(); // likewise, and parallel transfers then share one intent
     WritableParts known = refreshed(run, new WritableParts(List.of(run), ownership, of));
     unflushed.add(store.devices(), run.range());
     writes.submit(
         () -> {
-          ownership.await(store); // the lease may have come into doubt while queued
-          ownership.check(store);
-          WritableParts now = refreshed(run, known);
-          while (!now.parts.isEmpty()) {
-            BlockRun part = now.parts.get(0);
-            store.devices().write(part.range(), pages.content(part));
-            List<BlockRun> rest = now.parts.subList(1, now.parts.size());
-            now = new WritableParts(rest, now.ownership, now.version);
-            if (!rest.isEmpty()) { // the mapping may have expired during a slow write
-              now = refreshed(run.part(part.end(), run.end()), now);
+          try (WriteIntents.Permit permit = permit(run, ownership)) {
+            ownership.await(store); // the lease may have come into doubt while queued
+            ownership.check(store);
+            WritableParts now = refreshed(run, known);
+            while (!now.parts.isEmpty()) {
+              BlockRun part = now.parts.get(0);
+              permit.write(part.range(), pages.content(part));
+              List<BlockRun> rest = now.parts.subList(1, now.parts.size());
+              now = new WritableParts(rest, now.ownership, now.version);
+              if (!rest.isEmpty()) { // the mapping may have expired during a slow write
+                now = refreshed(run.part(part.end(), run.end()), now);
+              }
             }
           }
         });
+  }
+
+  private WriteIntents.Permit permit(BlockRun run, BlockOwnership ownership)
+      throws ErrorCodeException {
+    return store
+        .intents()
+        .permit(
+            store.meta().groupOf(inode),
+            run.range(),
+            () ->
+                ownership.session == null
+                    ? committed.blocksNear(run.fileBlock())
+                    : pool.unusedAfter(run.range()));
   }
 }

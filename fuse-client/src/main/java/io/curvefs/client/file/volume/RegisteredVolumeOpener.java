@@ -25,15 +25,18 @@ public final class RegisteredVolumeOpener implements VolumeOpener {
   }
 
   /**
-   * Returns an opener for writers. It rejects a device that may execute a write long after it timed
-   * out, unless the quarantine period is long enough to cover that.
+   * Returns an opener for writers. If the cluster cannot store write intents, it rejects a device
+   * that may execute a write long after it timed out, unless the quarantine period is long enough
+   * to cover that.
    */
   public VolumeOpener forWriting() {
     return (number, operationMax) -> {
       BlockDevice device = open(number, operationMax);
       boolean safe = false;
       try {
-        requireSafeQuarantine(device, meta.fileSystem());
+        if (!new HeldSpaceClient(meta).enable()) {
+          requireSafeQuarantine(device, meta.fileSystem());
+        }
         safe = true;
         return device;
       } finally {

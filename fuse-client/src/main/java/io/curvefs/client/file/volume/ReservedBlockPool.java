@@ -654,4 +654,14 @@ final class ReservedBlockPool {
   synchronized long blocks() {
     return blocks;
   }
+
+  /**
+   * Returns the unused blocks that are likely to be written after these, for their write intent.
+   */
+  synchronized List<BlockRange> unusedAfter(BlockRange written) {
+    return free.tailMap(written.address()).entrySet().stream()
+        .limit(STEP_MIN)
+        .map(range -> new BlockRange(range.getKey(), range.getValue()))
+        .toList();
+  }
 }

@@ -15,6 +15,7 @@ import io.curvefs.proto.Discards;
 import io.curvefs.proto.PunchHole;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.Reserve;
+import io.curvefs.proto.ReturnBlocks;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Volume;
 import io.curvefs.runtime.fault.CrashPoint;
@@ -49,11 +50,14 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   private final BlockReservationClient space;
   private final VolumeDevices devices;
   private final InheritedReservations inherited;
+  private final WriteIntentKeeper keeper;
 
   /**
    * @param devices the volumes; blocks are reserved only on those that are open
    */
-  RpcVolumeMetadataClient(NamespaceClient namespace, VolumeDevices devices) {
+  RpcVolumeMetadataClient(
+      NamespaceClient namespace, VolumeDevices devices, WriteIntentKeeper keeper) {
+    this.keeper = keeper;
     this.namespace = namespace;
     this.meta = namespace.meta();
     this.space = meta.space();
@@ -61,7 +65,10 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
     this.inherited =
         new InheritedReservations(
             namespace.state(),
-            RegisteredVolumeOpener.quarantineOf(meta.fileSystem()),
+            // With write intents, the metaserver quarantines them.
+            keeper.intents().isEnabled()
+                ? Duration.ZERO
+                : RegisteredVolumeOpener.quarantineOf(meta.fileSystem()),
             meta.scheduler()::bootNanos);
   }
 
@@ -132,6 +139,9 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
     } catch (ErrorCodeException e) {
       boolean full =
           e.errorCode() == ErrorCode.ENOSPC || e.errorCode() == ErrorCode.SPACE_HELD_OPEN;
+      if (full && blocksMin == 1) {
+        keeper.onOutOfSpace();
+      }
       if (!full || blocksMin > 1 || !findMoreVolumes(reached)) {
         throw e;
       }
@@ -192,7 +202,10 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
     BlockGrant grant = null;
     inherited.beginRequest(group);
     try {
-      grant = send(reserve.clearVolumes().addAllVolumes(reached));
+      grant =
+          keeper
+              .intents()
+              .reserve(group, reserve.clearVolumes().addAllVolumes(reached), this::send);
       return grant;
     } finally {
       inherited.endRequest(group, grant);
@@ -212,26 +225,26 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   @Override
   public void releaseBlocks(int group, SessionId session, long numberMax, List<BlockRange> ranges)
       throws ErrorCodeException {
-    space.returnBlocks(
-        new RaftGroupId(group),
-        session,
-        numberMax,
-        ranges.stream()
-            .map(
-                range ->
-                    io.curvefs.proto.BlockRange.newBuilder()
-                        .setAddress(range.address())
-                        .setCount(range.count())
-                        .build())
-            .toList());
+    release(group, session, numberMax, ranges, keeper.intents().mayReach(ranges));
+  }
+
+  private void release(
+      int group, SessionId session, long numberMax, List<BlockRange> ranges, boolean quarantine)
+      throws ErrorCodeException {
+    ReturnBlocks.Builder blocks =
+        ReturnBlocks.newBuilder().setNumberMax(numberMax).setQuarantine(quarantine);
+    ranges.forEach(
+        range -> blocks.addRangesBuilder().setAddress(range.address()).setCount(range.count()));
+    space.returnBlocks(new RaftGroupId(group), session, blocks);
     CrashPoint.BLOCKS_RETURNED.reached();
   }
 
-  /** Returns the blocks of earlier workers to which no write can be in flight any more. */
+  /** Returns the blocks of earlier workers. */
   void releaseInheritedBlocks() {
     if (hasSession()) {
       inherited.releaseDue(
-          (group, session, numberMax) -> releaseBlocks(group, session, numberMax, allBlocks()));
+          (group, session, numberMax) ->
+              release(group, session, numberMax, allBlocks(), keeper.intents().isEnabled()));
     }
   }
 

@@ -291,9 +291,15 @@ final class VolumeBlockCommitter {
     }
     BlockRun copy = new BlockRun(last.fileBlock(), 1, one.ranges().get(0).address());
     unflushed.add(store.devices(), copy.range());
-    requireReservationValid();
-    store.devices().write(copy.range(), content);
+    try (WriteIntents.Permit permit = permit(copy)) {
+      requireReservationValid();
+      permit.write(copy.range(), content);
+    }
     return copy;
+  }
+
+  private WriteIntents.Permit permit(BlockRun block) throws ErrorCodeException {
+    return store.intents().permit(store.meta().groupOf(inode), block.range(), List::of);
   }
 
   /**
@@ -346,16 +352,18 @@ final class VolumeBlockCommitter {
   private boolean writeInPlace(BlockRun block, ByteBuffer bytes, BlockMapping known)
       throws IOException {
     unflushed.add(store.devices(), block.range());
-    boolean writable =
-        store.freshness().mayChange(known.requestedAt())
-            || committed
-                .locateToWrite(block.fileBlock(), block.end())
-                .version()
-                .equals(known.version());
-    if (writable) {
-      store.devices().write(block.range(), bytes);
+    try (WriteIntents.Permit permit = permit(block)) {
+      boolean writable =
+          store.freshness().mayChange(known.requestedAt())
+              || committed
+                  .locateToWrite(block.fileBlock(), block.end())
+                  .version()
+                  .equals(known.version());
+      if (writable) {
+        permit.write(block.range(), bytes);
+      }
+      return writable;
     }
-    return writable;
   }
 
   /**

@@ -26,29 +26,35 @@ public final class VolumeDefragmenter implements AutoCloseable {
 
   final VolumeMetadataClient meta;
   final VolumeDevices devices;
+  final WriteIntents intents;
   final BlockMapTtl freshness;
   final ByteRateLimiter bandwidth;
   final LongSupplier nanoTime;
   final Scheduler scheduler;
   final ExecutorService transfers;
   private final BlockDiscarder discarder;
+  private final Runnable endIntents;
   private final Map<Integer, ReservedBlockQuarantine> abandoned = new ConcurrentHashMap<>();
 
   VolumeDefragmenter(
       VolumeMetadataClient meta,
       VolumeDevices devices,
+      WriteIntents intents,
+      Runnable endIntents,
       BlockMapTtl freshness,
       ByteRateLimiter bandwidth,
       Scheduler scheduler,
       LongSupplier nanoTime) {
     this.meta = meta;
     this.devices = devices;
+    this.intents = intents;
+    this.endIntents = endIntents;
     this.freshness = freshness;
     this.bandwidth = bandwidth;
     this.nanoTime = nanoTime;
     this.scheduler = scheduler;
     this.transfers = scheduler.newElasticPool("volume-transfer", TRANSFER_THREADS);
-    this.discarder = new BlockDiscarder(meta, devices, freshness, scheduler, nanoTime);
+    this.discarder = new BlockDiscarder(meta, devices, intents, freshness, scheduler, nanoTime);
   }
 
   /**
@@ -73,10 +79,14 @@ public final class VolumeDefragmenter implements AutoCloseable {
             number -> volumes.open(number, freshness.transferTimeout()),
             new VolumeMeters(),
             scheduler);
+    WriteIntentKeeper keeper =
+        new WriteIntentKeeper(namespace.meta(), devices, HostIdentity.local());
     VolumeDefragmenter mover =
         new VolumeDefragmenter(
-            new RpcVolumeMetadataClient(namespace, devices),
+            new RpcVolumeMetadataClient(namespace, devices, keeper),
             devices,
+            keeper.intents(),
+            keeper::close,
             freshness,
             bandwidth,
             scheduler,
@@ -86,6 +96,7 @@ public final class VolumeDefragmenter implements AutoCloseable {
       for (int number : numbers) {
         devices.open(number);
       }
+      keeper.start();
       mover.discarder.start();
       opened = true;
       return mover;
@@ -114,7 +125,7 @@ public final class VolumeDefragmenter implements AutoCloseable {
   }
 
   void releaseExpired() {
-    if (devices.hasNoInDoubtWrites()) {
+    if (intents.isEnabled() || devices.hasNoInDoubtWrites()) {
       abandoned.values().forEach(ReservedBlockQuarantine::releaseExpired);
     }
     meta.resolveInDoubtRequests();
@@ -124,6 +135,8 @@ public final class VolumeDefragmenter implements AutoCloseable {
   @Override
   public void close() {
     discarder.close();
+    endIntents.run(); // waits for the writes in flight, and fails later ones
+
     PoolShutdown.drain(scheduler, freshness.transferTimeout(), transfers);
     devices.close();
   }

@@ -7,6 +7,7 @@ import io.curvefs.space.BlockRange;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceTimeoutException;
 import io.curvefs.space.device.LostWritesException;
+import io.curvefs.space.device.UnansweredWriteListener;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -93,6 +94,8 @@ final class VolumeDevices implements AutoCloseable {
     final CompletableFuture<Boolean> first = new CompletableFuture<>();
 
     volatile boolean loggedUnreachable;
+
+    volatile boolean hasEverFailed;
 
     boolean failedRecently() {
       return failure != null && scheduler.nanoTime() - failedAt < REOPEN_INTERVAL_NANOS;
@@ -276,6 +279,7 @@ final class VolumeDevices implements AutoCloseable {
     } catch (IOException e) {
       state.failedAt = scheduler.nanoTime();
       state.failure = String.valueOf(e.getMessage());
+      state.hasEverFailed = true;
       throw e;
     }
   }
@@ -380,12 +384,13 @@ final class VolumeDevices implements AutoCloseable {
    * Writes a {@link BounceBuffer} buffer of the range's size. The caller must first record the
    * range with {@link UnflushedVolumes#add}.
    */
-  void write(BlockRange range, ByteBuffer from) throws IOException {
+  void write(BlockRange range, ByteBuffer from, UnansweredWriteListener listener)
+      throws IOException {
     OpenVolume volume = volumeOf(range);
     use(
         volume,
         device -> {
-          device.write(from, range.deviceOffset());
+          device.write(from, range.deviceOffset(), listener);
           return range;
         });
     if (volume.unflushed.addAndGet(range.bytes()) > UNFLUSHED_BYTES_MAX
@@ -410,8 +415,9 @@ final class VolumeDevices implements AutoCloseable {
   }
 
   /** Discards (trims) blocks whose content is no longer needed. */
-  void discard(BlockRange range) throws IOException {
-    if (use(volumeOf(range), device -> device.discard(range.deviceOffset(), range.bytes()))) {
+  void discard(BlockRange range, UnansweredWriteListener listener) throws IOException {
+    if (use(
+        volumeOf(range), device -> device.discard(range.deviceOffset(), range.bytes(), listener))) {
       CrashPoint.BLOCKS_DISCARDED.reached();
       meters.bytesDiscarded.add(range.bytes());
     }
@@ -437,6 +443,17 @@ final class VolumeDevices implements AutoCloseable {
       meters.flushes.increment();
     }
     CrashPoint.DEVICES_FLUSHED.reached();
+  }
+
+  /**
+   * Whether the writes that an earlier worker had in flight are complete. The kernel ends them
+   * before that process exits, and a device on which it has given up fails the next open.
+   */
+  boolean hasCompletedEarlierWrites(int number) {
+    OpenVolume volume = open.get(number);
+    return volume != null
+        && volume.device.completesWritesOnExit()
+        && !attemptsOf(number).hasEverFailed;
   }
 
   /** Whether no timed-out write can still be executed. */

@@ -43,6 +43,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
   private final RpcVolumeMetadataClient meta;
   private final VolumeIoContext store;
   private final VolumeDevices devices;
+  private final WriteIntentKeeper intentKeeper;
   private final Duration quarantine;
   private final Duration reclaimWaitMax;
   private final SpaceWaitReporter spaceWaits;
@@ -74,6 +75,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
   public VolumeFileIoProvider(
       NamespaceClient namespace,
       VolumeOpener volumes,
+      HostIdentity host,
       DirtyMemoryLimiter buffer,
       Duration commitAge,
       FileDataListener listener,
@@ -95,11 +97,13 @@ public final class VolumeFileIoProvider implements FileIoProvider {
     this.devices =
         new VolumeDevices(
             number -> volumes.open(number, freshness.transferTimeout()), meters, scheduler);
-    this.meta = new RpcVolumeMetadataClient(namespace, devices);
+    this.intentKeeper = new WriteIntentKeeper(namespace.meta(), devices, host);
+    this.meta = new RpcVolumeMetadataClient(namespace, devices, intentKeeper);
     this.store =
         new VolumeIoContext(
             meta,
             devices,
+            intentKeeper.intents(),
             this::pool,
             freshness,
             buffer,
@@ -111,7 +115,9 @@ public final class VolumeFileIoProvider implements FileIoProvider {
             scheduler::bootNanos);
     this.siblings = new SiblingReadAhead(namespace, file -> {});
     timer.scheduleWithFixedDelay(() -> runMaintenance(commitAge), 1, 1, TimeUnit.SECONDS);
-    this.discarder = new BlockDiscarder(meta, devices, freshness, scheduler, scheduler::bootNanos);
+    this.discarder =
+        new BlockDiscarder(
+            meta, devices, store.intents(), freshness, scheduler, scheduler::bootNanos);
   }
 
   /**
@@ -125,11 +131,12 @@ public final class VolumeFileIoProvider implements FileIoProvider {
 
   /**
    * Starts the background tasks that open added or missing volumes and, unless the mount is
-   * read-only, discard freed blocks.
+   * read-only, discard freed blocks and end write intents. Must precede the first write.
    */
-  public void startMaintenance(boolean readOnly) {
+  public void startMaintenance(boolean readOnly) throws ErrorCodeException {
     timer.scheduleWithFixedDelay(() -> devices.openMissing(meta.volumes()), 1, 1, TimeUnit.SECONDS);
     if (!readOnly) {
+      intentKeeper.start();
       discarder.start();
     }
   }
@@ -218,7 +225,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
           .values()
           .forEach(
               pool -> {
-                if (devices.hasNoInDoubtWrites()) {
+                if (store.intents().isEnabled() || devices.hasNoInDoubtWrites()) {
                   pool.releaseAbandoned();
                 }
                 pool.releaseSpare(false);
@@ -258,6 +265,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
     awaitTransfers();
     readAhead.close();
     pools.values().forEach(pool -> pool.releaseSpare(true));
+    intentKeeper.close();
     devices.close();
   }
 }

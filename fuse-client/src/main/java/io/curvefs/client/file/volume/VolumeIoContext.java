@@ -14,12 +14,13 @@ import java.util.function.LongSupplier;
  * @param pools finds the pool of reserved blocks for a file
  * @param background runs asynchronous work
  * @param transfers runs device writes in parallel; these otherwise block only on a lease in doubt,
- *     or to refresh a block mapping that expired in the queue
+ *     or to renew a write intent or block mapping that expired in the queue
  * @param nanoTime the lease clock
  */
 record VolumeIoContext(
     VolumeMetadataClient meta,
     VolumeDevices devices,
+    WriteIntents intents,
     PoolLookup pools,
     BlockMapTtl freshness,
     DirtyMemoryLimiter buffer,

@@ -130,30 +130,22 @@ public final class BlockReservationClient {
   /**
    * Returns blocks that a session has reserved, as the end of the session would. Uses a short
    * timeout; {@link #resolveInDoubt} resolves a request that times out.
-   *
-   * @param numberMax reservations with a higher number are kept
    */
-  public void returnBlocks(
-      RaftGroupId group, SessionId owner, long numberMax, List<BlockRange> ranges)
+  public void returnBlocks(RaftGroupId group, SessionId owner, ReturnBlocks.Builder blocks)
       throws ErrorCodeException {
     SessionKeeper.ClientSession session = sessions.find(owner);
     if (session != null) {
-      returnBlocks(group, session, numberMax, ranges);
+      returnBlocks(group, session, blocks);
     }
   }
 
   private void returnBlocks(
-      RaftGroupId group,
-      SessionKeeper.ClientSession session,
-      long numberMax,
-      List<BlockRange> ranges)
+      RaftGroupId group, SessionKeeper.ClientSession session, ReturnBlocks.Builder blocks)
       throws ErrorCodeException {
     changes.mutate(
         group,
         session,
-        MutateRequest.newBuilder()
-            .setReturnBlocks(
-                ReturnBlocks.newBuilder().addAllRanges(ranges).setNumberMax(numberMax)),
+        MutateRequest.newBuilder().setReturnBlocks(blocks),
         Deadline.in(meta.scheduler(), RETURN_TIMEOUT));
   }
 
@@ -170,7 +162,11 @@ public final class BlockReservationClient {
           MutateReply late = changes.send(request, Deadline.in(meta.scheduler(), RETURN_TIMEOUT));
           if (late.getReservedCount() > 0) {
             returnBlocks(
-                request.group(), request.session(), late.getNumber(), late.getReservedList());
+                request.group(),
+                request.session(),
+                ReturnBlocks.newBuilder()
+                    .setNumberMax(late.getNumber())
+                    .addAllRanges(late.getReservedList()));
           }
         } catch (ErrorCodeException e) {
           if (MutationSender.isInDoubt(e)) {
@@ -201,5 +197,18 @@ public final class BlockReservationClient {
                             GetDiscards.newBuilder().addAllDone(done).setRangesMax(rangesMax)),
                     session.id.value())
                 .getDiscards());
+  }
+
+  /** Stores or ends write intents, and returns the session that did. */
+  public SessionId changeIntents(
+      RaftGroupId group, MutateRequest.Builder request, Deadline deadline)
+      throws ErrorCodeException {
+    meta.use(group);
+    return changes.inSession(
+        deadline,
+        session -> {
+          changes.mutate(group, session, request, deadline);
+          return session.id;
+        });
   }
 }

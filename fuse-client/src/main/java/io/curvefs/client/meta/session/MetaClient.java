@@ -462,6 +462,23 @@ public final class MetaClient implements AutoCloseable {
     RpcFutures.await(scheduler(), leaders.coordinate(request, Duration.ofMinutes(1)));
   }
 
+  /**
+   * Raises the cluster to the format version that write intents need, and refreshes the routing.
+   */
+  public void enableWriteIntents() throws ErrorCodeException {
+    CoordinateRequest.Builder request =
+        CoordinateRequest.newBuilder()
+            .setCluster(ClusterIdTag.of(cluster()))
+            .setEnableWriteIntents(fileSystem().getName());
+    RpcFutures.await(scheduler, leaders.coordinate(request, operationTimeout));
+    routes.refresh();
+  }
+
+  /** Returns the host name in this client's sessions. */
+  public String host() {
+    return sessionRpc.description().getHost();
+  }
+
   /** Asks the coordinator for the ids of this file system's sessions. */
   public Set<Integer> liveSessions() throws ErrorCodeException {
     CoordinateRequest.Builder request =

@@ -43,7 +43,9 @@ public final class MutationScopes {
           KindCase.SET_MAPPED,
           KindCase.RECLAIM_LOCKS,
           KindCase.RESERVE,
-          KindCase.RETURN_BLOCKS);
+          KindCase.RETURN_BLOCKS,
+          KindCase.PUT_WRITE_INTENT,
+          KindCase.END_WRITE_INTENTS);
 
   private MutationScopes() {}
 

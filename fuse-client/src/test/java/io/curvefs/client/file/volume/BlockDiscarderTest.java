@@ -22,7 +22,8 @@ class BlockDiscarderTest {
   }
 
   private BlockDiscarder discarder() {
-    return new BlockDiscarder(on.meta, on.devices, on.freshness, Scheduler.SYSTEM, on.nanos::get);
+    return new BlockDiscarder(
+        on.meta, on.devices, on.intents, on.freshness, Scheduler.SYSTEM, on.nanos::get);
   }
 
   private static ByteString key(int block) {
@@ -56,7 +57,8 @@ class BlockDiscarderTest {
     long each = VolumeFixture.QUARANTINE.dividedBy(8).toNanos();
     LongSupplier clock = () -> on.nanos.get() + on.device.discards().size() * each;
     BlockMapTtl freshness = new BlockMapTtl(VolumeFixture.QUARANTINE, clock);
-    new BlockDiscarder(on.meta, on.devices, freshness, Scheduler.SYSTEM, clock).runRound();
+    new BlockDiscarder(on.meta, on.devices, on.intents, freshness, Scheduler.SYSTEM, clock)
+        .runRound();
     assertThat(on.device.discards()).hasSize(2).allMatch(range -> range.length() == piece * 4096L);
   }
 
@@ -69,7 +71,8 @@ class BlockDiscarderTest {
     long each = Duration.ofMillis(50).toNanos(); // all of them take longer than the quarantine
     LongSupplier clock = () -> on.nanos.get() + on.device.discards().size() * each;
     BlockMapTtl freshness = new BlockMapTtl(VolumeFixture.QUARANTINE, clock);
-    new BlockDiscarder(on.meta, on.devices, freshness, Scheduler.SYSTEM, clock).runRound();
+    new BlockDiscarder(on.meta, on.devices, on.intents, freshness, Scheduler.SYSTEM, clock)
+        .runRound();
     assertThat(on.device.discards()).hasSize(ranges);
   }
 

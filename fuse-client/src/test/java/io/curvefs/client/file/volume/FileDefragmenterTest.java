@@ -35,6 +35,8 @@ class FileDefragmenterTest {
       new VolumeDefragmenter(
           on.meta,
           on.devices,
+          on.intents,
+          () -> {},
           on.freshness,
           new ByteRateLimiter(1, on.nanos::get, nanos -> pause.sleepNanos(nanos)),
           Scheduler.SYSTEM,

@@ -221,7 +221,7 @@ class VolumeDevicesTest {
     ByteBuffer content = ByteBuffer.allocateDirect(MIB);
     for (long done = 0; done < bytes; done += MIB) {
       written.add(devices, range);
-      devices.write(range, content);
+      devices.write(range, content, copy -> {});
     }
   }
 

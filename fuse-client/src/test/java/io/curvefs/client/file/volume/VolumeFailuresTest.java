@@ -200,7 +200,8 @@ class VolumeFailuresTest {
     BlockRange lost = on.file.writes.uncommitted().get(0).range();
     on.meta.loseSession();
     on.advance(Duration.ofMinutes(5));
-    on.devices.write(lost.part(0, 2), ByteBuffer.allocateDirect(8192)); // by their next owner
+    on.devices.write(
+        lost.part(0, 2), ByteBuffer.allocateDirect(8192), isAnswered -> {}); // by their next owner
     on.device.forget();
 
     assertThat(on.read(on.file, 0, 8192)).isEqualTo(filled(8192, 1));
@@ -305,7 +306,7 @@ class VolumeFailuresTest {
     try {
       VolumeMetadataClient.BlockGrant copy = on.meta.reserve(INODE, "default", 1, 1, 0);
       BlockRange place = copy.ranges().get(0);
-      on.devices.write(place, ByteBuffer.allocateDirect(4096));
+      on.devices.write(place, ByteBuffer.allocateDirect(4096), isAnswered -> {});
       BlockExtent extent =
           BlockExtent.newBuilder().setChunkBlock(2).setCount(1).setAddress(place.address()).build();
       on.meta.commit(
@@ -334,7 +335,7 @@ class VolumeFailuresTest {
       on.faults.read(block, last.deviceOffset());
       block.clear();
       block.put(length % 4096, filled(100, 3));
-      on.devices.write(last, block);
+      on.devices.write(last, block, isAnswered -> {});
       on.meta.commit(
           CommitBlocks.newBuilder().setInode(INODE.value()).setLength(length + 100), null);
     } catch (IOException e) {

@@ -9,8 +9,10 @@ import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
+import io.curvefs.client.state.MountState;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileChunks;
+import io.curvefs.proto.WriteIntent;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.fault.FaultyDevice;
@@ -49,6 +51,9 @@ final class VolumeFixture implements AutoCloseable {
   final BlockMapTtl freshness = new BlockMapTtl(QUARANTINE, nanos::get);
   private final Set<Integer> opened = ConcurrentHashMap.newKeySet();
   final VolumeDevices devices;
+  final FakeWriteIntentStore intentStore = new FakeWriteIntentStore();
+  final MountState state = MountState.inMemory();
+  final WriteIntents intents;
   final ReservedBlockPool pool;
   final SpaceWaitReporter spaceWaits;
   final VolumeReadAheadCache readAhead;
@@ -63,6 +68,7 @@ final class VolumeFixture implements AutoCloseable {
   VolumeFixture(UnaryOperator<BlockDevice> wrapper) {
     faults = new FaultyDevice(wrapper.apply(device));
     devices = new VolumeDevices(this::open, new VolumeMeters(), Scheduler.SYSTEM);
+    intents = intents(state, 1);
     spaceWaits = new SpaceWaitReporter(() -> QUARANTINE, nanos::get);
     pool =
         new ReservedBlockPool(
@@ -89,10 +95,21 @@ final class VolumeFixture implements AutoCloseable {
     return faults;
   }
 
+  WriteIntents intents(MountState of, long writer) {
+    return new WriteIntents(
+        intentStore,
+        devices,
+        of,
+        WriteIntent.newBuilder().setWriter(writer).build(),
+        QUARANTINE,
+        nanos::get);
+  }
+
   private VolumeIoContext store(VolumeIoContext.PoolLookup pools) {
     return new VolumeIoContext(
         meta,
         devices,
+        intents,
         pools,
         freshness,
         new DirtyMemoryLimiter(pages, 48 << 20, Duration.ofSeconds(200)),

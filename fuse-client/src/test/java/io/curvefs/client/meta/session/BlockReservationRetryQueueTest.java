@@ -16,6 +16,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Reserve;
+import io.curvefs.proto.ReturnBlocks;
 import io.curvefs.proto.SpaceCheck;
 import io.curvefs.proto.Target;
 import io.curvefs.runtime.rpc.Deadline;
@@ -88,7 +89,11 @@ class BlockReservationRetryQueueTest {
     assertThatThrownBy(
             () ->
                 space.returnBlocks(
-                    meta.groupOf(file), mine.session(), mine.number(), mine.ranges()))
+                    meta.groupOf(file),
+                    mine.session(),
+                    ReturnBlocks.newBuilder()
+                        .setNumberMax(mine.number())
+                        .addAllRanges(mine.ranges())))
         .isInstanceOf(ErrorCodeException.class);
     space.resolveInDoubt();
     cluster.start(SERVER);
@@ -103,10 +108,16 @@ class BlockReservationRetryQueueTest {
   @Test
   void what_was_reserved_later_than_what_is_given_back_stays() throws IOException {
     BlockReservationClient.ReserveResult mine = reserve();
-    space.returnBlocks(meta.groupOf(file), mine.session(), mine.number() - 1, mine.ranges());
+    space.returnBlocks(
+        meta.groupOf(file),
+        mine.session(),
+        ReturnBlocks.newBuilder().setNumberMax(mine.number() - 1).addAllRanges(mine.ranges()));
     assertThat(reserved()).isEqualTo(100);
 
-    space.returnBlocks(meta.groupOf(file), mine.session(), mine.number(), mine.ranges());
+    space.returnBlocks(
+        meta.groupOf(file),
+        mine.session(),
+        ReturnBlocks.newBuilder().setNumberMax(mine.number()).addAllRanges(mine.ranges()));
     assertThat(reserved()).isZero();
   }
 

@@ -247,17 +247,19 @@ public final class FileSystemRequestHandler {
         });
   }
 
-  /** Keeps out the metaservers that would not count the bytes of snapshots. */
-  public CompletableFuture<CoordinateReply> enableSnapshotLimits(
-      LeaderTerm leaderTerm, String name) {
+  /**
+   * Keeps out the metaservers that lack a feature which a client is about to use.
+   *
+   * @param what see {@link FormatVersionGate#raising}
+   */
+  public CompletableFuture<CoordinateReply> raiseFormatVersion(
+      LeaderTerm leaderTerm, String name, FormatVersionGate gate, String what) {
     return coordinator.read(
         tables ->
             coordinator.change(
                 leaderTerm,
-                FormatVersionGate.VERSION_9.raising(
-                    CoordinatorChange.newBuilder().setRaiseFormatVersion(true),
-                    tables,
-                    "snapshots can be limited"),
+                gate.raising(
+                    CoordinatorChange.newBuilder().setRaiseFormatVersion(true), tables, what),
                 outcome -> coordinator.tables().noSuchFileSystem(name)));
   }
 

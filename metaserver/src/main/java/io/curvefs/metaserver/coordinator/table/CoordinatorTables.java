@@ -249,6 +249,7 @@ public record CoordinatorTables(RowView view) {
         .setPendingWrites(serversWithout(ServerFeatures.FORMAT_9).isEmpty())
         .setRewrites(serversWithout(ServerFeatures.FORMAT_10).isEmpty())
         .setAppendedMarks(serversWithout(ServerFeatures.APPENDED_MARKS).isEmpty())
+        .setWriteIntents(serversWithout(ServerFeatures.FORMAT_11).isEmpty())
         .setBatchCtimes(serversWithout(ServerFeatures.FORMAT_8).isEmpty())
         .setLockDelegations(serversWithout(ServerFeatures.FORMAT_8).isEmpty())
         .setMutationScopes(serversWithout(ServerFeatures.FLEET).isEmpty())

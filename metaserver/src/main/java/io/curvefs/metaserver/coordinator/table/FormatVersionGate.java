@@ -15,7 +15,8 @@ public enum FormatVersionGate {
   VERSION_7(7, ServerFeatures.FORMAT_7),
   VERSION_8(8, ServerFeatures.FORMAT_8),
   VERSION_9(9, ServerFeatures.FORMAT_9),
-  VERSION_10(10, ServerFeatures.FORMAT_10);
+  VERSION_10(10, ServerFeatures.FORMAT_10),
+  VERSION_11(11, ServerFeatures.FORMAT_11);
 
   private final int version;
   private final int feature;

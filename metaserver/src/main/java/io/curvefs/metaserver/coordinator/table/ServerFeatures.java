@@ -71,8 +71,11 @@ public final class ServerFeatures {
   /** Replicas keep one step for a mark with {@code PendingWrite.appended}. */
   public static final int APPENDED_MARKS = 19;
 
+  /** Servers support the features of format version 11; see {@link FormatVersionGate}. */
+  public static final int FORMAT_11 = 20;
+
   /** The feature level of this version. */
-  public static final int CURRENT = APPENDED_MARKS;
+  public static final int CURRENT = FORMAT_11;
 
   private ServerFeatures() {}
 }

@@ -1,0 +1,157 @@
+package io.curvefs.client.file.volume;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.session.RpcFutures;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.id.SessionId;
+import io.curvefs.proto.EndWriteIntents;
+import io.curvefs.proto.GetHeldSpace;
+import io.curvefs.proto.MutateRequest;
+import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.Routing;
+import io.curvefs.proto.WriteIntent;
+import io.curvefs.proto.WriterHold;
+import io.curvefs.proto.WriterHost;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.slice.FormatHold;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Predicate;
+
+/**
+ * Stores write intents in the metaservers, and lists and releases the space that they hold.
+ * Thread-safe.
+ */
+public final class HeldSpaceClient implements WriteIntentStore {
+  public static final int FORMAT_VERSION = 11;
+
+  /** For requests that are repeated later anyway. */
+  private static final Duration TIMEOUT = Duration.ofSeconds(10);
+
+  private final MetaClient meta;
+
+  public HeldSpaceClient(MetaClient meta) {
+    this.meta = meta;
+  }
+
+  /** Whether the cluster has write intents, or a writer can enable them. */
+  public static boolean isSupported(Routing routing) {
+    return routing.getWriteIntents() && !FormatHold.of(routing).blocks(FORMAT_VERSION);
+  }
+
+  @Override
+  public boolean isEnabled() {
+    return meta.routing().getFormatVersion() >= FORMAT_VERSION;
+  }
+
+  /**
+   * Raises the format version if necessary. Returns false if an older metaserver or a hold prevents
+   * that.
+   */
+  boolean enable() throws ErrorCodeException {
+    try {
+      if (!isEnabled() && isSupported(meta.routing())) {
+        meta.enableWriteIntents();
+      }
+    } catch (ErrorCodeException e) {
+
+      if (e.errorCode() != ErrorCode.WRONG_STATE) {
+        throw e;
+      }
+    }
+    return isEnabled();
+  }
+
+  @Override
+  public SessionId put(int group, WriteIntent intent) throws ErrorCodeException {
+    return send(
+        group, MutateRequest.newBuilder().setPutWriteIntent(intent), meta.mutations().deadline());
+  }
+
+  @Override
+  public void end(int group, EndWriteIntents end) throws ErrorCodeException {
+    send(
+        group,
+        MutateRequest.newBuilder().setEndWriteIntents(end),
+        Deadline.in(meta.scheduler(), TIMEOUT));
+  }
+
+  @CanIgnoreReturnValue
+  private SessionId send(int group, MutateRequest.Builder request, Deadline deadline)
+      throws ErrorCodeException {
+    return meta.space().changeIntents(new RaftGroupId(group), request, deadline);
+  }
+
+  @Override
+  public boolean isCurrent(SessionId session) {
+    return meta.space().isCurrent(session);
+  }
+
+  /** Returns the space that is held, by host. */
+  public List<HostHold> list() throws ErrorCodeException {
+    return summarize(holds("").values().stream().flatMap(List::stream).toList());
+  }
+
+  /** Releases the space of a host none of whose writes can arrive any more, and returns it. */
+  @CanIgnoreReturnValue
+  public List<HostHold> fence(String host) throws ErrorCodeException {
+    return release("", hold -> hold.getHost().getName().equalsIgnoreCase(host));
+  }
+
+  /** Releases the space of this host's earlier boots, and returns it. */
+  List<HostHold> releaseEarlierBoots(WriterHost self) throws ErrorCodeException {
+    return self.getMachine().isEmpty()
+        ? List.of()
+        : release(
+            self.getMachine(),
+            hold ->
+                !hold.getHasSession()
+                    && hold.getHost().getName().equals(self.getName())
+                    && !hold.getHost().getBoot().equals(self.getBoot()));
+  }
+
+  private List<HostHold> release(String machine, Predicate<WriterHold> isOver)
+      throws ErrorCodeException {
+    List<WriterHold> released = new ArrayList<>();
+    for (Map.Entry<Integer, List<WriterHold>> group : holds(machine).entrySet()) {
+      for (WriterHold hold : group.getValue()) {
+        if (isOver.test(hold)) {
+          end(
+              group.getKey(),
+              EndWriteIntents.newBuilder()
+                  .setWriter(hold.getWriter())
+                  .addAllSerials(hold.getSerialsList())
+                  .build());
+          released.add(hold);
+        }
+      }
+    }
+    return summarize(released);
+  }
+
+  private Map<Integer, List<WriterHold>> holds(String machine) throws ErrorCodeException {
+    Map<Integer, List<WriterHold>> byGroup = new TreeMap<>();
+    if (isEnabled()) {
+      for (RaftGroupId group : meta.groups()) {
+        ReadRequest.Builder request =
+            ReadRequest.newBuilder().setGetHeldSpace(GetHeldSpace.newBuilder().setMachine(machine));
+        CompletableFuture<ReadReply> reply =
+            meta.reads().send(group, request, 0, Deadline.in(meta.scheduler(), TIMEOUT));
+        byGroup.put(group.value(), RpcFutures.await(meta.scheduler(), reply).getWriterHoldsList());
+      }
+    }
+    return byGroup;
+  }
+
+  private List<HostHold> summarize(List<WriterHold> holds) {
+    return HostHold.of(meta.fileSystem().getName(), holds);
+  }
+}

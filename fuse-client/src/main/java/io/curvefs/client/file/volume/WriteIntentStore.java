@@ -1,0 +1,23 @@
+package io.curvefs.client.file.volume;
+
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.SessionId;
+import io.curvefs.proto.EndWriteIntents;
+import io.curvefs.proto.WriteIntent;
+
+/**
+ * The metaservers' table of write intents. Thread-safe. Every call has a timeout and can be
+ * repeated; one that failed may still be applied.
+ */
+interface WriteIntentStore {
+  /** Whether the cluster has format version 11. Can become true at any time. Never waits. */
+  boolean isEnabled();
+
+  /** Stores an intent, and returns the session that sent it. */
+  SessionId put(int group, WriteIntent intent) throws ErrorCodeException;
+
+  void end(int group, EndWriteIntents end) throws ErrorCodeException;
+
+  /** Whether the session's lease is certainly valid now. Never waits. */
+  boolean isCurrent(SessionId session);
+}

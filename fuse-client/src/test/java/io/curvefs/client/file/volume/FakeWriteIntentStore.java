@@ -1,0 +1,69 @@
+package io.curvefs.client.file.volume;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.SessionId;
+import io.curvefs.proto.EndWriteIntents;
+import io.curvefs.proto.WriteIntent;
+import io.curvefs.space.BlockRange;
+import io.curvefs.space.BlockRangeMap;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** The write intents of one Raft group, in memory. */
+final class FakeWriteIntentStore implements WriteIntentStore {
+  private final List<WriteIntent> stored = new ArrayList<>();
+  volatile SessionId session = new SessionId(1);
+  volatile boolean isReachable = true;
+  final AtomicInteger requests = new AtomicInteger();
+
+  @Override
+  public boolean isEnabled() {
+    return true;
+  }
+
+  private void request() throws ErrorCodeException {
+    if (!isReachable) {
+      throw new ErrorCodeException(ErrorCode.TIMED_OUT);
+    }
+    requests.incrementAndGet();
+  }
+
+  @Override
+  public synchronized SessionId put(int group, WriteIntent intent) throws ErrorCodeException {
+    request();
+    stored.removeIf(
+        one -> one.getWriter() == intent.getWriter() && one.getSlot() == intent.getSlot());
+    stored.add(intent);
+    return session;
+  }
+
+  @Override
+  public synchronized void end(int group, EndWriteIntents end) throws ErrorCodeException {
+    request();
+    stored.removeIf(
+        one ->
+            one.getWriter() == end.getWriter()
+                && (end.getSerialsList().contains(one.getSerial())
+                    || (one.getSerial() <= end.getSerialMax()
+                        && !one.getUnanswered()
+                        && !end.getKeepList().contains(one.getSerial()))));
+  }
+
+  @Override
+  public boolean isCurrent(SessionId one) {
+    return one.equals(session);
+  }
+
+  /** Returns the number of blocks that have an intent. */
+  synchronized int blocks() {
+    BlockRangeMap<Boolean> all = new BlockRangeMap<>();
+    stored.forEach(
+        one ->
+            one.getRangesList()
+                .forEach(
+                    range -> all.put(new BlockRange(range.getAddress(), range.getCount()), true)));
+    return all.ranges().stream().mapToInt(BlockRange::count).sum();
+  }
+}
