@@ -312,6 +312,22 @@ class RestartedFilesTest {
   }
 
   @Test
+  void a_handover_ends_the_write_intents_because_an_older_successor_would_not() throws IOException {
+    cluster.createVolumeFileSystem("intents", 180, 129);
+    LocalVolumeMount mount = new LocalVolumeMount(cluster, "intents");
+    worker = mount::crash;
+    vfs = mount.vfs;
+    handle = vfs.handles().createOpen(CALLER, vfs.root(), name("file"), 0644).handle();
+    file = vfs.handles().inodeOf(handle);
+    appendAt(handle, 0);
+
+    vfs.state().flushAhead();
+    vfs.state().prepare();
+
+    assertThat(mount.requests("END_WRITE_INTENTS")).isPositive();
+  }
+
+  @Test
   void only_an_append_at_the_right_offset_confirms_the_length() throws IOException {
     long reader = loseAppend(Storage.BUCKET);
     long appender = vfs.handles().open(file, OpenMode.WRITE).handle();

@@ -1,12 +1,15 @@
 package io.curvefs.client.file.volume;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.state.HandoverParticipant;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Discard;
 import io.curvefs.proto.Discards;
+import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.BlockRange;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -27,7 +30,7 @@ import org.slf4j.LoggerFactory;
  * Every client that may need space runs one; the metaservers wait briefly for it, then reallocate
  * the blocks without a discard.
  */
-final class BlockDiscarder implements AutoCloseable {
+final class BlockDiscarder implements AutoCloseable, HandoverParticipant {
   private static final Logger log = LoggerFactory.getLogger(BlockDiscarder.class);
 
   /** Lower bound on the number of ranges requested at once. */
@@ -49,10 +52,13 @@ final class BlockDiscarder implements AutoCloseable {
   /** Polling interval for a Raft group that has no quarantined blocks. */
   private static final long IDLE_NANOS = TimeUnit.SECONDS.toNanos(10);
 
+  private static final Duration HANDOVER_WAIT_MAX = Duration.ofSeconds(45);
+
   private final VolumeMetadataClient meta;
   private final VolumeDevices devices;
   private final WriteIntents intents;
   private final BlockMapTtl freshness;
+  private final Scheduler scheduler;
   private final LongSupplier nanoTime;
 
   private final Map<Integer, GroupPollState> groups = new HashMap<>();
@@ -65,6 +71,12 @@ final class BlockDiscarder implements AutoCloseable {
 
   /** Set when a writer is waiting for blocks: the next round polls all groups. */
   private final AtomicBoolean pollAllRequested = new AtomicBoolean();
+
+  /** Set before the process exits, because a discard without a reply would hold its blocks. */
+  private volatile boolean isPaused;
+
+  /** Set before a batch checks {@link #isPaused}. */
+  private volatile boolean isDiscarding;
 
   private static final class GroupPollState {
     List<ByteString> done = new ArrayList<>();
@@ -83,6 +95,7 @@ final class BlockDiscarder implements AutoCloseable {
     this.devices = devices;
     this.intents = intents;
     this.freshness = freshness;
+    this.scheduler = scheduler;
     this.nanoTime = nanoTime;
     this.thread = scheduler.newScheduledPool("volume-discard", 1);
   }
@@ -107,9 +120,28 @@ final class BlockDiscarder implements AutoCloseable {
         TimeUnit.SECONDS);
   }
 
+  /** Starts no further discard, and waits for the one in flight. Thread-safe. */
+  @Override
+  public void flushAhead() {
+    isPaused = true;
+    Deadline deadline = Deadline.in(scheduler, HANDOVER_WAIT_MAX);
+    while (isDiscarding && !deadline.hasPassed()) {
+      scheduler.pause(Duration.ofMillis(5));
+    }
+  }
+
+  @Override
+  public void prepare() {}
+
+  @Override
+  public void resume() {
+    isPaused = false;
+  }
+
   /** Stops the thread. A discard in flight may continue until its device is closed. */
   @Override
   public void close() {
+    isPaused = true;
     thread.shutdownNow();
   }
 
@@ -131,7 +163,7 @@ final class BlockDiscarder implements AutoCloseable {
     do {
       more = false;
       for (int number : meta.groups()) {
-        more |= (isDue(number) || all) && pollAndDiscard(number);
+        more |= !isPaused && (isDue(number) || all) && pollAndDiscard(number);
       }
       all = false;
     } while (more && !Thread.currentThread().isInterrupted());
@@ -176,8 +208,12 @@ final class BlockDiscarder implements AutoCloseable {
    * @return false if a discard failed and may still be in flight at the device
    */
   private boolean discard(int group, List<BlockRange> ranges, long requestedAt) {
+    isDiscarding = true;
     try (WriteIntents.Permit permit = intents.permitOnce(group, ranges)) {
       for (BlockRange range : ranges) {
+        if (isPaused) {
+          break;
+        }
         if (!freshness.mayChange(requestedAt)) {
           log.debug(
               "skipping the rest of {} ranges: the deadline for discarding them has passed",
@@ -192,6 +228,8 @@ final class BlockDiscarder implements AutoCloseable {
     } catch (IOException e) {
       log.warn("freed blocks could not be discarded: {}", e.getMessage());
       return false;
+    } finally {
+      isDiscarding = false;
     }
     try {
       intents.endUnused(group);

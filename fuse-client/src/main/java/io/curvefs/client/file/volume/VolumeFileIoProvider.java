@@ -118,6 +118,8 @@ public final class VolumeFileIoProvider implements FileIoProvider {
     this.discarder =
         new BlockDiscarder(
             meta, devices, store.intents(), freshness, scheduler, scheduler::bootNanos);
+    namespace.state().register(intentKeeper);
+    namespace.state().register(discarder);
   }
 
   /**

@@ -1,6 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.state.HandoverParticipant;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -19,7 +20,7 @@ import org.slf4j.LoggerFactory;
  * Runs the background work for a writer's {@link WriteIntents}: enables and ends them, releases
  * those of the host's earlier boots, and names held space when the volumes are full. Thread-safe.
  */
-final class WriteIntentKeeper implements AutoCloseable {
+final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
   private static final Logger log = LoggerFactory.getLogger(WriteIntentKeeper.class);
 
   /** Longer than the session of a host's previous boot can outlast that boot. */
@@ -118,6 +119,16 @@ final class WriteIntentKeeper implements AutoCloseable {
       log.debug("cannot update the write intents yet: {}", e.getMessage());
     } catch (RuntimeException e) {
       log.error("updating the write intents failed", e);
+    }
+  }
+
+  /** Ends the intents, because a successor of release 0.7 would leave them forever. */
+  @Override
+  public void prepare() {
+    try {
+      intents.endIdle();
+    } catch (ErrorCodeException e) {
+      log.info("leaving write intents to the next worker: {}", e.getMessage());
     }
   }
 

@@ -355,6 +355,14 @@ final class WriteIntents {
     write.record.remove();
   }
 
+  /** Ends all intents that no write needs. Later writes store new ones. */
+  void endIdle() throws ErrorCodeException {
+    for (int group : groups.keySet()) {
+      of(group).retire(true);
+      endUnused(group);
+    }
+  }
+
   /** Ends a group's intents that no write needs or can use. */
   void endUnused(int group) throws ErrorCodeException {
     EndWriteIntents end = isEnabled() ? of(group).toEnd() : null;

@@ -3,12 +3,15 @@ package io.curvefs.client.file.volume;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.state.MountState;
 import io.curvefs.proto.BlockRange;
 import io.curvefs.proto.Discard;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.device.fault.FaultyDevice.Operation;
 import java.time.Duration;
 import java.util.Collections;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.function.LongSupplier;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -92,6 +95,59 @@ class BlockDiscarderTest {
     on.advance(Duration.ofSeconds(10));
     assertThat(on.faults.fired(Operation.DISCARD)).isEqualTo(1);
     assertThat(on.meta.done()).isEmpty();
+  }
+
+  private Future<?> holdFirstOfTwoDiscards(BlockDiscarder discarder) throws Exception {
+    offer(100, 20);
+    offer(300, 20);
+    on.faults.hold(Operation.DISCARD);
+    Future<?> round = on.background.submit(discarder::runRound);
+    on.await(() -> on.faults.held(Operation.DISCARD) == 1);
+    return round;
+  }
+
+  @Test
+  void an_upgrade_during_a_discard_leaves_no_space_held() throws Exception {
+    BlockDiscarder discarder = discarder();
+    on.state.register(discarder);
+    Future<?> round = holdFirstOfTwoDiscards(discarder);
+    FutureTask<MountState> upgrade = new FutureTask<>(on.state::afterUpgrade);
+    Thread thread = new Thread(upgrade);
+    thread.start();
+    on.await(() -> upgrade.isDone() || thread.getState() == Thread.State.TIMED_WAITING);
+    on.faults.heal();
+    round.get();
+
+    on.intents(upgrade.get(), 2).maintain();
+
+    assertThat(on.intentStore.blocks()).isZero();
+    assertThat(on.device.discards()).hasSize(1);
+  }
+
+  @Test
+  void discards_continue_after_an_abandoned_upgrade() {
+    BlockDiscarder discarder = discarder();
+    offer(100, 20);
+    discarder.flushAhead();
+    discarder.runRound();
+    assertThat(on.device.discards()).isEmpty();
+
+    discarder.resume();
+    discarder.runRound();
+
+    assertThat(on.device.discards()).hasSize(1);
+  }
+
+  @Test
+  void an_unmount_starts_no_further_discard() throws Exception {
+    BlockDiscarder discarder = discarder();
+    Future<?> round = holdFirstOfTwoDiscards(discarder);
+
+    discarder.close();
+    on.faults.heal();
+    round.get();
+
+    assertThat(on.device.discards()).hasSize(1);
   }
 
   @Test
