@@ -21,7 +21,10 @@ interface DataPath extends AutoCloseable {
 
   FileIoProvider fileIoProvider();
 
-  /** Returns one warning line for each requested feature that is currently unavailable. */
+  /**
+   * Returns one warning line for each unsafe setting and each requested feature that is
+   * unavailable.
+   */
   default List<String> warnings() {
     return List.of();
   }

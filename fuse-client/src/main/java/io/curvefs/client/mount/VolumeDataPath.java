@@ -17,6 +17,7 @@ import io.curvefs.space.device.UnusableDeviceException;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.io.InterruptedIOException;
+import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -120,6 +121,11 @@ final class VolumeDataPath implements DataPath {
         throw new InterruptedIOException("interrupted while waiting for volume " + number);
       }
     }
+  }
+
+  @Override
+  public List<String> warnings() {
+    return contents.mappingWarnings();
   }
 
   @Override

@@ -15,6 +15,7 @@ public final class Errno {
   public static final int EEXIST = 17;
   public static final int ENODEV = 19;
   public static final int EINVAL = 22;
+  public static final int EFBIG = 27;
   public static final int ENOSPC = 28;
   public static final int ESPIPE = 29;
   public static final int EROFS = 30;
@@ -23,6 +24,7 @@ public final class Errno {
   public static final int ENODATA = 61;
   public static final int EOPNOTSUPP = 95;
   public static final int ESHUTDOWN = 108;
+  public static final int EDQUOT = 122;
 
   private static final Runtime RUNTIME = Runtime.getRuntime(LibC.INSTANCE);
 

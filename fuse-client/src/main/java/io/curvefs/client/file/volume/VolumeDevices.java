@@ -61,6 +61,12 @@ final class VolumeDevices implements AutoCloseable {
    */
   private static final long REOPEN_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(5);
 
+  /** How soon a new mapping of a disconnected device is noticed. */
+  private static final long REMAP_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+  /** How soon an idle mount notices that a mapped device is disconnected. */
+  private static final long PROBE_INTERVAL_NANOS = TimeUnit.SECONDS.toNanos(10);
+
   private static final int REOPEN_THREADS = 4;
 
   private final DeviceOpener opener;
@@ -138,6 +144,9 @@ final class VolumeDevices implements AutoCloseable {
 
     volatile boolean isFailed;
 
+    /** Why a disconnected device that was closed cannot be reopened; null while it is open. */
+    volatile @Nullable String closedReason;
+
     OpenVolume(int number, BlockDevice device, long firstEpoch) {
       this.number = number;
       this.device = device;
@@ -164,28 +173,28 @@ final class VolumeDevices implements AutoCloseable {
 
   private <T> T use(OpenVolume volume, DeviceOperation<T> operation) throws IOException {
     try {
+      String closedReason = volume.closedReason;
+      if (closedReason != null) {
+        throw new IOException(closedReason);
+      }
       return operation.run(volume.device);
     } catch (IOException e) {
       if (e instanceof DeviceTimeoutException) {
         BounceBuffer.abandon();
       }
-      volume.isFailed = true;
-      if (volume.errors.getAndIncrement() == 0) {
-        log.warn(
-            "volume {} has failed; new data goes to the other volumes of its poolset, if any: {}",
-            volume.number,
-            e.getMessage());
-        begin(() -> reopen(volume));
-      }
+      onFailure(volume, e);
       throw e;
     }
   }
 
-  private void begin(Runnable renewal) {
-    try {
-      reopenExecutor.execute(renewal);
-    } catch (RejectedExecutionException e) {
-      // closed
+  private void onFailure(OpenVolume volume, IOException failure) {
+    volume.isFailed = true;
+    if (volume.errors.getAndIncrement() == 0) {
+      log.warn(
+          "volume {} has failed; new data goes to the other volumes of its poolset, if any: {}",
+          volume.number,
+          failure.getMessage());
+      after(0, () -> reopen(volume));
     }
   }
 
@@ -197,23 +206,65 @@ final class VolumeDevices implements AutoCloseable {
     long errors = volume.errors.get();
     try {
       BlockDevice reopened = opener.open(volume.number);
-      if (!reopened.name().equals(volume.device.name()) || !isResponsive(volume.device)) {
+      if (!reopened.name().equals(volume.device.name()) || probeFailure(volume.device) != null) {
         log.warn("volume {} was reopened at {}", volume.number, reopened.name());
         replaced.add(volume.device);
-        open.put(volume.number, new OpenVolume(volume.number, reopened, volume.epoch() + 1));
+        install(new OpenVolume(volume.number, reopened, volume.epoch() + 1));
         volume.device.close();
         return;
       }
       reopened.close();
-      afterInterval(() -> readmit(volume, errors));
+      after(REOPEN_INTERVAL_NANOS, () -> readmit(volume, errors));
     } catch (IOException e) {
       log.debug("cannot reopen volume {}: {}", volume.number, e.getMessage());
-      afterInterval(() -> reopen(volume));
+      closeIfDisconnected(volume, String.valueOf(e.getMessage()));
+      after(
+          volume.closedReason == null ? REOPEN_INTERVAL_NANOS : REMAP_INTERVAL_NANOS,
+          () -> reopen(volume));
     }
   }
 
-  private void afterInterval(Runnable task) {
-    reopenExecutor.schedule(task, REOPEN_INTERVAL_NANOS, TimeUnit.NANOSECONDS);
+  /** Lets the kernel free a dead mapping. A device that is only slow may still answer. */
+  private static void closeIfDisconnected(OpenVolume volume, String reason) {
+    if (volume.closedReason != null) {
+      volume.closedReason = reason;
+    } else if (volume.device.holdsMapping()) {
+      IOException failure = probeFailure(volume.device);
+      if (failure != null && !(failure instanceof DeviceTimeoutException)) {
+        volume.closedReason = reason;
+        volume.device.close();
+        log.warn("volume {} is disconnected: map {} again", volume.number, volume.device.name());
+      }
+    }
+  }
+
+  private void install(OpenVolume volume) {
+    open.put(volume.number, volume);
+    volume.device.mappingWarning().ifPresent(log::warn);
+    if (reopenExecutor.isShutdown()) { // closed meanwhile
+      volume.device.close();
+    } else if (volume.device.holdsMapping()) {
+      after(PROBE_INTERVAL_NANOS, () -> watch(volume));
+    }
+  }
+
+  /** Probes a device until it is replaced, so that an idle mount does not hold a dead mapping. */
+  private void watch(OpenVolume volume) {
+    IOException failure = volume.errors.get() == 0 ? probeFailure(volume.device) : null;
+    if (failure != null) {
+      onFailure(volume, failure);
+    }
+    if (volume.equals(open.get(volume.number))) {
+      after(PROBE_INTERVAL_NANOS, () -> watch(volume));
+    }
+  }
+
+  private void after(long nanos, Runnable task) {
+    try {
+      reopenExecutor.schedule(task, nanos, TimeUnit.NANOSECONDS);
+    } catch (RejectedExecutionException e) {
+      // closed
+    }
   }
 
   /** Ends the failure of a volume that has answered, unless it has had another error since. */
@@ -226,12 +277,12 @@ final class VolumeDevices implements AutoCloseable {
     }
   }
 
-  private static boolean isResponsive(BlockDevice device) {
+  private static @Nullable IOException probeFailure(BlockDevice device) {
     try {
       device.read(ByteBuffer.allocateDirect(BlockDevice.BLOCK_BYTES), 0);
-      return true;
+      return null;
     } catch (IOException e) {
-      return false;
+      return e;
     }
   }
 
@@ -263,10 +314,7 @@ final class VolumeDevices implements AutoCloseable {
       }
       state.failFastIfFailing();
       volume = new OpenVolume(number, openDevice(number, state), 0);
-      open.put(number, volume);
-      if (reopenExecutor.isShutdown()) { // closed meanwhile
-        volume.device.close();
-      }
+      install(volume);
       return volume;
     } finally {
       state.lock.unlock();
@@ -307,6 +355,12 @@ final class VolumeDevices implements AutoCloseable {
     return failed;
   }
 
+  List<String> mappingWarnings() {
+    return open.values().stream()
+        .flatMap(volume -> volume.device.mappingWarning().stream())
+        .toList();
+  }
+
   /** Makes the failed volumes count as working until their next error. */
   void forgetFailures() {
     open.values().forEach(volume -> volume.isFailed = false);
@@ -319,7 +373,8 @@ final class VolumeDevices implements AutoCloseable {
     for (int number : numbers) {
       OpenAttempts state = attemptsOf(number);
       if (!open.containsKey(number) && !state.failedRecently() && !state.planned.getAndSet(true)) {
-        begin(
+        after(
+            0,
             () -> {
               try {
                 attempt(number, state);

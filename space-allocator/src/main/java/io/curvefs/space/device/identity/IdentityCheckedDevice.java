@@ -8,6 +8,7 @@ import io.curvefs.space.device.UnusableDeviceException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
@@ -141,6 +142,16 @@ public final class IdentityCheckedDevice implements BlockDevice {
   public boolean discard(long offset, long length, UnansweredWriteListener listener)
       throws IOException {
     return checked(() -> device.discard(offset, length, listener));
+  }
+
+  @Override
+  public boolean holdsMapping() {
+    return device.holdsMapping();
+  }
+
+  @Override
+  public Optional<String> mappingWarning() {
+    return device.mappingWarning();
   }
 
   @Override

@@ -1,6 +1,7 @@
 package io.curvefs.space.device.local;
 
 import io.curvefs.space.device.DeviceTimeoutException;
+import io.curvefs.space.device.UnansweredWriteListener;
 import io.curvefs.space.device.UninterruptibleWait;
 import java.io.IOException;
 import java.time.Duration;
@@ -15,6 +16,7 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.LongSupplier;
 
 /**
@@ -27,6 +29,12 @@ final class BlockingIoPool {
   @FunctionalInterface
   interface BlockingCall<T> {
     T run() throws IOException;
+  }
+
+  private enum WriteState {
+    QUEUED,
+    UNANSWERED,
+    OVER
   }
 
   /** Advice for error messages about calls that hang. */
@@ -131,6 +139,34 @@ final class BlockingIoPool {
     }
   }
 
+  /** Runs a call that changes the device, and reports it if it may still take effect afterwards. */
+  <T> T runWrite(String what, UnansweredWriteListener listener, BlockingCall<T> call)
+      throws IOException {
+    AtomicReference<WriteState> state = new AtomicReference<>(WriteState.QUEUED);
+    try {
+      return run(
+          what,
+          () -> {
+            if (!state.compareAndSet(WriteState.QUEUED, WriteState.UNANSWERED)) {
+              throw timeout(what + " did not start", timeoutNanos);
+            }
+            try {
+              T result = call.run();
+              state.set(WriteState.OVER);
+              return result;
+            } catch (RejectedIoException e) {
+              state.set(WriteState.OVER);
+              throw e;
+            }
+          });
+    } finally {
+      // A call that has not started by now never will.
+      if (state.compareAndExchange(WriteState.QUEUED, WriteState.OVER) == WriteState.UNANSWERED) {
+        listener.onUnanswered(() -> state.get() == WriteState.OVER);
+      }
+    }
+  }
+
   /** Acquires a permit for a non-blocking call on the caller's thread; false if none is free. */
   boolean tryEnter() {
     return permits.tryAcquire();
@@ -198,5 +234,18 @@ final class BlockingIoPool {
       threads.shutdown();
     }
     return idle;
+  }
+
+  /**
+   * After {@link #shutDown} has failed, shuts down and runs the action once all calls have
+   * finished.
+   */
+  void shutDownLater(Runnable action) {
+    threads.execute(
+        () -> {
+          permits.acquireUninterruptibly(THREADS_MAX);
+          threads.shutdown();
+          action.run();
+        });
   }
 }

@@ -96,10 +96,10 @@ final class DescriptorIo {
   private IOException failure(boolean write, long offset, int errno) {
     String what = device + (write ? ": writing at " : ": reading at ") + offset;
     if (errno == 0) {
-      return new IOException(what + ": the device has shrunk");
+      return new RejectedIoException(what + ": the device has shrunk");
     }
     String remedy =
         errno == Errno.ENOSPC ? ". Free up space on the file system that holds the file." : "";
-    return new IOException(what + ": " + Errno.text(errno) + remedy);
+    return RejectedIoException.classify(errno, what + ": " + Errno.text(errno) + remedy);
   }
 }

@@ -6,6 +6,7 @@ import io.curvefs.runtime.libc.NativeMemory;
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceRange;
+import io.curvefs.space.device.UnansweredWriteListener;
 import io.curvefs.space.device.flush.FlushCoalescer;
 import io.curvefs.space.device.flush.UnflushedWriteTracker;
 import java.io.IOException;
@@ -14,6 +15,7 @@ import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.slf4j.Logger;
@@ -62,6 +64,7 @@ public final class LocalDevice implements BlockDevice {
 
   private final DescriptorIo transfers;
   private final boolean cached;
+  private final boolean isMappedExclusively;
   private final BlockingIoPool ioPool;
   private final AioReader reads;
   private final long flushNanosMax;
@@ -89,6 +92,7 @@ public final class LocalDevice implements BlockDevice {
     this.descriptor = descriptor;
     this.size = sizeOf(descriptor);
     this.cached = caching == CacheMode.PAGES;
+    this.isMappedExclusively = mapping.isExclusive();
     this.transfers = new DescriptorIo(name, descriptor, !cached);
     this.ioPool = new BlockingIoPool(name, options.timeout(), options.leaseNanos());
     this.flushNanosMax = options.flushTimeout().toNanos();
@@ -205,13 +209,21 @@ public final class LocalDevice implements BlockDevice {
 
   @Override
   public void write(ByteBuffer from, long offset) throws IOException {
+    write(from, offset, UnansweredWriteListener.NONE);
+  }
+
+  @Override
+  public void write(ByteBuffer from, long offset, UnansweredWriteListener listener)
+      throws IOException {
     DeviceRange range = DeviceRange.of(from, offset).within(this);
     long address = NativeMemory.address(from);
     long generation;
     do {
       generation = writeTracker.generation();
-      run(
+      requireOpen();
+      ioPool.runWrite(
           "a write",
+          listener,
           () -> {
             transfers.write(address, range.length(), offset);
             if (cached && range.length() >= WRITEBACK_BYTES_MIN) {
@@ -272,13 +284,36 @@ public final class LocalDevice implements BlockDevice {
 
   @Override
   public boolean discard(long offset, long length) throws IOException {
+    return discard(offset, length, UnansweredWriteListener.NONE);
+  }
+
+  @Override
+  public boolean discard(long offset, long length, UnansweredWriteListener listener)
+      throws IOException {
     DeviceRange range = new DeviceRange(offset, length).within(this);
     for (long at = offset; at < range.end() && discards; at += DISCARD_BYTES_MAX) {
       long from = at;
       long piece = Math.min(DISCARD_BYTES_MAX, range.end() - at);
-      discards = run("a discard", () -> kind.discard(name, descriptor, from, piece));
+      requireOpen();
+      discards =
+          ioPool.runWrite("a discard", listener, () -> kind.discard(name, descriptor, from, piece));
     }
     return discards;
+  }
+
+  @Override
+  public boolean holdsMapping() {
+    return kind == LocalDeviceKind.BLOCK;
+  }
+
+  @Override
+  public Optional<String> mappingWarning() {
+    return isMappedExclusively
+        ? Optional.of(
+            name
+                + " is mapped without --no-exclusive, so this host can read zeros where other hosts"
+                + " have written: map it again with 'curve-nbd map --no-exclusive'")
+        : Optional.empty();
   }
 
   @Override
@@ -314,14 +349,19 @@ public final class LocalDevice implements BlockDevice {
       return;
     }
     if (ioPool.shutDown()) {
-      reads.close();
-      if (directDescriptor != descriptor && directDescriptor >= 0) {
-        LIBC.close(directDescriptor);
-      }
-      LIBC.close(descriptor);
+      closeDescriptors();
     } else {
       // The descriptor number must not be reused while a system call may still use it.
-      LOG.warn("{} stays open: operations on it are stuck", name);
+      LOG.warn("{} stays open until its stuck operations end", name);
+      ioPool.shutDownLater(this::closeDescriptors);
     }
+  }
+
+  private void closeDescriptors() {
+    reads.close();
+    if (directDescriptor != descriptor && directDescriptor >= 0) {
+      LIBC.close(directDescriptor);
+    }
+    LIBC.close(descriptor);
   }
 }

@@ -130,7 +130,8 @@ enum LocalDeviceKind {
         return false;
       }
       if (errno != Errno.EINTR) {
-        throw new IOException(name + ": discarding at " + offset + ": " + Errno.text(errno));
+        throw RejectedIoException.classify(
+            errno, name + ": discarding at " + offset + ": " + Errno.text(errno));
       }
     }
     return true;

@@ -20,11 +20,13 @@ import java.util.List;
  * written there since. Discards must therefore be disabled on a volume that hosts share.
  *
  * @param mayDiscard whether discards are safe on the device
+ * @param isExclusive whether curve-nbd is known to run without {@code --no-exclusive}. It then
+ *     caches unallocated chunks as zeros, and nothing keeps other hosts from writing to them
  * @param writeDelayMax see {@link io.curvefs.space.device.BlockDevice#writeDelayMax}
  */
-record NbdMapping(boolean mayDiscard, Duration writeDelayMax) {
+record NbdMapping(boolean mayDiscard, boolean isExclusive, Duration writeDelayMax) {
   /** No known restrictions. */
-  static final NbdMapping NONE = new NbdMapping(true, Duration.ZERO);
+  static final NbdMapping NONE = new NbdMapping(true, false, Duration.ZERO);
 
   private static final String CURVE_NBD = "curve-nbd";
 
@@ -80,6 +82,7 @@ record NbdMapping(boolean mayDiscard, Duration writeDelayMax) {
   private NbdMapping and(NbdMapping other) {
     return new NbdMapping(
         mayDiscard && other.mayDiscard,
+        isExclusive || other.isExclusive,
         writeDelayMax.compareTo(other.writeDelayMax) > 0 ? writeDelayMax : other.writeDelayMax);
   }
 
@@ -88,7 +91,7 @@ record NbdMapping(boolean mayDiscard, Duration writeDelayMax) {
     if (!Files.readSymbolicLink(namespace).toString().equals(INITIAL_PID_NAMESPACE)) {
       // In a container, the pid refers to another process or to none, so assume that it may be
       // curve-nbd.
-      return new NbdMapping(false, kernelTimeout(device));
+      return new NbdMapping(false, false, kernelTimeout(device));
     }
     String process = Files.readString(device.resolve("pid")).strip();
     Path commandLine = root.resolve("proc/" + process + "/cmdline");
@@ -96,7 +99,9 @@ record NbdMapping(boolean mayDiscard, Duration writeDelayMax) {
         Files.exists(commandLine)
             ? List.of(Files.readString(commandLine, StandardCharsets.ISO_8859_1).split("\0"))
             : List.of(); // for example nbd-client, which exits after setup
-    return isCurve(command) ? new NbdMapping(false, timeout(command)) : NONE;
+    return isCurve(command)
+        ? new NbdMapping(false, !command.contains("--no-exclusive"), timeout(command))
+        : NONE;
   }
 
   private static boolean isCurve(List<String> command) {

@@ -31,6 +31,7 @@ final class DeviceConnection {
   private static final class Waiter {
     private final RemoteDeviceIoCommand command;
     private final Condition turn;
+    private boolean mayBeSent;
     private boolean done;
     private @Nullable IOException failure;
 
@@ -146,6 +147,7 @@ final class DeviceConnection {
 
   /** Runs a command without verifying the device's identity. */
   void runUnverified(RemoteDeviceIoCommand command, long deadlineNanos) throws IOException {
+    Waiter waiter = new Waiter(command, lock.newCondition());
     boolean isLong = SlowDeviceCommandTracker.isSlow(command);
     if (isLong) {
       slowCommands.begins();
@@ -155,7 +157,7 @@ final class DeviceConnection {
       activeThreads++;
       try {
         written &= !(command instanceof RemoteDeviceIoCommand.Flush);
-        execute(command, deadlineNanos);
+        execute(waiter, deadlineNanos);
         written |= command instanceof RemoteDeviceIoCommand.Write;
       } finally {
         activeThreads--;
@@ -166,16 +168,19 @@ final class DeviceConnection {
       if (isLong) {
         slowCommands.ends();
       }
+      if (waiter.mayBeSent && !waiter.done) {
+        command.listener().onUnanswered(() -> false); // a lost connection delivers no reply
+      }
     }
   }
 
   @GuardedBy("lock")
-  private void execute(RemoteDeviceIoCommand command, long deadlineNanos) throws IOException {
+  private void execute(Waiter waiter, long deadlineNanos) throws IOException {
     requireAlive();
     if (System.nanoTime() - deadlineNanos > 0) {
       throw new DeviceServerBusyException("the deadline passed before the operation started");
     }
-    if (command.isExpired()) {
+    if (waiter.command.isExpired()) {
       throw new DeviceTimeoutException(
           name
               + ": a write was aborted because this host was suspended, and its blocks may now"
@@ -184,8 +189,7 @@ final class DeviceConnection {
     if (waiters.isEmpty()) {
       lastActivityNanos = System.nanoTime();
     }
-    Waiter waiter = new Waiter(command, lock.newCondition());
-    long id = submit(command);
+    long id = submit(waiter);
     waiters.put(id, waiter);
     if (hasLeader && (transport.events() & ~awaited) != 0) {
       poller.wake();
@@ -247,10 +251,13 @@ final class DeviceConnection {
   }
 
   @GuardedBy("lock")
-  private long submit(RemoteDeviceIoCommand command) throws IOException {
+  private long submit(Waiter waiter) throws IOException {
     try {
-      return transport.submit(command);
+      long id = transport.submit(waiter.command);
+      waiter.mayBeSent = true;
+      return id;
     } catch (ConnectionLostException e) {
+      waiter.mayBeSent = true;
       markLost(String.valueOf(e.getMessage()));
       throw e;
     }

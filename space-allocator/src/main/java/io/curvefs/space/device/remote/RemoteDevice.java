@@ -7,6 +7,7 @@ import io.curvefs.space.device.DeviceOptions;
 import io.curvefs.space.device.DeviceRange;
 import io.curvefs.space.device.DeviceTimeoutException;
 import io.curvefs.space.device.LostWritesException;
+import io.curvefs.space.device.UnansweredWriteListener;
 import io.curvefs.space.device.UninterruptibleWait;
 import io.curvefs.space.device.UnusableDeviceException;
 import io.curvefs.space.device.flush.FlushCoalescer;
@@ -120,6 +121,12 @@ public final class RemoteDevice implements BlockDevice {
 
   @Override
   public void write(ByteBuffer from, long offset) throws IOException {
+    write(from, offset, UnansweredWriteListener.NONE);
+  }
+
+  @Override
+  public void write(ByteBuffer from, long offset, UnansweredWriteListener listener)
+      throws IOException {
     DeviceRange range = DeviceRange.of(from, offset).within(this);
     long address = NativeMemory.address(from);
     long deadline = deadline();
@@ -129,7 +136,8 @@ public final class RemoteDevice implements BlockDevice {
           range.length(),
           (at, length) ->
               writePiece(
-                  new RemoteDeviceIoCommand.Write(address + at, length, offset + at, expiry),
+                  new RemoteDeviceIoCommand.Write(
+                      address + at, length, offset + at, expiry, listener),
                   deadline));
     } finally {
       Reference.reachabilityFence(from);
@@ -164,6 +172,12 @@ public final class RemoteDevice implements BlockDevice {
 
   @Override
   public boolean discard(long offset, long length) throws IOException {
+    return discard(offset, length, UnansweredWriteListener.NONE);
+  }
+
+  @Override
+  public boolean discard(long offset, long length, UnansweredWriteListener listener)
+      throws IOException {
     DeviceRange range = new DeviceRange(offset, length).within(this);
     long max = export.discardBytesMax();
     if (max == 0 || !discards) {
@@ -174,7 +188,8 @@ public final class RemoteDevice implements BlockDevice {
     try {
       for (long at = offset; at < range.end(); at += max) {
         run(
-            new RemoteDeviceIoCommand.Discard(at, Math.min(max, range.end() - at), expiry),
+            new RemoteDeviceIoCommand.Discard(
+                at, Math.min(max, range.end() - at), expiry, listener),
             deadline);
       }
     } catch (UnsupportedDeviceOpException e) {

@@ -1,5 +1,6 @@
 package io.curvefs.space.device.remote;
 
+import io.curvefs.space.device.UnansweredWriteListener;
 import java.util.function.LongSupplier;
 
 /**
@@ -11,6 +12,10 @@ public sealed interface RemoteDeviceIoCommand {
   /** Whether the command has expired and must not be sent or retried. */
   default boolean isExpired() {
     return false;
+  }
+
+  default UnansweredWriteListener listener() {
+    return UnansweredWriteListener.NONE;
   }
 
   /**
@@ -29,7 +34,12 @@ public sealed interface RemoteDeviceIoCommand {
   record Read(long address, int length, long offset) implements RemoteDeviceIoCommand {}
 
   /** Writes memory to the device. */
-  record Write(long address, int length, long offset, WriteLeaseExpiry expiry)
+  record Write(
+      long address,
+      int length,
+      long offset,
+      WriteLeaseExpiry expiry,
+      UnansweredWriteListener listener)
       implements RemoteDeviceIoCommand {
     @Override
     public boolean isExpired() {
@@ -41,7 +51,8 @@ public sealed interface RemoteDeviceIoCommand {
   record Flush() implements RemoteDeviceIoCommand {}
 
   /** Discards a range. */
-  record Discard(long offset, long length, WriteLeaseExpiry expiry)
+  record Discard(
+      long offset, long length, WriteLeaseExpiry expiry, UnansweredWriteListener listener)
       implements RemoteDeviceIoCommand {
     @Override
     public boolean isExpired() {

@@ -3,13 +3,17 @@ package io.curvefs.space.device.local;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.runtime.libc.Errno;
 import io.curvefs.space.device.DeviceTimeoutException;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -106,5 +110,28 @@ class BlockingIoPoolTest {
         .hasMessageContaining("a write did not start");
     assertThat(written).isFalse();
     assertThat(slept.shutDown()).isTrue();
+  }
+
+  @Test
+  void a_write_that_is_rejected_or_never_starts_is_not_unanswered() {
+    List<BooleanSupplier> unanswered = new ArrayList<>();
+    BlockingIoPool full = new BlockingIoPool("file:///x", Duration.ofMinutes(1), () -> 0);
+    assertThatThrownBy(
+            () ->
+                full.runWrite(
+                    "a write",
+                    unanswered::add,
+                    () -> {
+                      throw RejectedIoException.classify(Errno.ENOSPC, "full");
+                    }))
+        .hasMessage("full");
+
+    AtomicLong lease = new AtomicLong();
+    BlockingIoPool slept =
+        new BlockingIoPool(
+            "file:///x", Duration.ofSeconds(30), () -> lease.getAndAdd(PATIENT_NANOS));
+    assertThatThrownBy(() -> slept.runWrite("a write", unanswered::add, () -> true))
+        .hasMessageContaining("did not start");
+    assertThat(unanswered).isEmpty();
   }
 }

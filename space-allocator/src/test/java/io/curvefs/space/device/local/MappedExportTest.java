@@ -15,7 +15,10 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -85,6 +88,60 @@ class MappedExportTest extends BlockDeviceContract {
       }
       assertThat(into).as("came late").isEqualTo(content.slice(0, 4096));
       assertThat(Blocks.read(impatient, 4096, 4096)).isEqualTo(content.slice(4096, 4096));
+    }
+  }
+
+  @Test
+  void an_error_from_the_kernel_leaves_a_write_unanswered_and_retries_add_no_more()
+      throws IOException {
+    List<BooleanSupplier> unanswered = new ArrayList<>();
+    DeviceOptions options =
+        DeviceOptions.DEFAULT
+            .withLeaseClock(() -> 0)
+            .withVerifier(raw -> raw.read(ByteBuffer.allocateDirect(4096), 0));
+    try (BlockDevice verified = BlockDeviceFactory.open(export.uri(), options)) {
+      verified.write(Blocks.random(4096, 1), 0, unanswered::add);
+      export.process().kill();
+      for (int i = 0; i < 3; i++) {
+        assertThatThrownBy(() -> verified.write(Blocks.random(4096, 2), 0, unanswered::add))
+            .isInstanceOf(IOException.class);
+      }
+    }
+    assertThat(unanswered).hasSize(1).noneMatch(BooleanSupplier::getAsBoolean);
+  }
+
+  @Test
+  @Tag("extended")
+  void a_write_that_is_stuck_at_the_close_is_answered_later_and_then_releases_the_device()
+      throws IOException {
+    List<BooleanSupplier> unanswered = new ArrayList<>();
+    DeviceOptions exclusive = DeviceOptions.DEFAULT.onlyUnused();
+    export.process().suspend();
+    try (BlockDevice impatient =
+        BlockDeviceFactory.open(export.uri(), exclusive.withTimeout(Duration.ofSeconds(1)))) {
+      while (unanswered.isEmpty()) { // on a busy host, a write can time out before it starts
+        assertThatThrownBy(() -> impatient.write(Blocks.random(4096, 1), 0, unanswered::add))
+            .isInstanceOf(IOException.class);
+      }
+      assertThat(unanswered).noneMatch(BooleanSupplier::getAsBoolean);
+    } finally {
+      export.process().resume();
+    }
+
+    long deadline = System.nanoTime() + Duration.ofSeconds(30).toNanos();
+    while (!opens(exclusive)) {
+      assertThat(deadline - System.nanoTime()).as("time left for the release").isPositive();
+      LockSupport.parkNanos(1_000_000);
+    }
+    assertThat(unanswered).hasSize(1).allMatch(BooleanSupplier::getAsBoolean);
+  }
+
+  private boolean opens(DeviceOptions options) {
+    try {
+      BlockDeviceFactory.open(export.uri(), options).close();
+      return true;
+    } catch (IOException e) {
+      return false;
     }
   }
 }

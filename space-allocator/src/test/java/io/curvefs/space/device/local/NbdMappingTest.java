@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.space.device.BlockDevice;
 import io.curvefs.space.device.DeviceOptions;
+import io.curvefs.space.device.identity.IdentityCheckedDevice;
 import io.curvefs.space.device.open.BlockDeviceFactory;
 import io.curvefs.space.device.testing.Blocks;
 import io.curvefs.space.device.testing.LoopDevice;
@@ -149,6 +150,24 @@ class NbdMappingTest {
     try (BlockDevice device = open()) {
       assertThatThrownBy(() -> QuarantinePeriod.min(device))
           .hasMessageContaining("never times out a write");
+    }
+  }
+
+  @Test
+  void only_a_curve_mapping_that_is_known_to_be_exclusive_has_a_warning() throws IOException {
+    servedBy("curve-nbd", "map", "--no-exclusive", "cbd:pool//vol_user_");
+    assertThat(warning()).isEmpty();
+    servedBy("nbd-client", "host", "/dev/nbd0");
+    assertThat(warning()).isEmpty();
+    servedBy("curve-nbd", "map", "cbd:pool//vol_user_");
+    assertThat(warning()).contains(loop.uri(), "--no-exclusive");
+    namespace("pid:[4026532200]");
+    assertThat(warning()).isEmpty();
+  }
+
+  private String warning() throws IOException {
+    try (BlockDevice device = IdentityCheckedDevice.of(open(), DeviceOptions.DEFAULT)) {
+      return device.mappingWarning().orElse("");
     }
   }
 }
