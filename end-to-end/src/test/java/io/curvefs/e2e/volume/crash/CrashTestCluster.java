@@ -4,14 +4,23 @@ import io.curvefs.cli.check.FsckReport;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.volume.PoolSetUsage;
 import io.curvefs.cli.volume.VolumeUsageClient;
+import io.curvefs.cli.volume.defrag.Defragmenter;
+import io.curvefs.cli.volume.defrag.FragmentationTotals;
+import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.localcluster.ChildProcesses;
 import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.localcluster.LoopbackPorts;
+import io.curvefs.proto.Session;
 import io.curvefs.runtime.fault.CrashPoint;
 import io.curvefs.runtime.fault.CrashPointFile;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.Network;
 import io.curvefs.runtime.rpc.RpcClient;
+import io.curvefs.runtime.time.Scheduler;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.file.Files;
@@ -189,6 +198,28 @@ final class CrashTestCluster {
                 sums.used(), sums.reserved(), sums.quarantined(), sums.free(), sums.inTransit());
           }
         });
+  }
+
+  private MetaClient session() throws IOException {
+    return MetaClient.connect(
+        ports.stream().map(LocalClusterArguments::address).map(HostPort::parse).toList(),
+        FILE_SYSTEM,
+        Session.newBuilder().setMountPoint("bench/volume").setReadOnly(true).build(),
+        MetaOptions.DEFAULTS,
+        OUTAGE_TIMEOUT,
+        Scheduler.SYSTEM,
+        Network.TCP,
+        new SimpleMeterRegistry());
+  }
+
+  /** Counts the extents of all files, as {@code volume defrag --plan} does. */
+  FragmentationTotals fragmentation() throws IOException {
+    try (MetaClient meta = session()) {
+      return new Defragmenter(new NamespaceClient(meta, MetaOptions.DEFAULTS)).survey();
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new IOException("interrupted", e);
+    }
   }
 
   /** Runs {@code fsck}, which checks that each block has at most one owner. */

@@ -34,6 +34,13 @@ public final class CrashTestCommand implements Callable<Integer> {
   private int fillRounds;
 
   @Option(
+      names = "--turnovers",
+      paramLabel = "N",
+      description =
+          "Instead of the rounds, replace the data of a nearly full volume N times, and count its extents.")
+  private int turnovers;
+
+  @Option(
       names = "--kills",
       paramLabel = "N",
       defaultValue = "16",
@@ -106,6 +113,7 @@ public final class CrashTestCommand implements Callable<Integer> {
     return new CrashTestOptions(
         volumeMib,
         fillRounds,
+        turnovers,
         kills,
         seconds,
         minutes,

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
@@ -31,6 +32,7 @@ final class CrashTestCounters {
   final AtomicLong freeBlocksWhenFull = new AtomicLong();
   final AtomicLong backingBytesFreed = new AtomicLong();
   final AtomicLong filesBytesFreed = new AtomicLong();
+  final List<Long> extentsByTurnover = new CopyOnWriteArrayList<>();
 
   private final Map<CrashPoint, AtomicLong> deathsAt = new EnumMap<>(CrashPoint.class);
   private final Consumer<String> log;

@@ -47,6 +47,7 @@ public record CrashTestReport(
     values.put("checks", findings.checks.get());
     values.put("unsound_checks", findings.failedChecks.get());
     values.put("fill_rounds", findings.fillRounds.get());
+    values.put("extents_by_turnover", findings.extentsByTurnover);
     values.put("free_blocks_when_full", findings.freeBlocksWhenFull.get());
     values.put("deleted_bytes", findings.filesBytesFreed.get());
     values.put("backing_bytes_freed", findings.backingBytesFreed.get());

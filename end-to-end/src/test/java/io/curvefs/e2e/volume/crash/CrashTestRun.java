@@ -61,12 +61,15 @@ public final class CrashTestRun {
             cluster.servers(), mounts, checks, changes::verify, findings, options.seed());
     fills.setUp();
     changes.setUp();
-    if (options.fillRounds() == 0) {
+    if (options.turnovers() > 0) {
+      new TurnoverScenario(options, cluster, fills, findings).run(killers);
+    } else if (options.fillRounds() == 0) {
       findings.log("changing files at random, %d kills meanwhile".formatted(options.kills()));
       changes.run(killers, options.kills(), options.seconds());
-    }
-    for (int round = 1; round <= options.fillRounds() && hasTime(round); round++) {
-      round(round, killers, fills, changes);
+    } else {
+      for (int round = 1; round <= options.fillRounds() && hasTime(round); round++) {
+        round(round, killers, fills, changes);
+      }
     }
     changes.verifyFinalState();
     if (findings.clientKills.get() > 0) {

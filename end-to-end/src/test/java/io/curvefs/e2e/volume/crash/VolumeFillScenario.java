@@ -31,6 +31,7 @@ final class VolumeFillScenario {
   private static final int THREADS = 4;
   private static final int BYTES_MIN = 4 << 10;
   private static final int SIZES_LOG = 11; // 4 KiB to 4 MiB
+  private static final int MIXED_BLOCKS_MAX = 4096;
   private static final int KILL_PAUSE_MILLIS = 1_500;
   private static final int RETRY_MAX = 100;
   private static final long RETRY_MILLIS = 100;
@@ -122,6 +123,52 @@ final class VolumeFillScenario {
     List<Long> doomed = new ArrayList<>(files.keySet());
     Collections.shuffle(doomed, random);
     workers.processAll(THREADS, doomed.subList(0, doomed.size() * percent / 100), this::delete);
+  }
+
+  /** Writes files of 4 KiB to 16 MiB while processes are killed, until all files have this size. */
+  void growTo(long bytes, CrashInjector killers, int kills) throws IOException {
+    AtomicLong missing = new AtomicLong(bytes - bytes());
+    workers.run(
+        THREADS + CrashInjector.THREADS,
+        member -> {
+          if (member >= THREADS) {
+            killers.run(member - THREADS, kills, KILL_PAUSE_MILLIS);
+            return;
+          }
+          BenchDataGenerator content = new BenchDataGenerator(options.seed(), PIECE_BYTES);
+          while (true) {
+            long wanted = BYTES_MIN * (long) Math.pow(MIXED_BLOCKS_MAX, random.nextDouble());
+            long length = Math.min(wanted, missing.getAndAdd(-wanted));
+            if (length <= 0) {
+              return;
+            }
+            if (write(member % mounts.size(), nextFile.getAndIncrement(), length, content)
+                != WriteOutcome.WRITTEN) {
+              throw new IOException("ENOSPC although the volume is not full: " + cluster.space());
+            }
+          }
+        });
+  }
+
+  /** Deletes random files, and truncates every fourth instead, until all have at most this size. */
+  void shrinkTo(long bytes) throws IOException {
+    while (bytes() > bytes) {
+      long file = List.copyOf(files.keySet()).get(random.nextInt(files.size()));
+      int mount = random.nextInt(mounts.size());
+      if (random.nextInt(4) > 0) {
+        delete(mount, file);
+        continue;
+      }
+      long length = (long) (files.get(file) * random.nextDouble()) / BYTES_MIN * BYTES_MIN;
+      try (SyscallFile out = SyscallFile.open(path(mount, file))) {
+        out.truncate(length);
+      }
+      files.put(file, length);
+    }
+  }
+
+  long bytes() {
+    return files.values().stream().mapToLong(Long::longValue).sum();
   }
 
   /** Deletes all files and checks that the backing files release the space too. */
@@ -243,7 +290,7 @@ final class VolumeFillScenario {
   }
 
   /** Verifies every file, using a different mount than the one that wrote it. */
-  private void verify() throws IOException {
+  void verify() throws IOException {
     for (CrashTestMount mount : mounts) {
       mount.dropCaches();
     }
