@@ -79,6 +79,7 @@ final class ReserveBlocksOperation {
         reserve.getBlocksMin(),
         reserve.getAfterAddress(),
         Math.min(ranges, RANGES_MAX),
-        reserve.getMoving());
+        reserve.getMoving(),
+        AllocationRequest.runBlocksOf(reserve));
   }
 }

@@ -16,6 +16,7 @@ import io.curvefs.metaserver.operation.MutationPlanner;
 import io.curvefs.metaserver.operation.ShortOfSpaceException;
 import io.curvefs.metaserver.session.InodeLeaseTable.ChangeLeaseInfo;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
+import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.ChangedInodes;
 import io.curvefs.metaserver.state.NamespaceRows;
@@ -36,6 +37,7 @@ import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.Mutation;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.RequestId;
+import io.curvefs.proto.Reserve;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
@@ -143,10 +145,22 @@ record MutationService(
       // A waiter continues on the timer, so that a long queue does not unwind recursively.
       CompletableFuture<MutateReply> reply =
           earlier.isDone()
-              ? earlier.thenCompose(done -> attempt())
-              : earlier.thenComposeAsync(done -> attempt(), timer);
+              ? earlier.thenCompose(done -> firstAttempt())
+              : earlier.thenComposeAsync(done -> firstAttempt(), timer);
       reply.whenComplete((result, failure) -> finished.complete(null));
       return reply;
+    }
+
+    private CompletableFuture<MutateReply> firstAttempt() {
+      LeaderState leadership = group.leadership();
+      if (!request.hasReserve() || leadership == null) {
+        return attempt();
+      }
+      Reserve reserve = request.getReserve();
+      VolumePool pool = new VolumePool(fileSystem, reserve.getPoolSet(), volumes);
+      return supply
+          .acquireForLargeFile(group, leadership, pool, AllocationRequest.runBlocksOf(reserve))
+          .thenCompose(done -> attempt());
     }
 
     CompletableFuture<MutateReply> attempt() {

@@ -46,6 +46,9 @@ public final class FreeBlockAllocator {
   /** Space is also scarce when this many requests of the current size would exhaust it. */
   private static final int SCARCE_REQUESTS = 8;
 
+  /** A run of 32 MiB is long enough for any file. */
+  private static final int RUN_BLOCKS_MAX = VolumeLayout.GROUP_BLOCKS / 4;
+
   private record GroupAddress(int fileSystem, long address) {}
 
   /** Keyed by unrestricted pools, like all fields here unless stated otherwise. */
@@ -157,9 +160,9 @@ public final class FreeBlockAllocator {
   /**
    * Allocates blocks. The caller owns them until they are recorded in the rows or released.
    *
-   * @return the desired number of blocks; only the minimum when space is scarce; less than the
-   *     minimum only if it would take too many ranges and the request allows a partial result;
-   *     empty if there is too little space
+   * @return about the desired number of blocks; when space is scarce only the minimum, or a share
+   *     of the free blocks for a large file; less than the minimum only if it would take too many
+   *     ranges and the request allows a partial result; empty if there is too little space
    */
   public synchronized List<BlockRange> allocate(VolumePool pool, AllocationRequest want) {
     SpaceAllocator allocator = allocators.get(pool.unrestricted());
@@ -167,13 +170,17 @@ public final class FreeBlockAllocator {
     if (allocator == null || free < want.blocksMin()) {
       return List.of();
     }
-    int blocks =
-        isScarce(pool, want.blocks()) ? want.blocksMin() : (int) Math.min(want.blocks(), free);
+    boolean isLarge = want.runBlocks() > SpaceAllocator.SMALL_BLOCKS_MAX;
+    long share = !isScarce(pool, want.blocks()) ? free : isLarge ? free / SCARCE_REQUESTS : 0;
+    int blocks = (int) Math.max(want.blocksMin(), Math.min(want.blocks(), share));
     BlockRange after = want.afterAddress() == 0 ? null : new BlockRange(want.afterAddress(), 1);
     boolean growing = want.blocks() > want.blocksMin();
+    BlockAllocationRequest request =
+        new BlockAllocationRequest(blocks, after, growing, want.rangesMax(), pool.volumes());
     List<BlockRange> taken =
-        allocator.allocate(
-            new BlockAllocationRequest(blocks, after, growing, want.rangesMax(), pool.volumes()));
+        !isLarge && want.runBlocks() > 0 && want.runBlocks() < blocks
+            ? allocator.fillGaps(request, want.runBlocks())
+            : allocator.allocate(request);
     if (want.allOrNothing()
         && taken.stream().mapToInt(BlockRange::count).sum() < want.blocksMin()) {
       taken.forEach(allocator::release);
@@ -310,6 +317,17 @@ public final class FreeBlockAllocator {
   public synchronized long free(VolumePool pool) {
     SpaceAllocator allocator = allocators.get(pool.unrestricted());
     return allocator == null ? 0 : allocator.free(pool.volumes());
+  }
+
+  /**
+   * Whether a large file would get only gaps, so that another block group should be acquired first.
+   */
+  public synchronized boolean hasOnlyGaps(VolumePool pool, int runBlocks) {
+    SpaceAllocator allocator = allocators.get(pool.unrestricted());
+    return runBlocks > SpaceAllocator.SMALL_BLOCKS_MAX
+        && allocator != null
+        && free(pool) > 0
+        && !allocator.hasRun(pool.volumes(), Math.min(runBlocks, RUN_BLOCKS_MAX));
   }
 
   /** Returns the length of the longest range that can be allocated. */

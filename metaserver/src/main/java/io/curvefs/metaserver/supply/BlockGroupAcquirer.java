@@ -24,9 +24,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Acquires block groups for the Raft groups that this server leads: on demand when no blocks are
- * free, and in advance when few are left. At most one request per group and pool is in flight;
- * concurrent callers share its response. Never blocks. Thread-safe.
+ * Acquires block groups for the Raft groups that this server leads: on demand when no blocks or
+ * only gaps are free, and in advance when few are left. At most one request per group and pool is
+ * in flight; concurrent callers share its response. Never blocks. Thread-safe.
  */
 public final class BlockGroupAcquirer {
   private static final Logger log = LoggerFactory.getLogger(BlockGroupAcquirer.class);
@@ -45,6 +45,8 @@ public final class BlockGroupAcquirer {
 
   /** How long the response that no block group is left is cached. */
   private static final Duration EXHAUSTED_TTL = Duration.ofMillis(500);
+
+  private static final Duration LARGE_FILE_WAIT_MAX = Duration.ofSeconds(1);
 
   private final BlockGroupSource source;
   private final SpaceBorrower loans;
@@ -97,6 +99,23 @@ public final class BlockGroupAcquirer {
     return requesterFor(group, leadership, pool)
         .request(needed)
         .thenApply(received -> received ? BorrowResult.SOME : BorrowResult.NONE);
+  }
+
+  /**
+   * Acquires a block group if a reservation for a large file would otherwise get only gaps. The
+   * future never fails and completes soon, because gaps will do.
+   */
+  public CompletableFuture<?> acquireForLargeFile(
+      MetadataRaftGroup group, LeaderState leadership, VolumePool pool, int runBlocks) {
+    if (!leadership.space().hasOnlyGaps(pool, runBlocks)) {
+      return CompletableFuture.completedFuture(false);
+    }
+    return group
+        .scheduler()
+        .completeOnTimeout(
+            requesterFor(group, leadership, pool).request(1).exceptionally(failure -> false),
+            false,
+            LARGE_FILE_WAIT_MAX);
   }
 
   /** Acquires block groups in the background if few blocks are left. */

@@ -40,6 +40,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -481,5 +482,39 @@ class SpaceLifeTest extends SpaceFixture {
 
     assertThat(sizes).containsExactly(1024, 1024, 52);
     assertThat(addresses).isSorted().doesNotHaveDuplicates().startsWith(FIRST);
+  }
+
+  private List<BlockRange> reserveFor(long file, int runBlocks) throws Exception {
+    return mutate(
+            MutateRequest.newBuilder()
+                .setReserve(
+                    Reserve.newBuilder()
+                        .setInode(file)
+                        .setPoolSet(POOL_SET)
+                        .setBlocks(1000)
+                        .setBlocksMin(1)
+                        .setRunBlocks(runBlocks)))
+        .getReservedList();
+  }
+
+  @Test
+  void large_files_get_a_new_block_group_if_there_is_one_and_small_files_the_gaps()
+      throws Exception {
+    long file = create("f");
+    reserve(file, 1, 1);
+    coordinator.silent = true;
+    reserve(file, GROUP_BLOCKS - 1, GROUP_BLOCKS - 1);
+    giveBack(IntStream.range(0, 300).mapToObj(i -> range(FIRST + i * 101L, 100)).toList());
+    assertThat(reserveFor(file, 5000)).as("without a coordinator").hasSize(10);
+
+    coordinator.silent = false;
+    int questions = coordinator.questions;
+    reserveFor(file, 5000);
+    assertThat(coordinator.questions).isEqualTo(questions + 1);
+    assertThat(reserveFor(file, 5000)).hasSize(1);
+    assertThat(reserveFor(file, 0)).as("an older mount").hasSize(1);
+    assertThat(reserveFor(file, 98))
+        .hasSize(10)
+        .allMatch(gap -> gap.getAddress() < FIRST + GROUP_BLOCKS);
   }
 }

@@ -30,8 +30,8 @@ import org.jspecify.annotations.Nullable;
  *       ranges.
  * </ul>
  *
- * <p>It does not use next fit, which fragments one long run after another; {@code AgeingTest} has
- * the measurements.
+ * <p>It does not use next fit, which fragments one long run after another; {@code
+ * FirstFitComparisonTest} has the measurements.
  *
  * <p>Deterministic: the same calls give the same results. Its state is not persisted: it is rebuilt
  * from the stored bitmaps, and stays correct as long as every change is applied to it. Not
@@ -163,6 +163,36 @@ public final class SpaceAllocator {
       left -= allocateAnywhere(tables, left, request.growing() && ranges.isEmpty(), ranges);
     }
     return ranges;
+  }
+
+  /**
+   * Allocates for many small files: takes the first runs that can hold such a file, after the free
+   * space that follows the previous range. Rather than cut off less than one file, it allocates
+   * fewer blocks. Without such a run it behaves like {@link #allocate}.
+   *
+   * @param fileBlocks the size of a file, from 1 to the request's size
+   */
+  public List<BlockRange> fillGaps(BlockAllocationRequest request, int fileBlocks) {
+    List<BlockGroupTable> tables = tablesFor(request.volumes());
+    List<BlockRange> ranges = new ArrayList<>();
+    int left = request.blocks();
+    if (request.previousRange() != null) {
+      left -=
+          allocateNearFile(
+              new BlockAllocationRequest(
+                  fileBlocks, request.previousRange(), false, 1, request.volumes()),
+              ranges);
+    }
+    while (left >= fileBlocks && ranges.size() < request.rangesMax()) {
+      GroupPosition found = first(tables, fileBlocks);
+      if (found == null) {
+        break;
+      }
+      BlockGroupAllocationMap group = found.groups.at(found.place);
+      int first = group.find(fileBlocks);
+      left -= take(found.groups, found.place, first, group.freeFrom(first, left), ranges);
+    }
+    return ranges.isEmpty() ? allocate(request) : ranges;
   }
 
   /**
@@ -343,6 +373,11 @@ public final class SpaceAllocator {
    */
   public int longestFree() {
     return longest(volumes.values());
+  }
+
+  /** Whether an open group of the given volumes has a free run of this length. */
+  public boolean hasRun(VolumeSet some, int blocks) {
+    return last(tablesFor(some), blocks) != null;
   }
 
   /** Returns the usage of a group, which must be present. */

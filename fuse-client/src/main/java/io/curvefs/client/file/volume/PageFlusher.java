@@ -209,6 +209,7 @@ final class PageFlusher {
    */
   void run(int earmarkedBlocks) throws IOException {
     earmarked = earmarkedBlocks;
+    pool.keepWindow(inode);
     boolean begun = false;
     try {
       for (List<Long> neighbours : pages.contiguousBatches(PAGES_PER_WRITE)) {
@@ -276,7 +277,7 @@ final class PageFlusher {
     for (MappedRun place : locate(from, to)) {
       BlockRun run = place.run;
       if (run.isHole()) {
-        writeNew(run);
+        writeNew(run, place.version.length());
       } else {
         if (place.ownership.session == null) {
           overwritten.add(run);
@@ -353,7 +354,7 @@ final class PageFlusher {
     pages.fill(block, before);
   }
 
-  private void takeEarmarked(BlockRun hole) throws IOException {
+  private void takeEarmarked(BlockRun hole, long committedLength) throws IOException {
     if (lastAddress == 0 && hole.fileBlock() > 0) {
       BlockRun before = locate(hole.fileBlock() - 1, hole.fileBlock()).get(0).run;
       lastAddress = before.isHole() ? 0 : before.address();
@@ -361,12 +362,17 @@ final class PageFlusher {
     while (readyBlocks + earmarked < hole.count()) {
       // Another mount has freed blocks of this file that were going to be overwritten in place.
       int missing = hole.count() - readyBlocks - earmarked;
-      earmarked += pool.earmark(inode, missing, missing, lastAddress);
+      earmarked += pool.earmark(inode, missing, missing, lastAddress, hole.fileBlock());
     }
+    long committedBlocks = (committedLength + BLOCK - 1) / BLOCK;
+    BlockPlacement placement =
+        new BlockPlacement(
+            inode, hole.fileBlock(), earmarked, lastAddress, hole.fileBlock() == committedBlocks);
+    pool.reserveRun(placement);
     pool.renewEarmarked(inode, lastAddress);
     int count = earmarked;
     earmarked = 0;
-    ReservedBlockPool.ReservedRanges more = pool.take(count, lastAddress);
+    ReservedBlockPool.ReservedRanges more = pool.take(placement);
     if (takenLast != null && readyBlocks > 0 && !more.session().equals(takenLast.session())) {
       taken.add(more); // so that they are returned with the others
       throw VolumeMetadataClient.sessionLost();
@@ -392,9 +398,9 @@ final class PageFlusher {
     return Objects.requireNonNull(takenLast).part(used);
   }
 
-  private void writeNew(BlockRun hole) throws IOException {
+  private void writeNew(BlockRun hole, long committedLength) throws IOException {
     if (readyBlocks < hole.count()) {
-      takeEarmarked(hole);
+      takeEarmarked(hole, committedLength);
     }
     ReservedBlockPool.ReservedRanges blocks = use(hole.count());
     taken.add(blocks);

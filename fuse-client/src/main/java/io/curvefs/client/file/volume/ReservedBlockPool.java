@@ -9,6 +9,7 @@ import io.curvefs.id.SessionId;
 import io.curvefs.runtime.flow.ExponentialBackoff;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.BlockRange;
+import io.curvefs.space.allocator.SpaceAllocator;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -28,9 +29,10 @@ import org.jspecify.annotations.Nullable;
  * of use, so that streaming writes do not wait for a request. Thread-safe.
  *
  * <p>When space is scarce, a write requests all its blocks at once and none in advance, so a 0.7
- * MiB file costs 2 log entries instead of 14. It halves a request that gets nothing, so a large
- * write takes the last blocks and returns a short count. Without SPACE_HELD_OPEN, every writer that
- * had recently closed a file would have to retry for a second before it failed.
+ * MiB file costs 2 log entries instead of 14. Only a large file asks for more, or it would get an
+ * extent for each write. It halves a request that gets nothing, so a large write takes the last
+ * blocks and returns a short count. Without SPACE_HELD_OPEN, every writer that had recently closed
+ * a file would have to retry for a second before it failed.
  */
 final class ReservedBlockPool {
   /** Minimum reservation: 1 MiB. */
@@ -43,6 +45,13 @@ final class ReservedBlockPool {
   private static final long FAST_NANOS = TimeUnit.SECONDS.toNanos(1);
 
   private static final long SPARE_NANOS = TimeUnit.SECONDS.toNanos(5);
+
+  /**
+   * Windows are kept only this long after a grant has shown that space is not scarce. A writer that
+   * waits for them on another mount retries for longer.
+   */
+  private static final long GRANT_AGE_NANOS_MAX = TimeUnit.SECONDS.toNanos(10);
+
   private static final long RETRY_MILLIS = 100;
 
   /** Maximum retry delay. Many writers may be polling a metaserver for space on a full volume. */
@@ -66,8 +75,27 @@ final class ReservedBlockPool {
   @GuardedBy("this")
   private final NavigableMap<Long, Integer> free = new TreeMap<>();
 
+  /** Unused blocks besides {@link #free}. No earmark relies on them. */
+  @GuardedBy("this")
+  private final AppendWindows windows = new AppendWindows(this::put);
+
   @GuardedBy("this")
   private @Nullable SessionId session;
+
+  @GuardedBy("this")
+  private long grantedAt;
+
+  /** The last block of the last grant; 0 if there was none. */
+  @GuardedBy("this")
+  private long grantEnd;
+
+  /** The size of the small files that were written last, as a moving average. */
+  @GuardedBy("this")
+  private int smallFileBlocks;
+
+  /** Whether the last grant lacked the run for which it was requested. */
+  @GuardedBy("this")
+  private boolean fragmented;
 
   /** Sequence number of the last grant. */
   @GuardedBy("this")
@@ -161,16 +189,18 @@ final class ReservedBlockPool {
    *     space is scarce nothing is reserved ahead, but these are reserved at once
    * @param afterAddress the address after which the blocks should preferably be placed; 0 for
    *     anywhere
+   * @param fileBlock the position of the write in its file
    * @return the number earmarked, at least one, so that a volume can be filled to its last block
    * @throws ErrorCodeException ENOSPC if no block is free
    */
-  int earmark(InodeId inode, int count, int totalNeeded, long afterAddress)
+  int earmark(InodeId inode, int count, int totalNeeded, long afterAddress, long fileBlock)
       throws ErrorCodeException {
     SpaceWait spaceWait = new SpaceWait(totalNeeded);
     while (true) {
       int here;
       int wanted;
       int needed;
+      int run;
       synchronized (this) {
         dropUnusable();
         usedAt = nanoTime.getAsLong();
@@ -198,13 +228,16 @@ final class ReservedBlockPool {
         requestInFlight = here == 0;
         prefetchQueued |= here > 0;
         needed = (int) Math.max(1, spaceWait.needed - spare);
-        wanted = scarce ? needed : Math.max(needed, nextStep());
+
+        run = (int) Math.min(STEP_MAX, Math.max(fileBlock + totalNeeded, smallFileBlocks));
+        int ahead = fileBlock > SpaceAllocator.SMALL_BLOCKS_MAX ? run : 0;
+        wanted = Math.max(needed, scarce ? ahead : nextStep());
       }
       if (here > 0) {
-        background.execute(() -> reserveAhead(inode, wanted));
+        background.execute(() -> reserveAhead(inode, wanted, run));
         return here;
       }
-      reserve(inode, wanted, needed, afterAddress, spaceWait);
+      reserve(inode, wanted, needed, afterAddress, run, spaceWait);
     }
   }
 
@@ -335,7 +368,7 @@ final class ReservedBlockPool {
     return step;
   }
 
-  private void reserveAhead(InodeId inode, int wanted) {
+  private void reserveAhead(InodeId inode, int wanted, int run) {
     long afterAddress;
     synchronized (this) {
       prefetchQueued = false;
@@ -343,10 +376,10 @@ final class ReservedBlockPool {
         return; // a writer has already started its own request
       }
       requestInFlight = true;
-      afterAddress = free.isEmpty() ? 0 : free.lastKey() + free.lastEntry().getValue() - 1;
+      afterAddress = run > SpaceAllocator.SMALL_BLOCKS_MAX ? grantEnd : 0;
     }
     try {
-      add(meta.reserve(inode, poolSet, wanted, 1, afterAddress));
+      add(meta.reserve(inode, poolSet, wanted, 1, afterAddress, run));
     } catch (ErrorCodeException e) {
       synchronized (this) {
         scarce = true; // the next writer that needs blocks gets the error
@@ -382,11 +415,11 @@ final class ReservedBlockPool {
   }
 
   private void reserve(
-      InodeId inode, int wanted, int needed, long afterAddress, SpaceWait spaceWait)
+      InodeId inode, int wanted, int needed, long afterAddress, int run, SpaceWait spaceWait)
       throws ErrorCodeException {
     long begun = nanoTime.getAsLong();
     try {
-      add(meta.reserve(inode, poolSet, wanted, needed, afterAddress));
+      add(meta.reserve(inode, poolSet, wanted, needed, afterAddress, run));
     } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.SESSION_EXPIRED) {
         spaceWait.pause();
@@ -397,6 +430,9 @@ final class ReservedBlockPool {
         shareFailure(e.errorCode(), begun);
       }
       boolean full = isOutOfSpace(e.errorCode());
+      if (full && closeWindows()) {
+        return;
+      }
       if (full && spaceWait.needed > 1) {
         spaceWait.needed /= 2; // a smaller request may succeed
         return;
@@ -423,17 +459,29 @@ final class ReservedBlockPool {
       return;
     }
     if (session == null || !session.equals(granted.session())) {
+      windows.closeAll();
       free.clear();
       blocks = 0;
       session = granted.session();
     }
     number = Math.max(number, granted.number());
     scarce = granted.scarce();
-    granted.ranges().forEach(this::put);
+    fragmented = false;
+    grantedAt = nanoTime.getAsLong();
+    for (BlockRange range : granted.ranges()) {
+      put(range);
+      grantEnd = range.address() + range.count() - 1;
+    }
   }
 
-  @GuardedBy("this")
-  private void put(BlockRange range) {
+  /** Returns whether the windows had blocks, which any file may now use. */
+  private synchronized boolean closeWindows() {
+    long before = blocks;
+    windows.closeAll();
+    return blocks > before;
+  }
+
+  private synchronized void put(BlockRange range) {
     blocks += range.count();
     long begin = range.address();
     long end = begin + range.count();
@@ -457,6 +505,7 @@ final class ReservedBlockPool {
   @GuardedBy("this")
   private void dropIfSessionEnded() {
     if (session != null && meta.hasEnded(session)) {
+      windows.closeAll();
       free.clear();
       blocks = 0;
       session = null;
@@ -472,6 +521,7 @@ final class ReservedBlockPool {
     if (owner == null || avoided.isEmpty()) {
       return;
     }
+    windows.closeOn(avoided);
     List<BlockRange> unusable = new ArrayList<>();
     for (long address : List.copyOf(free.keySet())) {
       if (avoided.contains(new BlockRange(address, 1).volume().value())) {
@@ -514,11 +564,76 @@ final class ReservedBlockPool {
     // more than they need.
     unearmark(1);
     try {
-      earmark(inode, 1, 1, afterAddress);
+      earmark(inode, 1, 1, afterAddress, 0);
     } catch (ErrorCodeException e) {
       unearmark(-1);
       throw e;
     }
+  }
+
+  /** Keeps the window of a file that is being written, even if it needs no new block. */
+  synchronized void keepWindow(InodeId inode) {
+    windows.keep(inode, nanoTime.getAsLong());
+  }
+
+  /**
+   * Tries to reserve a run for a large file or a log, if the pool has only the gaps that it
+   * reserved for small files.
+   */
+  void reserveRun(BlockPlacement next) throws ErrorCodeException {
+    int wanted = missingRun(next);
+    if (wanted == 0) {
+      return;
+    }
+    try {
+      add(meta.reserve(next.inode(), poolSet, wanted, 1, next.afterAddress(), wanted));
+    } catch (ErrorCodeException e) {
+      if (!isOutOfSpace(e.errorCode())) {
+        throw e;
+      }
+    }
+    synchronized (this) {
+      fragmented = missingRun(next) > 0;
+    }
+  }
+
+  /** Returns the length of the run to reserve, or 0 if none is needed or can be expected. */
+  private synchronized int missingRun(BlockPlacement next) {
+    int left = next.count() - free.getOrDefault(next.afterAddress() + 1, 0);
+    if (scarce || fragmented || left <= 0 || windows.covers(next)) {
+      return 0;
+    }
+    int window = windows.nextSize(next);
+    if (window == 0 && next.isOfSmallFile()) {
+      return 0;
+    }
+    int wanted = Math.min(STEP_MAX, next.count() + window);
+    int enough = window > 0 ? wanted : Math.min(wanted, left) / 2;
+    return free.getOrDefault(bestFor(enough), 0) >= enough && blocks - earmarked >= window
+        ? 0
+        : wanted;
+  }
+
+  /** Like {@link #take(int, long)}, but a log takes from its window, or gets a new one. */
+  synchronized ReservedRanges take(BlockPlacement next) throws ErrorCodeException {
+    long now = nanoTime.getAsLong();
+    if (session != null && !isSessionInDoubt() && windows.covers(next)) {
+      earmarked -= next.count();
+      return new ReservedRanges(session, number, List.of(windows.take(next, now)));
+    }
+    int window = scarce ? 0 : windows.nextSize(next);
+    windows.close(next.inode());
+    ReservedRanges taken = take(next.count(), next.afterAddress(), window);
+    if (window > 0) {
+      BlockRange last = taken.ranges().get(taken.ranges().size() - 1);
+      long end = last.address() + last.count();
+      int spare = (int) Math.min(window, blocks - earmarked);
+      int count = spare > 0 && free.containsKey(end) ? takeFrom(end, spare, new ArrayList<>()) : 0;
+      windows.open(next.inode(), end, count, window, now);
+    } else if (next.isOfSmallFile()) {
+      smallFileBlocks = (3 * smallFileBlocks + next.count()) / 4;
+    }
+    return taken;
   }
 
   /**
@@ -529,6 +644,14 @@ final class ReservedBlockPool {
    * @throws ErrorCodeException SESSION_EXPIRED if the session, and with it the blocks, are lost
    */
   synchronized ReservedRanges take(int count, long afterAddress) throws ErrorCodeException {
+    return take(count, afterAddress, 0);
+  }
+
+  /**
+   * @param room the number of free blocks that should follow
+   */
+  @GuardedBy("this")
+  private ReservedRanges take(int count, long afterAddress, int room) throws ErrorCodeException {
     earmarked -= count;
     dropIfSessionEnded();
     SessionId owner = session;
@@ -537,12 +660,11 @@ final class ReservedBlockPool {
     }
     List<BlockRange> taken = new ArrayList<>();
     int left = count;
-    Integer next = afterAddress == 0 ? null : free.get(afterAddress + 1);
-    if (next != null) {
-      left -= takeFrom(afterAddress + 1, left, taken);
-    }
-    while (left > 0) {
-      left -= takeFrom(bestFor(left), left, taken);
+    for (long next = afterAddress + 1; left > 0; ) {
+      long address = free.containsKey(next) ? next : bestFor(left + room);
+      int some = takeFrom(address, left, taken);
+      left -= some;
+      next = address + some;
     }
     usedAt = nanoTime.getAsLong();
     return new ReservedRanges(owner, number, taken);
@@ -612,9 +734,14 @@ final class ReservedBlockPool {
    * @param all whether to return them unconditionally
    */
   void releaseSpare(boolean all) {
+    boolean probed = !all && probeForScarcity();
     synchronized (this) {
+      windows.closeIdle(nanoTime.getAsLong());
+      if (all || scarce) {
+        windows.closeAll();
+      }
       boolean idle = nanoTime.getAsLong() - usedAt > SPARE_NANOS;
-      if (requestInFlight || !(all || idle || scarce)) {
+      if (requestInFlight || !(all || idle || probed || scarce)) {
         return;
       }
       if (idle) {
@@ -623,6 +750,31 @@ final class ReservedBlockPool {
       }
     }
     releaseUnearmarked();
+  }
+
+  /**
+   * Reserves one block if there are windows and the last grant is old. Logs with windows need no
+   * grants, and would otherwise not learn that another mount needs the space.
+   *
+   * @return whether a request was sent
+   */
+  private boolean probeForScarcity() {
+    InodeId inode;
+    synchronized (this) {
+      inode =
+          nanoTime.getAsLong() - grantedAt > GRANT_AGE_NANOS_MAX && !isSessionInDoubt()
+              ? windows.latest()
+              : null;
+    }
+    if (inode == null) {
+      return false;
+    }
+    try {
+      add(meta.reserveSpare(inode, poolSet, 0));
+    } catch (ErrorCodeException e) {
+      closeWindows();
+    }
+    return true;
   }
 
   private void releaseUnearmarked() {
@@ -652,7 +804,7 @@ final class ReservedBlockPool {
 
   /** Returns the number of reserved, unused blocks. */
   synchronized long blocks() {
-    return blocks;
+    return blocks + windows.blocks();
   }
 
   /**

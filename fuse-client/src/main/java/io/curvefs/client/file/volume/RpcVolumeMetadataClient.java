@@ -130,9 +130,10 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
 
   @Override
   public BlockGrant reserve(
-      InodeId inode, String poolSet, int blocks, int blocksMin, long afterAddress)
+      InodeId inode, String poolSet, int blocks, int blocksMin, long afterAddress, int runBlocks)
       throws ErrorCodeException {
-    Reserve.Builder reserve = request(inode, poolSet, blocks, blocksMin, afterAddress);
+    Reserve.Builder reserve =
+        request(inode, poolSet, blocks, blocksMin, afterAddress).setRunBlocks(runBlocks);
     Set<Integer> reached = usableVolumes();
     try {
       return reserve(reserve);

@@ -145,7 +145,7 @@ final class VolumeFile implements FileIo {
       throws IOException {
     int needed = blocksToEarmark(at, wanted);
     int totalNeeded = needed + (src.remaining() - wanted + BLOCK - 1) / BLOCK;
-    int blocks = needed == 0 ? 0 : earmark(needed, totalNeeded, addressBefore(at / BLOCK));
+    int blocks = needed == 0 ? 0 : earmark(needed, totalNeeded, at / BLOCK);
     boolean taken = false;
     try {
       int length = blocks < needed ? lengthFor(blocks, at, wanted) : wanted;
@@ -163,16 +163,17 @@ final class VolumeFile implements FileIo {
    * Earmarks blocks. On ENOSPC, writes out dirty data and retries, so that volumes can be filled to
    * the last block.
    */
-  private int earmark(int blocks, int totalNeeded, long behind) throws IOException {
+  private int earmark(int blocks, int totalNeeded, long fileBlock) throws IOException {
+    long behind = addressBefore(fileBlock);
     ReservedBlockPool pool = writes.pool();
     try {
-      return pool.earmark(inode, blocks, totalNeeded, behind);
+      return pool.earmark(inode, blocks, totalNeeded, behind, fileBlock);
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOSPC || !writes.hasEarmarkedBlocks()) {
         throw e;
       }
       writer.writeOut(true); // more blocks may have been earmarked than were needed
-      return pool.earmark(inode, blocks, totalNeeded, behind);
+      return pool.earmark(inode, blocks, totalNeeded, behind, fileBlock);
     }
   }
 

@@ -61,10 +61,12 @@ interface VolumeMetadataClient {
    * @param blocksMin the minimum acceptable number of blocks
    * @param afterAddress the address after which the blocks should preferably be placed; 0 for
    *     anywhere
+   * @param runBlocks the size of the files that will use the blocks
    * @throws ErrorCodeException ENOSPC; SPACE_QUARANTINED if a retry within the quarantine period
    *     may succeed; SPACE_HELD_OPEN, see {@link #reportClosedFiles}
    */
-  BlockGrant reserve(InodeId inode, String poolSet, int blocks, int blocksMin, long afterAddress)
+  BlockGrant reserve(
+      InodeId inode, String poolSet, int blocks, int blocksMin, long afterAddress, int runBlocks)
       throws ErrorCodeException;
 
   /**

@@ -31,7 +31,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
 /** Metaservers in memory: one group, one volume, space in a row. Thread-safe. */
-final class FakeVolumeMeta implements VolumeMetadataClient {
+class FakeVolumeMeta implements VolumeMetadataClient {
   static final long VOLUME = 1L << 48;
 
   @GuardedBy("this")
@@ -229,7 +229,7 @@ final class FakeVolumeMeta implements VolumeMetadataClient {
 
   @Override
   public synchronized BlockGrant reserve(
-      InodeId inode, String poolSet, int wanted, int wantedMin, long behind)
+      InodeId inode, String poolSet, int wanted, int wantedMin, long behind, int runBlocks)
       throws ErrorCodeException {
     requests.add("RESERVE");
     whileReserving.run();
@@ -257,7 +257,7 @@ final class FakeVolumeMeta implements VolumeMetadataClient {
   @Override
   public BlockGrant reserveSpare(InodeId inode, String poolSet, long behind)
       throws ErrorCodeException {
-    return reserve(inode, poolSet, 1, 1, behind);
+    return reserve(inode, poolSet, 1, 1, behind, 0);
   }
 
   @Override
@@ -267,7 +267,7 @@ final class FakeVolumeMeta implements VolumeMetadataClient {
     if (open) {
       throw new ErrorCodeException(ErrorCode.EBUSY);
     }
-    return reserve(inode, "default", wanted, wanted, behind);
+    return reserve(inode, "default", wanted, wanted, behind, 0);
   }
 
   @Override

@@ -44,7 +44,7 @@ class ReservedBlockPoolTest {
   }
 
   private static int promise(ReservedBlockPool from, int count) throws ErrorCodeException {
-    return from.earmark(INODE, count, count, 0);
+    return from.earmark(INODE, count, count, 0, 0);
   }
 
   @Test
@@ -236,7 +236,7 @@ class ReservedBlockPoolTest {
     int all = 0;
     try {
       while (true) {
-        int count = from.earmark(INODE, atOnce, soon, 0);
+        int count = from.earmark(INODE, atOnce, soon, 0, 0);
         from.take(count, 0);
         all += count;
       }

@@ -350,7 +350,7 @@ class SharedFileTest {
   @Test
   void a_commit_that_takes_several_requests_leaves_no_block_behind_the_end() throws IOException {
     int blocks = 50_001;
-    BlockRange space = on.meta.reserve(INODE, "default", blocks, blocks, 0).ranges().get(0);
+    BlockRange space = on.meta.reserve(INODE, "default", blocks, blocks, 0, 0).ranges().get(0);
     List<BlockRun> runs = new ArrayList<>();
     for (int i = 0; i < blocks; i++) {
       runs.add(new BlockRun(2L * i, 1, space.address() + i));

@@ -304,7 +304,7 @@ class VolumeFailuresTest {
    */
   private void putCopyInPlaceOfLastBlock() {
     try {
-      VolumeMetadataClient.BlockGrant copy = on.meta.reserve(INODE, "default", 1, 1, 0);
+      VolumeMetadataClient.BlockGrant copy = on.meta.reserve(INODE, "default", 1, 1, 0, 0);
       BlockRange place = copy.ranges().get(0);
       on.devices.write(place, ByteBuffer.allocateDirect(4096), isAnswered -> {});
       BlockExtent extent =
@@ -442,7 +442,7 @@ class VolumeFailuresTest {
     on.meta.truncate(INODE, 0); // by another mount
     on.pool.releaseSpare(true);
     on.meta.reuse(freed); // the quarantine is shorter than the request was
-    on.pool.earmark(INODE, 1, 1, 0);
+    on.pool.earmark(INODE, 1, 1, 0, 0);
 
     on.advance(Duration.ofMinutes(1));
     on.pool.releaseAbandoned();

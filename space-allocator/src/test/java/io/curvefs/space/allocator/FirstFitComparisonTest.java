@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
  * has 1965 extents per GiB with first fit, 1831 with next fit and 81 with ours.
  */
 @Tag("extended")
-class AgeingTest {
+class FirstFitComparisonTest {
   private static final int GROUPS = Integer.getInteger("curvefs.test.groups", 32);
   private static final int TURNS = Integer.getInteger("curvefs.test.turns", 4);
   private static final int BLOCKS = GROUPS * VolumeLayout.GROUP_BLOCKS;
