@@ -6,6 +6,8 @@ import io.curvefs.cli.volume.PoolSetUsage;
 import io.curvefs.cli.volume.VolumeUsageClient;
 import io.curvefs.cli.volume.defrag.Defragmenter;
 import io.curvefs.cli.volume.defrag.FragmentationTotals;
+import io.curvefs.client.file.volume.HeldSpaceClient;
+import io.curvefs.client.file.volume.HostHold;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
@@ -28,6 +30,9 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
@@ -49,6 +54,7 @@ final class CrashTestCluster {
   /** Maximum time without a leader after one or more kills. */
   private static final Duration OUTAGE_TIMEOUT = Duration.ofMinutes(2);
 
+  private static final int FENCE_SECONDS = 2;
   private static final long RETRY_MILLIS = 200;
   private static final int PORT_PREFERRED = 17_700;
   private static final int ELECTION_MILLIS = 1_500;
@@ -102,6 +108,27 @@ final class CrashTestCluster {
     installation.run(
         adminCommand(
             "fs", "create", FILE_SYSTEM, "--volume", uris, "--quarantine", QUARANTINE_SECONDS));
+    HeldSpaceClient held = new HeldSpaceClient(installation.own(session()));
+    ScheduledExecutorService admin = Executors.newSingleThreadScheduledExecutor();
+    installation.<AutoCloseable>own(admin::shutdownNow);
+    var unused =
+        admin.scheduleWithFixedDelay(
+            () -> fenceKilled(held), FENCE_SECONDS, FENCE_SECONDS, TimeUnit.SECONDS);
+  }
+
+  /**
+   * Releases the space of killed mounts and defragmentations once their sessions have ended. Writes
+   * to a local file end with their process.
+   */
+  private void fenceKilled(HeldSpaceClient held) {
+    try {
+      for (HostHold hold : held.list()) {
+        installation.logStep(
+            installation.run(adminCommand("volume", "fence", FILE_SYSTEM, hold.host())).strip());
+      }
+    } catch (IOException e) {
+      installation.logStep("fencing will be retried: " + e.getMessage());
+    }
   }
 
   private void startServer(int id, RpcClient rpc) throws IOException {

@@ -62,7 +62,7 @@ public final class CrashTestRun {
     fills.setUp();
     changes.setUp();
     if (options.turnovers() > 0) {
-      new TurnoverScenario(options, cluster, fills, findings).run(killers);
+      new TurnoverScenario(options, cluster, fills, findings).run(killers, this::hasTime);
     } else if (options.fillRounds() == 0) {
       findings.log("changing files at random, %d kills meanwhile".formatted(options.kills()));
       changes.run(killers, options.kills(), options.seconds());
@@ -139,7 +139,7 @@ public final class CrashTestRun {
   private boolean hasTime(int round) {
     boolean has = installation.seconds() < options.minutes() * 60.0;
     if (!has) {
-      findings.log("time is up before round %d of %d".formatted(round, options.fillRounds()));
+      findings.log("time is up before round " + round);
     }
     return has;
   }

@@ -6,6 +6,7 @@ import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.function.IntPredicate;
 
 /** Ages the volume. A turnover twice replaces half of the data, and refills the volume to 90 %. */
 record TurnoverScenario(
@@ -17,13 +18,13 @@ record TurnoverScenario(
   private static final Duration FREE_TIMEOUT = Duration.ofSeconds(30);
   private static final long POLL_MILLIS = 500;
 
-  void run(CrashInjector killers) throws IOException {
+  void run(CrashInjector killers, IntPredicate hasTime) throws IOException {
     long full = (options.volumeMib() * (long) PERCENT_FULL / 100) << 20;
     files.growTo(full, killers, 0);
     measure(0);
     int turnovers = options.turnovers();
     long pairs = options.kills() / 2; // of a metaserver and a mount
-    for (int done = 0; done < turnovers; done++) {
+    for (int done = 0; done < turnovers && hasTime.test(done + 1); done++) {
       replaceHalf(
           full, killers, 2 * (int) (pairs * (done + 1) / turnovers - pairs * done / turnovers));
       replaceHalf(full, killers, 0);
