@@ -9,6 +9,7 @@ import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -117,5 +118,12 @@ final class AppendWindows {
 
   long blocks() {
     return windows.values().stream().mapToLong(Window::left).sum();
+  }
+
+  /** Returns the window that directly follows these blocks, if any. */
+  Stream<BlockRange> after(BlockRange written) {
+    return windows.values().stream()
+        .filter(window -> window.left > 0 && window.address == written.address() + written.count())
+        .map(window -> new BlockRange(window.address, window.left));
   }
 }

@@ -20,6 +20,7 @@ import java.util.TreeMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -811,9 +812,11 @@ final class ReservedBlockPool {
    * Returns the unused blocks that are likely to be written after these, for their write intent.
    */
   synchronized List<BlockRange> unusedAfter(BlockRange written) {
-    return free.tailMap(written.address()).entrySet().stream()
-        .limit(STEP_MIN)
-        .map(range -> new BlockRange(range.getKey(), range.getValue()))
+    return Stream.concat(
+            windows.after(written),
+            free.tailMap(written.address()).entrySet().stream()
+                .limit(STEP_MIN)
+                .map(range -> new BlockRange(range.getKey(), range.getValue())))
         .toList();
   }
 }

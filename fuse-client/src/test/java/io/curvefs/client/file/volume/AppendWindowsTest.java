@@ -3,9 +3,11 @@ package io.curvefs.client.file.volume;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
+import io.curvefs.space.BlockRange;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -85,5 +87,15 @@ class AppendWindowsTest {
     assertThat(reservedAfter(0)).isPositive();
     append(3);
     on.assertHolds(VolumeFixture.filled((int) length, 1));
+  }
+
+  @Test
+  void one_write_intent_covers_the_rest_of_a_window() throws IOException {
+    append(15);
+    int window = (int) reservedAfter(6);
+    List<BlockRun> runs = on.meta.blocksOf(VolumeFixture.INODE);
+    assertThat(on.pool.unusedAfter(runs.get(runs.size() - 1).range()))
+        .extracting(BlockRange::count)
+        .containsExactly(window);
   }
 }
