@@ -21,6 +21,7 @@ import io.curvefs.posix.Acl;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.PendingFile;
 import io.curvefs.proto.ResumeEvent;
 import io.curvefs.proto.SetSecurityAttributes;
 import io.curvefs.proto.WritebackResult;
@@ -201,6 +202,14 @@ record CallerTree(TreeServices mount, TreeJobContext job) {
 
   void send(ResumeEvent.Builder event) throws ErrorCodeException {
     job.sendResult(WritebackResult.newBuilder().setResume(event).build());
+  }
+
+  void send(PendingFile.Builder file) throws ErrorCodeException {
+    job.sendResult(WritebackResult.newBuilder().setFile(file).build());
+  }
+
+  PendingFile.Builder describe(PendingUpload upload) {
+    return upload.describe(mount.namespace().meta().pendingWrites().newMark().getHost());
   }
 
   private void rename(InodeId source, ByteString from, InodeId target, ByteString to)

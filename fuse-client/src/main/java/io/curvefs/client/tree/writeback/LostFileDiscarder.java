@@ -11,7 +11,6 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.MarkPending;
 import io.curvefs.proto.PendingFile;
 import io.curvefs.proto.PendingWrite;
-import io.curvefs.proto.WritebackResult;
 import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -32,12 +31,11 @@ import java.util.function.Consumer;
 record LostFileDiscarder(CallerTree tree, boolean keepsNames) {
   /** Reports the outcome for each file. The hard links of a file must come in one call. */
   void run(List<PendingUpload> uploads) throws IOException {
-    String host = tree.mount().namespace().meta().pendingWrites().newMark().getHost();
     Map<Long, List<PendingUpload>> files = new LinkedHashMap<>();
     uploads.forEach(
         link -> files.computeIfAbsent(link.inode().getId(), id -> new ArrayList<>()).add(link));
     for (List<PendingUpload> links : files.values()) {
-      PendingFile.Builder result = links.get(0).describe(host);
+      PendingFile.Builder result = tree.describe(links.get(0));
       try {
         discard(links, result);
       } catch (ErrorCodeException e) {
@@ -47,7 +45,7 @@ record LostFileDiscarder(CallerTree tree, boolean keepsNames) {
           default -> throw e;
         }
       }
-      tree.job().sendResult(WritebackResult.newBuilder().setFile(result).build());
+      tree.send(result);
     }
   }
 

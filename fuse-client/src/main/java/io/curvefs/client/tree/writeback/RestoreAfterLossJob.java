@@ -3,7 +3,6 @@ package io.curvefs.client.tree.writeback;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.job.TreeServices;
-import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.trash.TrashEntry;
@@ -34,16 +33,12 @@ import java.util.stream.Stream;
  */
 public final class RestoreAfterLossJob {
   private final CallerTree tree;
-  private final TreeServices mount;
-  private final NamespaceClient namespace;
   private final TreeJobContext job;
   private final PendingUploadScan scan;
   private boolean hasRenamed;
   private long failures;
 
   public RestoreAfterLossJob(TreeServices mount, TreeJobContext job) {
-    this.mount = mount;
-    this.namespace = mount.namespace();
     this.job = job;
     this.tree = new CallerTree(mount, job);
     this.scan = new PendingUploadScan(mount, job, Access.WRITE);
@@ -66,9 +61,8 @@ public final class RestoreAfterLossJob {
       scan.run(upload -> keep(upload, pending));
     }
     pending.addAll(removed);
-    String host = namespace.meta().pendingWrites().newMark().getHost();
     for (PendingUpload upload : pending) {
-      job.sendResult(WritebackResult.newBuilder().setFile(upload.describe(host)).build());
+      tree.send(tree.describe(upload));
     }
   }
 
@@ -84,7 +78,7 @@ public final class RestoreAfterLossJob {
     long sinceMillis = history.sinceMillis(lost);
     // No time is selected, so a directory comes back whole even if its removal began earlier.
     TrashRestorer restorer =
-        new TrashRestoreJob(mount, TrashSelection.getDefaultInstance())
+        new TrashRestoreJob(tree.mount(), TrashSelection.getDefaultInstance())
             .restorer(job, finder, this::reportFailure);
     finder.visitBelow(
         ByteString.EMPTY,
@@ -125,7 +119,7 @@ public final class RestoreAfterLossJob {
     if (parent == null) {
       return;
     }
-    InodeId holder = namespace.fetchChildOrNull(parent, entry.name());
+    InodeId holder = tree.mount().namespace().fetchChildOrNull(parent, entry.name());
     if (holder != null) {
       try {
         EntryVersion lost =

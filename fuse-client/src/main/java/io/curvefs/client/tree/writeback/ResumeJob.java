@@ -19,7 +19,6 @@ import io.curvefs.proto.ResumeAfterLoss;
 import io.curvefs.proto.ResumeEvent;
 import io.curvefs.proto.ResumePlan;
 import io.curvefs.proto.SetXattr;
-import io.curvefs.proto.WritebackResult;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -100,7 +99,7 @@ public final class ResumeJob {
     }
     heldEntries(lost).preview(plan);
     for (PendingUpload log : lost.stream().filter(ResumeJob::isLog).toList()) {
-      job.sendResult(WritebackResult.newBuilder().setFile(log.describe("")).build());
+      tree.send(tree.describe(log));
     }
   }
 
@@ -261,11 +260,8 @@ public final class ResumeJob {
     // A log stays lost only if its mark is all that holds an entry.
     boolean isHeld =
         others.stream().anyMatch(file -> file.isPending() && file.lostMillis() <= heldSinceMillis);
-    new LostFileDiscarder(tree, true)
-        .run(
-            lost.stream()
-                .filter(ResumeJob::isLog)
-                .filter(log -> isHeld || heldSinceMillis == DirectoryHistory.NEVER)
-                .toList());
+    if (isHeld || heldSinceMillis == DirectoryHistory.NEVER) {
+      new LostFileDiscarder(tree, true).run(lost.stream().filter(ResumeJob::isLog).toList());
+    }
   }
 }

@@ -4,6 +4,7 @@ import static io.curvefs.client.text.CheckpointNames.isLast;
 import static io.curvefs.client.text.CheckpointNames.isPointer;
 import static io.curvefs.client.text.CheckpointNames.isStep;
 import static io.curvefs.client.tree.writeback.DirectoryHistory.NEVER;
+import static java.util.stream.Collectors.groupingBy;
 
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.text.CheckpointNames;
@@ -51,8 +52,8 @@ final class ResumePlanner {
   private final Map<String, List<EntryVersion>> versions;
 
   private final SaveNames names;
-  private final Map<String, List<String>> namesOfSeries = new HashMap<>();
-  private final Map<String, List<PendingUpload>> lostBelow = new TreeMap<>();
+  private final Map<String, List<String>> namesOfSeries;
+  private final Map<String, List<PendingUpload>> lostBelow;
 
   /** The entries that are or contain lost files, and are moved whole. */
   private final Set<String> lostNames = new TreeSet<>();
@@ -82,18 +83,8 @@ final class ResumePlanner {
     versions.values().forEach(same -> same.removeIf(each -> each.removedMillis() < sinceMillis));
     versions.values().removeIf(List::isEmpty);
     this.names = new SaveNames(versions.keySet());
-    versions
-        .keySet()
-        .forEach(
-            name ->
-                namesOfSeries
-                    .computeIfAbsent(names.series(name), key -> new ArrayList<>())
-                    .add(name));
-    for (PendingUpload file : files) {
-      lostBelow
-          .computeIfAbsent(file.namesBelow(directory).get(0), name -> new ArrayList<>())
-          .add(file);
-    }
+    this.namesOfSeries = versions.keySet().stream().collect(groupingBy(names::series));
+    this.lostBelow = files.stream().collect(groupingBy(file -> file.namesBelow(directory).get(0)));
   }
 
   /**
@@ -115,13 +106,7 @@ final class ResumePlanner {
       }
     }
     boolean hasCheckpoint =
-        hasCheckpointAbove
-            || versions.keySet().stream()
-                .anyMatch(
-                    name ->
-                        isCheckpoint(last(name))
-                            && !last(name).isRemoved()
-                            && !lostBelow.containsKey(name));
+        hasCheckpointAbove || checkpoints().stream().anyMatch(name -> !lostBelow.containsKey(name));
     for (String name : List.copyOf(lostNames)) {
       if (!isPublished(name) || (hasCheckpoint && !isStep(name) && !isInSeries(name))) {
         continue; // a by-product
@@ -206,6 +191,13 @@ final class ResumePlanner {
   private static boolean isCheckpoint(EntryVersion entry) {
     String name = entry.name();
     return isStep(name) && isPublished(name) && !isPointer(name) && !entry.isEmptyFile();
+  }
+
+  /** Returns the names that a checkpoint has now. */
+  private List<String> checkpoints() {
+    return versions.keySet().stream()
+        .filter(name -> isCheckpoint(last(name)) && !last(name).isRemoved())
+        .toList();
   }
 
   private List<EntryVersion> versionsOf(String name) {
@@ -365,10 +357,8 @@ final class ResumePlanner {
       return true;
     }
     // A job cannot read the file, so it takes a new step for the one that the file names.
-    for (String name : versions.keySet()) {
-      if (isCheckpoint(last(name))
-          && !last(name).isRemoved()
-          && !lostSaves.contains(names.save(name))
+    for (String name : checkpoints()) {
+      if (!lostSaves.contains(names.save(name))
           && totals(name).changedMillis() > lossMillis
           && last(name).inode().getType() != FileType.SYMLINK
           && !isOfLostSave(last(name), false)) {
@@ -380,12 +370,10 @@ final class ResumePlanner {
 
   /** Whether the lost steps are by-products of a series that has continued. */
   private boolean hasLaterStep() throws IOException {
-    for (String name : rewound.isEmpty() ? Set.<String>of() : versions.keySet()) {
+    for (String name : rewound.isEmpty() ? List.<String>of() : checkpoints()) {
       boolean isLater =
           rewound.values().stream().allMatch(lost -> Arrays.compare(names.step(name), lost) > 0);
       if (isLater
-          && isCheckpoint(last(name))
-          && !last(name).isRemoved()
           && !saves.containsKey(names.series(name))
           && totals(name).changedMillis() > rewindMillis) {
         return true;

@@ -8,7 +8,6 @@ import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.WritebackInheritance;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.proto.PendingFile;
 import io.curvefs.proto.WritebackMode;
 import io.curvefs.proto.WritebackResult;
 import io.curvefs.proto.WritebackSetting;
@@ -38,6 +37,7 @@ public final class UploadsJob {
 
   private final TreeServices mount;
   private final TreeJobContext job;
+  private final CallerTree tree;
   private final Deque<PendingUpload> awaited = new ArrayDeque<>();
   private UncachedInodeReader.ResultVisitor<PendingUpload> onLost = upload -> {};
   private boolean hasGivenUp;
@@ -45,6 +45,7 @@ public final class UploadsJob {
   public UploadsJob(TreeServices mount, TreeJobContext job) {
     this.mount = mount;
     this.job = job;
+    this.tree = new CallerTree(mount, job);
   }
 
   /** Reports the setting of a directory, and all pending files. */
@@ -58,8 +59,8 @@ public final class UploadsJob {
               .setSetting(WritebackSetting.newBuilder().setEnabled(enabled).setMode(mode))
               .build());
     }
-    scan.run(upload -> send(describe(upload)));
-    scan.runOnRemoved(upload -> send(describe(upload)));
+    scan.run(this::report);
+    scan.runOnRemoved(this::report);
   }
 
   /** Reports the caller's lost files. Reads no directory if the file system has none. */
@@ -71,7 +72,7 @@ public final class UploadsJob {
       scan.run(
           upload -> {
             if (own.contains(upload.inode().getId())) {
-              send(describe(upload));
+              report(upload);
             }
           });
     }
@@ -83,7 +84,7 @@ public final class UploadsJob {
     onLost =
         upload -> {
           hasGivenUp = true;
-          send(describe(upload));
+          report(upload);
         };
     findAwaited(scan);
     job.reservation().shrinkMinimum(TreeJobContext.IDLE_BYTES);
@@ -160,7 +161,7 @@ public final class UploadsJob {
    */
   public void discard(boolean keepsNames) throws IOException {
     PendingUploadScan scan = new PendingUploadScan(mount, job, Access.WRITE);
-    LostFileDiscarder discarder = new LostFileDiscarder(new CallerTree(mount, job), keepsNames);
+    LostFileDiscarder discarder = new LostFileDiscarder(tree, keepsNames);
     scan.includeDiscarded(keepsNames);
     List<PendingUpload> hardLinks = new ArrayList<>();
     scan.run(
@@ -176,11 +177,7 @@ public final class UploadsJob {
     scan.runOnRemoved(upload -> discarder.run(List.of(upload)));
   }
 
-  private PendingFile.Builder describe(PendingUpload upload) {
-    return upload.describe(mount.namespace().meta().pendingWrites().newMark().getHost());
-  }
-
-  private void send(PendingFile.Builder file) throws IOException {
-    job.sendResult(WritebackResult.newBuilder().setFile(file).build());
+  private void report(PendingUpload upload) throws IOException {
+    tree.send(tree.describe(upload));
   }
 }
