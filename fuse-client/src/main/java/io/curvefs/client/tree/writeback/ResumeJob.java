@@ -124,6 +124,9 @@ public final class ResumeJob {
   private static boolean isLog(PendingUpload file) {
     List<String> path = file.names();
     String name = path.get(path.size() - 1);
+    if (CheckpointNames.isLost(name)) {
+      return false; // it was moved because its former name was not that of a log
+    }
     boolean isInStep =
         (CheckpointNames.stepIndex(path) >= 0 || CheckpointNames.isStep(name))
             && !CheckpointNames.isUnrelated(name);

@@ -26,6 +26,7 @@ import java.util.NavigableMap;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -254,9 +255,11 @@ final class ResumePlanner {
 
   /** An interrupted save has no mark, but fewer files than the lost one and its predecessor. */
   private static boolean isUnfinished(Totals save, NavigableMap<long[], Totals> all, long[] lost) {
-    return all.headMap(lost, true).descendingMap().values().stream()
-        .limit(2)
-        .allMatch(earlier -> save.files() < earlier.files());
+    return lostAndPrevious(all, lost).allMatch(earlier -> save.files() < earlier.files());
+  }
+
+  private static Stream<Totals> lostAndPrevious(NavigableMap<long[], Totals> all, long[] lost) {
+    return all.headMap(lost, true).descendingMap().values().stream().limit(2);
   }
 
   /** Returns what is to have a name. */
@@ -322,7 +325,10 @@ final class ResumePlanner {
             || (save.files() > 0 && save.changedMillis() < rewindMillis)) {
           return false;
         }
-        if (!isAfterLoss || save.files() == 0 || save.empty() > lost.empty()) {
+        // The lost save may have ended before it wrote a marker such as _SUCCESS.
+        boolean hasUnwrittenFile =
+            lostAndPrevious(all, lostStep).allMatch(earlier -> save.empty() > earlier.empty());
+        if (!isAfterLoss || save.files() == 0 || hasUnwrittenFile) {
           return true;
         }
         if (all.lowerKey(lostStep) != null
@@ -358,7 +364,10 @@ final class ResumePlanner {
     }
     // A job cannot read the file, so it takes a new step for the one that the file names.
     for (String name : checkpoints()) {
-      if (!lostSaves.contains(names.save(name))
+      long[] step = names.step(name);
+      if (step.length > 0
+          && rewound.values().stream().noneMatch(lost -> Arrays.equals(step, lost))
+          && !lostSaves.contains(names.save(name))
           && totals(name).changedMillis() > lossMillis
           && last(name).inode().getType() != FileType.SYMLINK
           && !isOfLostSave(last(name), false)) {

@@ -324,11 +324,37 @@ class ResumeJobTest extends LostFileFixture {
   @Test
   void a_checkpoint_that_was_appended_to_is_no_log() throws IOException {
     play("checkpoint-1.tar");
-    lostAppend("checkpoint-2.tar");
+    InodeId lost = lostAppend("checkpoint-2.tar");
     play("-checkpoint-1.tar");
 
     resume();
     assertThat(files(top)).containsExactly("checkpoint-1.tar");
+    assertIsUnreadable(lost);
+  }
+
+  @Test
+  void an_empty_marker_does_not_make_a_step_from_after_the_loss_interrupted() throws IOException {
+    play("step1/a step1/b !step2/a !step2/b step3/a");
+    make(child("step1"), "_SUCCESS", FileType.REGULAR);
+    make(child("step3"), "_SUCCESS", FileType.REGULAR);
+    changeAfterLoss(child("step3"));
+
+    assertThat(resume()).singleElement().matches(event -> event.getReason().contains("fewer"));
+    assertThat(names(top)).containsExactly("step1", "step2", "step3");
+  }
+
+  @ParameterizedTest
+  @CsvSource({"best.pt", "optimizer-step2.pt"})
+  void latest_is_rewound_if_a_slow_rank_has_written_it_for_the_lost_step(String other)
+      throws IOException {
+    play("step1.pt latest");
+    InodeId latest = child("latest");
+    play("!step2.pt " + other + " latest");
+    changeAfterLoss(child(other));
+    changeAfterLoss(child("latest"));
+
+    resume();
+    assertThat(child("latest")).isEqualTo(latest);
   }
 
   @Test
@@ -360,7 +386,8 @@ class ResumeJobTest extends LostFileFixture {
     CallerIdentity owner = new CallerIdentity(OWNER, OWNER);
     play("step0.pt step1.pt");
     mount.vfs.entries().symlink(owner, top, name("current"), name("step1.pt"));
-    play("!step2.pt -current");
+    play("!step2.pt -current best.pt");
+    changeAfterLoss(child("best.pt"));
     changeAfterLoss(mount.vfs.entries().symlink(owner, top, name("current"), name(target)).id());
 
     resume();
