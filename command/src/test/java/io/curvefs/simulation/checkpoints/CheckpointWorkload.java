@@ -253,12 +253,17 @@ public final class CheckpointWorkload implements Workload {
                             file -> file.getNlink() > 0 || file.getTrashed().getTime() > since))
             .toList();
 
+    List<Integer> links = linkCounts(complete);
+    List<ByteString> names = names(mount, job);
     ResumeAfterLoss request = ResumeAfterLoss.getDefaultInstance();
     TreeJobContext ended =
         runCommand(job.directory, context -> new ResumeJob(trees(mount), context, request).run());
     for (TreeProblem result : ended.status().getSkippedList()) {
       // The number of shards varies, so a complete save may look like an interrupted one.
       if (!WritebackResult.parseFrom(result.getResult()).getResume().getReason().isEmpty()) {
+        assertThat(names(mount, job)).as("the names after a declined resume").isEqualTo(names);
+        assertThat(linkCounts(complete)).as("the links of complete saves").isEqualTo(links);
+        assertThat(oldestLostMark(job)).as("the mark that holds the trash").isEqualTo(since);
         job.checkResumable();
         simulation.count("checkpoints.resume-declined");
         return;
@@ -282,6 +287,16 @@ public final class CheckpointWorkload implements Workload {
     }
     simulation.count(
         since == Long.MAX_VALUE ? "checkpoints.resumed-intact" : "checkpoints.resumed");
+  }
+
+  private static List<ByteString> names(SimulatedMount mount, TrainingJob job) throws IOException {
+    return mount.namespace().listWithAttributes(job.directory, ByteString.EMPTY).entries().stream()
+        .map(entry -> entry.name())
+        .toList();
+  }
+
+  private List<Integer> linkCounts(List<Checkpoint> saves) {
+    return saves.stream().flatMap(save -> stored(save).stream()).map(Inode::getNlink).toList();
   }
 
   private long oldestLostMark(TrainingJob job) {
