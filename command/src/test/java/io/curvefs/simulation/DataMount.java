@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.cache.SharedCacheAccess;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.BlockSinkProvider;
 import io.curvefs.client.file.object.BucketBlockLoader;
@@ -103,8 +104,7 @@ public final class DataMount {
             loader,
             new UncachedBlockReader(
                 journal == null ? loader : Writeback.source(journal, loader), shared),
-            new DirtyMemoryLimiter(
-                new PagePool(BUFFER_BYTES), BUFFER_BYTES, STALL_TIMEOUT, process::nanoTime),
+            newBuffer(process),
             process,
             COMMIT_AGE,
             kernelCache,
@@ -116,7 +116,16 @@ public final class DataMount {
                     UPLOAD_DEADLINE,
                     BUFFER_BYTES / 2,
                     journal.all().size() == 1 ? RETRY_PAUSE : SHORT_RETRY_PAUSE));
-    vfs =
+    vfs = newVfs(mount, data, kernelCache);
+  }
+
+  public static DirtyMemoryLimiter newBuffer(SimulatedProcess process) {
+    return new DirtyMemoryLimiter(
+        new PagePool(BUFFER_BYTES), BUFFER_BYTES, STALL_TIMEOUT, process::nanoTime);
+  }
+
+  public static Vfs newVfs(SimulatedMount mount, FileIoProvider data, PageCache kernelCache) {
+    Vfs vfs =
         new Vfs(
             mount.namespace(),
             data,
@@ -124,6 +133,7 @@ public final class DataMount {
             new NoControlXattrs(),
             new VfsOptions(InodeId.ROOT, false, 0));
     vfs.resume();
+    return vfs;
   }
 
   public Vfs vfs() {

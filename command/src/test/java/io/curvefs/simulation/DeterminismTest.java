@@ -31,7 +31,7 @@ class DeterminismTest {
   @Test
   @Tag("long")
   void many_seeds_give_the_same_traces() throws Exception {
-    compareTraces(System.getProperty(SEEDS_PROPERTY, "2,3,4,5,6,7,8,9,10,11").split(","));
+    compareTraces(System.getProperty(SEEDS_PROPERTY, "2,3,4,5,6,7,8,9,10,11,110").split(","));
   }
 
   private static void compareTraces(String... seeds) throws Exception {

@@ -4,6 +4,7 @@ import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.recovery.RecoveryScenario;
 import io.curvefs.simulation.recovery.RecoveryScenario.Procedure;
 import io.curvefs.simulation.recovery.RollbackScenario;
+import io.curvefs.simulation.volumes.VolumeScenario;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.nio.file.Files;
@@ -33,6 +34,11 @@ record SeedRun(
 
   /** The multiples of this number run {@link RollbackScenario}. */
   static final int ROLLBACK_SEED_STEP = 17;
+
+  /** From this seed on, which is above the gate's others, a share runs {@link VolumeScenario}. */
+  static final int FIRST_VOLUME_SEED = 110;
+
+  static final int VOLUME_SEED_STEP = 11;
 
   /** Ends a run in which the driver itself waits for ever. */
   private static final Duration SIMULATED_MAX = Duration.ofHours(3);
@@ -66,7 +72,10 @@ record SeedRun(
   private static void runScenario(Simulation simulation) throws Exception {
     String listed = System.getProperty(Workloads.PROPERTY, "");
     long seed = simulation.seed();
-    if (listed.equals("rollback") || (listed.isEmpty() && seed % ROLLBACK_SEED_STEP == 0)) {
+    boolean isVolumeSeed = seed >= FIRST_VOLUME_SEED && seed % VOLUME_SEED_STEP == 0;
+    if (listed.equals("volumes") || (listed.isEmpty() && isVolumeSeed)) {
+      new VolumeScenario(simulation).run();
+    } else if (listed.equals("rollback") || (listed.isEmpty() && seed % ROLLBACK_SEED_STEP == 0)) {
       new RollbackScenario(simulation).run();
     } else if (listed.equals("recovery") || (listed.isEmpty() && seed % RECOVERY_SEED_STEP == 0)) {
       Procedure[] procedures = Procedure.values();

@@ -65,6 +65,8 @@ class SimulationTest {
     series.run(3L * SeedRun.RECOVERY_SEED_STEP);
     series.run(4L * SeedRun.RECOVERY_SEED_STEP);
     series.run(SeedRun.ROLLBACK_SEED_STEP);
+    series.run(SeedRun.FIRST_VOLUME_SEED);
+    series.run(SeedRun.FIRST_VOLUME_SEED + SeedRun.VOLUME_SEED_STEP);
     series.finish();
 
     for (Procedure procedure : Procedure.values()) {
@@ -77,7 +79,8 @@ class SimulationTest {
         .containsKeys("network.lost", "network.late", "network.repeated", "network.partitioned")
         .containsKeys("store.PUT", "store.DELETE", "store.error", "raft.elections")
         .containsKeys(WORKLOAD_COUNTERS.toArray(String[]::new))
-        .containsKeys("rollback.restore", "rollback.recover");
+        .containsKeys("rollback.restore", "rollback.recover")
+        .containsKeys("volumes.late-write", "volumes.read-exact");
   }
 
   @Test
