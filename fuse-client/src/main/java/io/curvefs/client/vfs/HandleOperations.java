@@ -21,7 +21,6 @@ import java.io.IOException;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.function.IntPredicate;
-import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -99,24 +98,18 @@ public final class HandleOperations {
     boolean bypassesJournal = access != OpenMode.READ && writeback.bypassesJournal(inode);
     OpenedInode opened =
         access == OpenMode.READ ? namespace.openCached(inode) : namespace.openForWriting(inode);
-    if (access != OpenMode.READ && opened.attributes().isInSnapshot()) {
-      namespace.close(inode);
-      throw new ErrorCodeException(ErrorCode.EROFS);
-    }
-    if (access != OpenMode.READ) {
-      dropLateData(opened);
-    }
     PendingContent content = null;
-    if (access != OpenMode.WRITE
-        && pending.isPending(opened.attributes())
-        && (access == OpenMode.READ || !isLogTail(opened.attributes()))) {
-      AwaitedOpen awaited = awaitUploads(opened, access);
-      opened = awaited.opened;
-      content = awaited.content;
-    }
-    if (access == OpenMode.APPEND && !pageCache.hasLength(opened.attributes())) {
+    try {
+      if (access != OpenMode.READ) {
+        opened = prepareWriter(opened, access);
+      } else if (pending.isPending(opened.attributes())) {
+        content = pending.awaitComplete(opened.attributes());
+        // Content is used only after a response, and its reader must follow the coming commits.
+        opened = afterWait(opened, opened.isVerified() || content != null);
+      }
+    } catch (ErrorCodeException | RuntimeException e) {
       namespace.close(inode);
-      throw new ErrorCodeException(ErrorCode.ESTALE);
+      throw e;
     }
     Attributes reported = pageCache.reported(pending.show(opened.attributes()));
     long handle =
@@ -132,19 +125,32 @@ public final class HandleOperations {
     return new OpenResult(handle, caches.pagesAreCurrent(), !caches.lengthIsCurrent());
   }
 
-  /**
-   * A new writer takes over a dead one's data, unless it is obsolete. Closes the file on failure.
-   */
-  private void dropLateData(OpenedInode opened) throws ErrorCodeException {
-    FileIo file = files.find(opened.attributes().id());
-    try {
-      if (file != null) {
-        file.withUncommitted(opened::attributes);
-      }
-    } catch (ErrorCodeException | RuntimeException e) {
-      namespace.close(opened.attributes().id());
-      throw e;
+  private OpenedInode prepareWriter(OpenedInode opened, OpenMode access) throws ErrorCodeException {
+    Attributes file = opened.attributes();
+    if (file.isInSnapshot()) {
+      throw new ErrorCodeException(ErrorCode.EROFS);
     }
+    FileIo data = files.find(file.id());
+    if (data != null) {
+      data.withUncommitted(() -> file); // drops obsolete late data before this writer adopts it
+    }
+    OpenedInode current = opened;
+    if (access != OpenMode.WRITE && pending.isPending(file) && !isLogTail(file)) {
+      // The caller may resume from the marked length. A change keeps late data from extending it.
+      namespace.commit(CommitExtents.newBuilder().setInode(file.id().value()));
+      pending.awaitAll(file);
+      current = afterWait(opened, opened.isVerified());
+    }
+    if (access == OpenMode.APPEND && !pageCache.hasLength(current.attributes())) {
+      throw new ErrorCodeException(ErrorCode.ESTALE);
+    }
+    return current;
+  }
+
+  /** The file stays open during a wait, so it may be removed or replaced. */
+  private OpenedInode afterWait(OpenedInode opened, boolean isVerified) throws ErrorCodeException {
+    Attributes now = namespace.lastKnown(opened.attributes().id());
+    return new OpenedInode(now, FileChunks.getDefaultInstance(), opened.requestedAt(), isVerified);
   }
 
   private boolean isLogTail(Attributes file) {
@@ -168,38 +174,6 @@ public final class HandleOperations {
       files.get(handle).programs().threads.remove(handle);
     } catch (ErrorCodeException e) {
       log.debug("handle {} has no data left: {}", handle, e.getMessage());
-    }
-  }
-
-  /**
-   * @param content null if the data is committed
-   */
-  private record AwaitedOpen(OpenedInode opened, @Nullable PendingContent content) {}
-
-  /** The file stays open meanwhile, so it may be removed or replaced. Closes it on failure. */
-  private AwaitedOpen awaitUploads(OpenedInode opened, OpenMode access) throws ErrorCodeException {
-    InodeId inode = opened.attributes().id();
-    try {
-      PendingContent content = null;
-      if (access == OpenMode.READ) {
-        content = pending.awaitComplete(opened.attributes());
-      } else {
-        // The caller may resume from the marked length. A change keeps late data from extending it.
-        namespace.commit(CommitExtents.newBuilder().setInode(inode.value()));
-        pending.awaitAll(opened.attributes());
-      }
-      // Content is used only after a response, and its reader must follow the coming commits.
-      boolean isVerified = opened.isVerified() || content != null;
-      return new AwaitedOpen(
-          new OpenedInode(
-              namespace.lastKnown(inode),
-              FileChunks.getDefaultInstance(),
-              opened.requestedAt(),
-              isVerified),
-          content);
-    } catch (ErrorCodeException | RuntimeException e) {
-      namespace.close(inode);
-      throw e;
     }
   }
 
