@@ -104,6 +104,11 @@ public interface FileIo extends FileAttributeView {
     write(offset, src, failuresSeen);
   }
 
+  /** Whether this mount or its kernel assumes offsets from before another host's truncation. */
+  default boolean hasAppendedPastEnd(long kernelLength) throws ErrorCodeException {
+    return false;
+  }
+
   /**
    * Commits the appends that a read up to an offset needs, and returns whether it had to wait.
    * Those of a sole appender are only journaled and marked if their upload takes long.

@@ -12,7 +12,6 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.Semaphore;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -95,8 +94,8 @@ public final class CachedFile {
   /** The kernel's length as its direct appends reveal it; 0 after a reply has given it another. */
   public volatile long appendedEnd;
 
-  /** Whether the kernel is being given a length below {@link #appendedEnd}. */
-  final AtomicBoolean isResetting = new AtomicBoolean();
+  /** Held while the kernel is being given a length below {@link #appendedEnd}. */
+  final Semaphore resetting;
 
   /** The handle whose content the kernel reads from a backing file, until the last close. */
   private volatile @Nullable Handle passthrough;
@@ -167,6 +166,7 @@ public final class CachedFile {
   CachedFile(InodeId inode, Scheduler scheduler) {
     this.inode = inode;
     this.notifying = scheduler.newSemaphore(1, true);
+    this.resetting = scheduler.newSemaphore(1, true);
     this.mappedWrites =
         new MappedWriteCommitter(scheduler::nanoTime, scheduler.newSemaphore(1, true));
   }

@@ -18,6 +18,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
@@ -379,12 +380,7 @@ public final class PageCache implements FileDataListener {
       return;
     }
     // A notification that waits for a page has already set its length.
-    boolean isHeld = false;
-    try {
-      isHeld = file.notifying.tryAcquire(WAIT_MAX.toNanos(), TimeUnit.NANOSECONDS);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-    }
+    boolean isHeld = tryAcquire(file.notifying);
     file.onReply(now);
     if (isHeld) {
       file.notifying.release();
@@ -399,15 +395,41 @@ public final class PageCache implements FileDataListener {
    */
   public boolean resetIfTooLong(CachedFile file, long end) {
     boolean isTooLong = end < file.appendedEnd;
-    if (isTooLong && file.isResetting.compareAndSet(false, true)) {
+    if (isTooLong) {
+      startReset(file);
+    }
+    return isTooLong;
+  }
+
+  /** Lowers the kernel's length. The wait is bounded, because that needs locks of the kernel. */
+  public void resetLength(CachedFile file) {
+    startReset(file);
+    kernel.runIdle(
+        () -> {
+          if (tryAcquire(file.resetting)) {
+            file.resetting.release();
+          }
+        });
+  }
+
+  private void startReset(CachedFile file) {
+    if (file.resetting.tryAcquire()) {
       kernel.resetLength(
           file.inode,
           () -> {
             file.appendedEnd = 0;
-            file.isResetting.set(false);
+            file.resetting.release();
           });
     }
-    return isTooLong;
+  }
+
+  private static boolean tryAcquire(Semaphore lock) {
+    try {
+      return lock.tryAcquire(WAIT_MAX.toNanos(), TimeUnit.NANOSECONDS);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      return false;
+    }
   }
 
   /** Records that this mount has set a file's length. */

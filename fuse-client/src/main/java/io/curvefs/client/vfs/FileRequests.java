@@ -94,8 +94,11 @@ public final class FileRequests {
     if (skipsOpens()) {
       staleReads.checkUnopened(namespace.attributes(inode));
     } else {
-      files.get(handle).data.commitAppends(Long.MAX_VALUE); // while the reader locks no page
-      staleReads.checkLength(files.get(handle).cached);
+      OpenFiles.FileHandle open = files.get(handle);
+      if (!open.isWritable()) { // a logger's lseek(2) to the end sends this request too
+        open.data.commitAppends(Long.MAX_VALUE); // while the reader locks no page
+      }
+      staleReads.checkLength(open.cached);
     }
     return reply(attributesEvenIfRemoved(inode, !skipsOpens()));
   }
@@ -144,8 +147,13 @@ public final class FileRequests {
   }
 
   /** Prepares the reply to an open or create. After a failure the caller releases the handle. */
-  public OpenReply finishOpen(OpenResult opened, int flags) throws ErrorCodeException {
-    CachedFile.Handle handle = files.get(opened.handle()).cached;
+  public OpenReply finishOpen(OpenResult opened, int flags) throws IOException {
+    OpenFiles.FileHandle open = files.get(opened.handle());
+    CachedFile.Handle handle = open.cached;
+    if (!open.isWritable() && open.data.hasAppendedPastEnd(handle.file().appendedEnd)) {
+      open.data.commitAppends(Long.MAX_VALUE);
+      cache.resetLength(handle.file()); // or a read would get EINTR, which stdio does not retry
+    }
     if ((flags & ACCESS_MODE) == READ_WRITE) {
       vfs.handles().allowMapping(opened.handle());
     }

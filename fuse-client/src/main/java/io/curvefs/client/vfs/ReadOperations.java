@@ -133,7 +133,7 @@ public final class ReadOperations {
    * Like {@link #read}, for the kernel's page cache.
    *
    * @throws ErrorCodeException EIO if the kernel might return zeros in place of lost appends;
-   *     EINTR, which programs retry, if it would in place of truncated data
+   *     EINTR, which followers retry, if it would in place of truncated data
    */
   public void readPages(long handle, long offset, ByteBuffer dst) throws IOException {
     OpenFiles.FileHandle open = files.get(handle);

@@ -160,6 +160,42 @@ class SharedLogTest extends WritebackFixture {
     assertThat(page.position()).isEqualTo(9);
   }
 
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void an_open_after_a_truncation_spares_its_reader_the_retry(boolean isCommitted)
+      throws Exception {
+    Appender writer = new Appender(other);
+    writer.append("rotated\n");
+    writer.commit();
+    writer.append("kept\n");
+    openReader(other);
+    assertThat(other.requests("COMMIT")).isOne();
+    mount.vfs.attributes().set(set(file).setLength(0));
+    if (isCommitted) {
+      writer.commit();
+    }
+    writer.append("new\n".getBytes(UTF_8), 13);
+
+    ByteBuffer page = ByteBuffer.allocate(4096);
+    other.vfs.reads().readPages(openReader(other), 0, page);
+    assertThat(UTF_8.decode(page.flip()).toString()).isEqualTo("kept\nnew\n");
+  }
+
+  private long openReader(LocalMount where) throws IOException {
+    OpenResult opened = where.vfs.handles().open(file, OpenMode.READ);
+    where.vfs.requests().finishOpen(opened, OpenFlags.READ_ONLY);
+    return opened.handle();
+  }
+
+  @Test
+  void a_logger_that_seeks_to_the_end_commits_nothing() throws Exception {
+    Appender writer = new Appender(other);
+    writer.append("line\n");
+
+    assertThat(other.vfs.requests().getattrForRead(file, writer.handle).length()).isEqualTo(5);
+    assertThat(other.requests("COMMIT")).isZero();
+  }
+
   /** A drop would wait for the page that the follower's read has locked. */
   @Test
   void a_follower_that_waits_for_the_store_does_not_hold_up_the_writer() throws Exception {

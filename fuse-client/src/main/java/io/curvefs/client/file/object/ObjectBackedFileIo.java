@@ -230,6 +230,13 @@ public final class ObjectBackedFileIo implements FileIo {
     writer.write(offset, src, null, true, failuresSeen);
   }
 
+  @Override
+  public boolean hasAppendedPastEnd(long kernelLength) throws ErrorCodeException {
+    return written.hasAppended()
+        && written.appendsStart(kernelLength)
+            > store.namespace().lastKnown(inode).lengthWithPending();
+  }
+
   @CanIgnoreReturnValue
   @Override
   public boolean commitAppends(long end) throws IOException {

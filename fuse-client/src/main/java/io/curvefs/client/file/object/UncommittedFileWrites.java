@@ -430,6 +430,12 @@ public final class UncommittedFileWrites {
     return isAlone ? pending.endOfAppendsAt(committed.length()) : 0;
   }
 
+  /** Returns the committed length that the appends assume; 0 if there are other writes. */
+  synchronized long appendsStart(long kernelLength) {
+    long bytes = pending.appendedBytes() + active.bytes();
+    return endWithoutAppends() > 0 ? 0 : Math.max(kernelLength, writtenEnd) - bytes;
+  }
+
   synchronized boolean hasUnacknowledged() {
     return !active.isEmpty() || isUnacknowledged(pending.last());
   }
