@@ -38,7 +38,7 @@ class VolumeDefragTest {
       import os
       for name in 'one', 'two', 'three':
         files = [os.open(name + end, os.O_RDWR | os.O_CREAT) for end in ('', '.other')]
-        for piece in range(30):
+        for piece in reversed(range(30)):
           for file in files:
             os.pwrite(file, os.urandom(65536), piece * 65536)
             os.fsync(file)
@@ -154,6 +154,10 @@ class VolumeDefragTest {
         "what the killed ones had reserved comes back",
         SETTLED_MAX,
         () -> {
+          for (JsonNode hold :
+              json(cluster.volume("usage", "defrag-killed", "--json")).at("/held_space")) {
+            cluster.volume("fence", "defrag-killed", hold.at("/host").asString()).ok();
+          }
           SpaceUsage usage = cluster.usage("defrag-killed");
           return usage.reserved() == 0 && usage.quarantined() == 0;
         });

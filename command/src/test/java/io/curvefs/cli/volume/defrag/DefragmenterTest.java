@@ -128,7 +128,7 @@ class DefragmenterTest {
     OpenResult one = vfs.handles().createOpen(CALLER, directory, name(file), 0644);
     OpenResult two = vfs.handles().createOpen(CALLER, directory, name(file + ".other"), 0644);
     InodeId inode = vfs.handles().inodeOf(one.handle());
-    for (int i = 0; i < pieces; i++) {
+    for (int i = pieces - 1; i >= 0; i--) {
       vfs.writes()
           .write(one.handle(), (long) i * bytes, ByteBuffer.wrap(content, i * bytes, bytes));
       vfs.writes().flush(one.handle());
@@ -259,7 +259,7 @@ class DefragmenterTest {
 
     double entries = entriesAfterRemount();
     FragmentationTotals after = defragment();
-    assertThat(entries() - entries).as("reserve and commit").isEqualTo(2);
+    assertThat(entries() - entries).as("reserve, commit and the end of the intents").isEqualTo(3);
     assertThat(ends)
         .singleElement()
         .satisfies(
@@ -351,7 +351,7 @@ class DefragmenterTest {
             new DefragResult(
                 "/f", DefragResult.DefragOutcome.SKIPPED, "it is open, or was a moment ago"));
     assertThat(after.fragmentedFiles()).isEqualTo(1);
-    assertThat(entries()).isEqualTo(entries);
+    assertThat(entries() - entries).as("the end of the intents").isEqualTo(1);
 
     vfs.writes().write(handle, 10, ByteBuffer.wrap(new byte[] {1, 2, 3}));
     vfs.writes().flush(handle);
@@ -440,7 +440,7 @@ class DefragmenterTest {
     double entries = entriesAfterRemount();
     FragmentationTotals after = defragment();
     assertThat(ends).containsExactly(new DefragResult("/f", DefragResult.DefragOutcome.MOVED, ""));
-    assertThat(entries() - entries).as("of two chunks").isEqualTo(4);
+    assertThat(entries() - entries).as("of two chunks, and the end of the intents").isEqualTo(5);
     assertThat(after.extents()).isEqualTo(1);
     assertThat(chunk(inode, 1)).hasSize(1);
     assertContent(inode, content);

@@ -56,7 +56,7 @@ class FileDefragmenterTest {
   /** Pieces of a file, with another file's blocks between them. */
   private byte[] fragment(int pieces, int bytes) throws IOException {
     byte[] content = new byte[pieces * bytes];
-    for (int i = 0; i < pieces; i++) {
+    for (int i = pieces - 1; i >= 0; i--) {
       Arrays.fill(content, i * bytes, (i + 1) * bytes, (byte) (i + 1));
       on.write((long) i * bytes, filled(bytes, i + 1));
       on.file.flush();
@@ -126,7 +126,7 @@ class FileDefragmenterTest {
   @Test
   void a_chunk_is_best_behind_the_one_before() throws Exception {
     long second = 64L << 20;
-    for (long offset : new long[] {0, second - 4096, second, second + 8192}) {
+    for (long offset : new long[] {second + 8192, second, second - 4096, 0}) {
       on.write(offset, filled(4096, 1));
       on.file.flush();
       other.write(offset, ByteBuffer.wrap(filled(4096, 99)));
