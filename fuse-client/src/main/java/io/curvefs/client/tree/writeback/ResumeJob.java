@@ -139,6 +139,11 @@ public final class ResumeJob {
     return !isLog(file) && !file.names().contains(CheckpointNames.LOST_DIRECTORY);
   }
 
+  /** A lost file holds what its owner has removed, and users see only their own trash. */
+  private boolean seesHeldEntries(PendingUpload file) {
+    return file.inode().getUid() == job.caller().uid() || job.caller().overridesPermissions();
+  }
+
   /** The lost files in the trash outlast their plan, so they call for one only once. */
   private boolean needsPlan(List<PendingUpload> lost, boolean hasRunPlan) throws IOException {
     boolean isFirst = !hasRunPlan && lost.stream().allMatch(ResumeJob::isLog);
@@ -185,6 +190,15 @@ public final class ResumeJob {
     new ResumePlanner(history, tree.top(), files).plan(builder, obstacles, false);
     ResumePlan plan = builder.build();
     obstacles.removeIf(obstacle -> allowsEmpty && obstacle.getReason().isEmpty());
+    for (PendingUpload file : files) {
+      if (!seesHeldEntries(file)) {
+        String reason =
+            "only user %s or root can see what it replaced: resume as one of them"
+                .formatted(Integer.toUnsignedString(file.inode().getUid()));
+        obstacles.add(
+            ResumeEvent.newBuilder().setPath(file.path()).setIrreplaceable(true).setReason(reason));
+      }
+    }
     if (!obstacles.isEmpty()) {
       for (ResumeEvent.Builder obstacle : obstacles) {
         tree.send(obstacle);
@@ -258,7 +272,7 @@ public final class ResumeJob {
     if (heldSinceMillis == DirectoryHistory.NEVER) {
       LostFileDiscarder discarder = new LostFileDiscarder(tree, false);
       scan.runOnRemoved(file -> discarder.run(List.of(file)));
-      discarder.run(others);
+      discarder.run(others.stream().filter(this::seesHeldEntries).toList());
     }
     // A log stays lost only if its mark is all that holds an entry.
     boolean isHeld =

@@ -331,13 +331,15 @@ final class ResumePlanner {
         if (!isAfterLoss || save.files() == 0 || hasUnwrittenFile) {
           return true;
         }
-        if (all.lowerKey(lostStep) != null
-            && versions.keySet().stream().noneMatch(CheckpointNames::isPointer)) {
+        if (all.lowerKey(lostStep) != null && !hasPointer()) {
           doubts.put(name, "it was written after the loss, but has fewer files than earlier steps");
         }
       }
     }
     if (isAfterLoss) {
+      if (!lostNames.contains(name) && lostSaves.contains(names.save(name)) && !hasPointer()) {
+        doubts.put(name, "it was written after the loss, but another rank's part is lost");
+      }
       return false;
     }
     boolean isSmall = !entry.isDirectory() && entry.inode().getLength() <= SMALL_BYTES_MAX;
@@ -348,6 +350,10 @@ final class ResumePlanner {
         || (isSmall
             && !rewound.isEmpty()
             && (hasReplaced || CheckpointNames.isUnfinishedMarker(name)));
+  }
+
+  private boolean hasPointer() {
+    return versions.keySet().stream().anyMatch(CheckpointNames::isPointer);
   }
 
   /** Whether a link or {@code latest} was written after the loss, for a step that stays. */

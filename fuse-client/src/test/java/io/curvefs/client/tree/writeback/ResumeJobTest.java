@@ -419,12 +419,27 @@ class ResumeJobTest extends LostFileFixture {
   }
 
   @Test
-  void another_rank_s_file_stays_if_it_was_written_after_the_loss() throws IOException {
+  void nothing_changes_if_a_slow_rank_s_file_would_stay_as_half_a_step() throws IOException {
     play("step1-rank0.pt step1-rank1.pt !step2-rank0.pt step2-rank1.pt");
     changeAfterLoss(child("step2-rank1.pt"));
 
+    assertThat(resume()).singleElement().matches(event -> event.getReason().contains("rank"));
+    assertThat(names(top))
+        .containsExactly("step1-rank0.pt", "step1-rank1.pt", "step2-rank0.pt", "step2-rank1.pt");
+  }
+
+  @Test
+  void a_teammate_does_not_give_up_a_checkpoint_that_only_its_owner_can_see() throws IOException {
+    play("step0.pt step1.pt !step2.pt -step1.pt");
+    for (InodeId each : List.of(top, child("step2.pt"))) {
+      mount.vfs.attributes().set(SetAttributes.newBuilder().setInode(each.value()).setMode(0777));
+    }
+
+    assertThat(resume(context(OWNER + 1), true))
+        .singleElement()
+        .matches(event -> event.getReason().contains("user 1000"));
     resume();
-    assertThat(files(top)).containsExactly("step1-rank0.pt", "step1-rank1.pt", "step2-rank1.pt");
+    assertThat(files(top)).containsExactly("step0.pt", "step1.pt");
   }
 
   @Test
