@@ -9,7 +9,6 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.EndWriteIntents;
 import io.curvefs.proto.GetHeldSpace;
-import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Routing;
@@ -72,22 +71,12 @@ public final class HeldSpaceClient implements WriteIntentStore {
 
   @Override
   public SessionId put(int group, WriteIntent intent) throws ErrorCodeException {
-    return send(
-        group, MutateRequest.newBuilder().setPutWriteIntent(intent), meta.mutations().deadline());
+    return meta.space().putIntent(new RaftGroupId(group), intent);
   }
 
   @Override
   public void end(int group, EndWriteIntents end) throws ErrorCodeException {
-    send(
-        group,
-        MutateRequest.newBuilder().setEndWriteIntents(end),
-        Deadline.in(meta.scheduler(), TIMEOUT));
-  }
-
-  @CanIgnoreReturnValue
-  private SessionId send(int group, MutateRequest.Builder request, Deadline deadline)
-      throws ErrorCodeException {
-    return meta.space().changeIntents(new RaftGroupId(group), request, deadline);
+    meta.space().endIntents(new RaftGroupId(group), end, Deadline.in(meta.scheduler(), TIMEOUT));
   }
 
   @Override

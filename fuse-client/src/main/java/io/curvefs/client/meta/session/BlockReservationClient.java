@@ -1,5 +1,6 @@
 package io.curvefs.client.meta.session;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -7,12 +8,14 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.proto.BlockRange;
 import io.curvefs.proto.Discards;
+import io.curvefs.proto.EndWriteIntents;
 import io.curvefs.proto.GetDiscards;
 import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Reserve;
 import io.curvefs.proto.ReturnBlocks;
+import io.curvefs.proto.WriteIntent;
 import io.curvefs.runtime.rpc.Deadline;
 import java.time.Duration;
 import java.util.List;
@@ -199,8 +202,19 @@ public final class BlockReservationClient {
                 .getDiscards());
   }
 
-  /** Stores or ends write intents, and returns the session that did. */
-  public SessionId changeIntents(
+  /** Stores a write intent, and returns the session that did. */
+  public SessionId putIntent(RaftGroupId group, WriteIntent intent) throws ErrorCodeException {
+    return changeIntents(
+        group, MutateRequest.newBuilder().setPutWriteIntent(intent), changes.deadline());
+  }
+
+  public void endIntents(RaftGroupId group, EndWriteIntents end, Deadline deadline)
+      throws ErrorCodeException {
+    changeIntents(group, MutateRequest.newBuilder().setEndWriteIntents(end), deadline);
+  }
+
+  @CanIgnoreReturnValue
+  private SessionId changeIntents(
       RaftGroupId group, MutateRequest.Builder request, Deadline deadline)
       throws ErrorCodeException {
     meta.use(group);
