@@ -151,10 +151,10 @@ final class GroupIntents {
   }
 
   /**
-   * Returns the request that ends the intents which no write needs or can use, or null if there are
-   * none. It also ends any that arrived after an earlier such request.
+   * Returns the request that ends the intents which no write needs or can use. It also ends any
+   * that arrived after an earlier such request.
    */
-  synchronized @Nullable EndWriteIntents toEnd() {
+  synchronized EndWriteIntents toEnd() {
     EndWriteIntents.Builder end =
         EndWriteIntents.newBuilder().setWriter(template.getWriter()).setSerialMax(lastSerial);
     intents.forEach(
@@ -165,7 +165,7 @@ final class GroupIntents {
             end.addKeep(serial);
           }
         });
-    return end.getSerialsCount() == 0 ? null : end.build();
+    return end.build();
   }
 
   synchronized void ended(EndWriteIntents end) {

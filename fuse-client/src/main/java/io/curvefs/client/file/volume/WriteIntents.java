@@ -366,7 +366,7 @@ final class WriteIntents {
   /** Ends a group's intents that no write needs or can use. */
   void endUnused(int group) throws ErrorCodeException {
     EndWriteIntents end = isEnabled() ? of(group).toEnd() : null;
-    if (end != null) {
+    if (end != null && (isStopped || end.getSerialsCount() > 0)) {
       store.end(group, end);
       of(group).ended(end);
     }
