@@ -211,13 +211,7 @@ final class BatchDeleter {
           .current()
           .objects()
           .request(
-              "DELETE",
-              key,
-              Map.of(),
-              Map.of(),
-              List.of(),
-              timeLeft,
-              response -> response.readRemaining(1));
+              "DELETE", key, Map.of(), Map.of(), List.of(), timeLeft, S3HttpResponse::readDocument);
       return true;
     } catch (AwsServiceException e) {
       if (S3FailureClassifier.isMissingObject(e)) {

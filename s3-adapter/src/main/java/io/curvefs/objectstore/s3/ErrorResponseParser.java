@@ -1,6 +1,10 @@
 package io.curvefs.objectstore.s3;
 
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import javax.xml.stream.XMLStreamException;
 import software.amazon.awssdk.awscore.exception.AwsErrorDetails;
 import software.amazon.awssdk.awscore.exception.AwsServiceException;
@@ -11,7 +15,24 @@ import software.amazon.awssdk.services.s3.model.S3Exception;
 final class ErrorResponseParser {
   private static final int XML_BYTES_MAX = 64 << 10;
 
+  /** The blanks, XML declaration and comments before a root element named Error. */
+  private static final Pattern ERROR_PROLOG =
+      Pattern.compile("[^<]*+(?:<[?!][^<]*+){0,8}(?=<Error\\b)");
+
   private ErrorResponseParser() {}
+
+  /**
+   * Throws the error in the body of a successful response, if there is one. A store may send the
+   * status before it knows the result.
+   */
+  static void requireNoError(int status, byte[] body) {
+    Matcher prolog = ERROR_PROLOG.matcher(new String(body, StandardCharsets.ISO_8859_1));
+    if (prolog.lookingAt()) {
+      AwsErrorDetails.Builder details = AwsErrorDetails.builder().serviceName("S3");
+      read(Arrays.copyOfRange(body, prolog.end(), body.length), details);
+      throw S3Exception.builder().awsErrorDetails(details.build()).statusCode(status).build();
+    }
+  }
 
   /** Builds the exception, reading the body to its end unless it exceeds the size limit. */
   static AwsServiceException of(S3HttpResponse response) throws IOException {

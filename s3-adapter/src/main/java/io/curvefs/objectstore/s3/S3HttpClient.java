@@ -37,9 +37,6 @@ import software.amazon.awssdk.awscore.exception.AwsServiceException;
 final class S3HttpClient {
   private static final String USER_AGENT = "curvefs";
 
-  /** Enough for 1,000 objects with keys of maximum length. */
-  private static final int LISTING_BYTES_MAX = 16 << 20;
-
   /** Clock skew above which the signing time is corrected. Services allow 5 or 15 minutes. */
   private static final Duration CLOCK_SKEW_MAX = Duration.ofMinutes(4);
 
@@ -179,7 +176,7 @@ final class S3HttpClient {
                 length,
                 expect,
                 left,
-                response -> response.readRemaining(1));
+                S3HttpResponse::readDocument);
     boolean accepted = false;
     try {
       if (mayReissue) {
@@ -327,7 +324,7 @@ final class S3HttpClient {
   byte[] queryBucket(SortedMap<String, String> query, Duration timeLeft) throws IOException {
     Request request =
         new Request(Verb.LIST, "GET", "", query, new TreeMap<>(), List.of(), 0, Reissue.NEVER);
-    return send(request, 0, false, timeLeft, response -> response.readRemaining(LISTING_BYTES_MAX));
+    return send(request, 0, false, timeLeft, S3HttpResponse::readDocument);
   }
 
   private <T> T send(

@@ -10,6 +10,9 @@ import org.jspecify.annotations.Nullable;
 interface S3HttpResponse {
   int PIECE_BYTES = 8 << 10;
 
+  /** Enough for a listing of 1,000 objects with keys of maximum length. */
+  int DOCUMENT_BYTES_MAX = 16 << 20;
+
   int status();
 
   @Nullable String header(String name);
@@ -29,6 +32,13 @@ interface S3HttpResponse {
    */
   default long read(ByteBuffer[] into, int first) throws IOException {
     return read(into[first]);
+  }
+
+  /** Reads a successful response's body that is not an object, and throws it if it is an error. */
+  default byte[] readDocument() throws IOException {
+    byte[] document = readRemaining(DOCUMENT_BYTES_MAX);
+    ErrorResponseParser.requireNoError(status(), document);
+    return document;
   }
 
   /** Reads the rest of the body, stopping once the given size is reached. */

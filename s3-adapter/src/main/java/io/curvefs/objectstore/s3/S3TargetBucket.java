@@ -38,7 +38,6 @@ public final class S3TargetBucket implements AutoCloseable {
   public static final int PARTS_MAX = 10_000;
 
   private static final String FINGERPRINT = "x-amz-meta-curvefs-file";
-  private static final int XML_BYTES_MAX = 1 << 20;
 
   /** Some stores, such as Ceph RGW, send nothing while they join the parts of an object. */
   private static final Duration COMPLETION_STALL_TIMEOUT = Duration.ofMinutes(15);
@@ -152,7 +151,7 @@ public final class S3TargetBucket implements AutoCloseable {
           body,
           timeLeft,
           response -> {
-            response.readRemaining(XML_BYTES_MAX);
+            response.readDocument();
             return Objects.requireNonNullElse(response.header("etag"), "");
           });
     } catch (AwsServiceException e) {

@@ -22,8 +22,6 @@ import software.amazon.awssdk.services.s3.model.GetObjectRequest;
  * share one parser for listings.
  */
 final class SdkResponseInterceptor implements ExecutionInterceptor {
-  private static final int XML_BYTES_MAX = 16 << 20;
-
   @Override
   public Optional<InputStream> modifyHttpResponseContent(
       Context.ModifyHttpResponse context, ExecutionAttributes attributes) {
@@ -35,15 +33,16 @@ final class SdkResponseInterceptor implements ExecutionInterceptor {
       return context.responseBody();
     }
     try (InputStream body = context.responseBody().orElseGet(InputStream::nullInputStream)) {
-      byte[] received = body.readNBytes(XML_BYTES_MAX);
+      byte[] received = body.readNBytes(S3HttpResponse.DOCUMENT_BYTES_MAX);
       if (exchange != null) {
         exchange.setDocument(received);
+      } else if (context.httpResponse().isSuccessful()) {
+        ErrorResponseParser.requireNoError(context.httpResponse().statusCode(), received);
       }
       String xml = exchange != null ? "<Result/>" : new String(received, UTF_8).strip();
       if (context.request() instanceof CompleteMultipartUploadRequest
           && context.httpResponse().isSuccessful()
-          && !xml.contains("CompleteMultipartUploadResult")
-          && !xml.contains("<Error")) {
+          && !xml.contains("CompleteMultipartUploadResult")) {
         throw new IOException("the response has no result");
       }
       return context.responseBody().map(read -> new ByteArrayInputStream(xml.getBytes(UTF_8)));
