@@ -25,9 +25,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Collection;
 import java.util.List;
+import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
@@ -132,6 +135,18 @@ public final class JRaftHost implements RaftHost {
   private final ExecutorService readCallbackExecutor =
       Executors.newFixedThreadPool(
           Runtime.getRuntime().availableProcessors(), new DefaultThreadFactory("raft-read", true));
+
+  /**
+   * Compacts one store at a time. Its thread ends when idle, and closing a store ends its tasks.
+   */
+  private final Executor compactions =
+      new ThreadPoolExecutor(
+          0,
+          1,
+          0,
+          TimeUnit.SECONDS,
+          new LinkedBlockingQueue<>(),
+          new DefaultThreadFactory("row-compaction", true));
 
   /** Whether {@link #resources} was created for this host alone, and is closed with it. */
   private volatile boolean ownsResources;
@@ -273,6 +288,7 @@ public final class JRaftHost implements RaftHost {
         ReplicaRowStore.open(
             directory.resolve(STATE),
             resources,
+            compactions,
             damage -> {
               // a sole replica keeps serving the data that is still readable
               if (loggedOthers.get()) {

@@ -7,6 +7,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.Executor;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -49,6 +50,8 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
   private final WriteOptions writeOptions = new WriteOptions().setDisableWAL(true);
 
   private final Consumer<String> onDamage;
+  private final Executor compactions;
+  private TombstoneCompactor compactor;
   private Options options;
   private @Nullable RocksDB db;
 
@@ -57,6 +60,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
       SharedRocksDbMemory resources,
       Options options,
       RocksDB db,
+      Executor compactions,
       Consumer<String> onDamage) {
     this.onDamage = onDamage;
     this.directory = directory;
@@ -64,23 +68,37 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     this.rowCache = resources.rowCache();
     this.options = options;
     this.db = db;
+    this.compactions = compactions;
+    this.compactor = new TombstoneCompactor(db, compactions);
+  }
+
+  /** Opens a store for an offline task, whose scans start no compactions. */
+  public static ReplicaRowStore open(
+      Path directory, SharedRocksDbMemory resources, Consumer<String> onDamage) throws IOException {
+    return open(directory, resources, task -> {}, onDamage);
   }
 
   /**
    * Opens the store in a directory, creating it if absent. Removes the leftovers of an interrupted
    * restore.
    *
+   * @param compactions runs the tasks of {@link TombstoneCompactor}; must not block or reject
    * @param onDamage called with the reason each time a read fails; must not block on the store
    * @throws IOException if another process has the store open, or it is damaged
    */
   public static ReplicaRowStore open(
-      Path directory, SharedRocksDbMemory resources, Consumer<String> onDamage) throws IOException {
+      Path directory,
+      SharedRocksDbMemory resources,
+      Executor compactions,
+      Consumer<String> onDamage)
+      throws IOException {
     Files.createDirectories(directory);
     if (!Files.exists(directory.resolve(CURRENT))) {
       LocalFiles.deleteFiles(directory);
     }
     Options options = resources.options();
-    return new ReplicaRowStore(directory, resources, options, openDb(directory, options), onDamage);
+    return new ReplicaRowStore(
+        directory, resources, options, openDb(directory, options), compactions, onDamage);
   }
 
   private static RocksDB openDb(Path directory, Options options) throws IOException {
@@ -152,7 +170,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
   @Override
   public List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit) {
     handleLock.readLock().lock();
-    try (RowPrefixScanner rows = new RowPrefixScanner(db(), readOptions, prefix)) {
+    try (RowPrefixScanner rows = new RowPrefixScanner(db(), readOptions, prefix, compactor)) {
       return rows.scan(after, limit, Long.MAX_VALUE);
     } catch (RocksDBException e) {
       throw unreadable(e);
@@ -164,7 +182,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
   @Override
   public @Nullable Row lower(byte[] prefix, byte[] key) {
     handleLock.readLock().lock();
-    try (RowPrefixScanner rows = new RowPrefixScanner(db(), readOptions, prefix)) {
+    try (RowPrefixScanner rows = new RowPrefixScanner(db(), readOptions, prefix, compactor)) {
       return rows.lower(key);
     } catch (RocksDBException e) {
       throw unreadable(e);
@@ -238,7 +256,8 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     @Override
     public List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit, long bytesMax) {
       handleLock.readLock().lock();
-      try (RowPrefixScanner rows = new RowPrefixScanner(requireSameDb(), options, prefix)) {
+      try (RowPrefixScanner rows =
+          new RowPrefixScanner(requireSameDb(), options, prefix, compactor)) {
         return rows.scan(after, limit, bytesMax);
       } catch (RocksDBException e) {
         throw new RowStoreFailedException(directory, e);
@@ -250,7 +269,8 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     @Override
     public @Nullable Row lower(byte[] prefix, byte[] key) {
       handleLock.readLock().lock();
-      try (RowPrefixScanner rows = new RowPrefixScanner(requireSameDb(), options, prefix)) {
+      try (RowPrefixScanner rows =
+          new RowPrefixScanner(requireSameDb(), options, prefix, compactor)) {
         return rows.lower(key);
       } catch (RocksDBException e) {
         throw new RowStoreFailedException(directory, e);
@@ -437,6 +457,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
       LocalFiles.force(directory);
       options = resources.options();
       db = openDb(directory, options);
+      compactor = new TombstoneCompactor(db, compactions);
     } finally {
       handleLock.writeLock().unlock();
       totals.clear();
@@ -460,6 +481,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     rowCache.removeAll(this);
     resources.flushPolicy().flushed(this);
     if (db != null) {
+      compactor.close();
       db.close();
       db = null;
       options.close();

@@ -5,6 +5,8 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
+import org.rocksdb.PerfContext;
+import org.rocksdb.PerfLevel;
 import org.rocksdb.ReadOptions;
 import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
@@ -21,13 +23,26 @@ final class RowPrefixScanner implements AutoCloseable {
   private final Slice end;
   private final ReadOptions options;
   private final RocksIterator rows;
+  private final byte[] prefix;
+  private final TombstoneCompactor compactor;
+
+  /** The counters of the calling thread. */
+  private final PerfContext counters;
+
+  private final long skipsBefore;
 
   /**
    * Opens an iterator over the prefix.
    *
    * @param baseOptions the read options to copy; the bounds are added
    */
-  RowPrefixScanner(RocksDB db, ReadOptions baseOptions, byte[] prefix) {
+  RowPrefixScanner(
+      RocksDB db, ReadOptions baseOptions, byte[] prefix, TombstoneCompactor compactor) {
+    this.prefix = prefix;
+    this.compactor = compactor;
+    db.setPerfLevel(PerfLevel.ENABLE_COUNT);
+    counters = db.getPerfContext();
+    skipsBefore = counters.getInternalDeleteSkippedCount();
     first = new Slice(prefix);
     end = new Slice(RowKeys.prefixEnd(prefix));
     options = new ReadOptions(baseOptions).setIterateLowerBound(first).setIterateUpperBound(end);
@@ -75,5 +90,6 @@ final class RowPrefixScanner implements AutoCloseable {
     options.close();
     end.close();
     first.close();
+    compactor.recordScan(prefix, counters.getInternalDeleteSkippedCount() - skipsBefore);
   }
 }
