@@ -94,7 +94,8 @@ final class CacheDirectory {
   /** Not every file system supports O_DIRECT. */
   private volatile boolean readsDirectly = true;
 
-  private CacheDirectory(Path root, UUID namespace) {
+  /** Neither creates nor checks anything, unlike {@link #open(Path, UUID)}. */
+  CacheDirectory(Path root, UUID namespace) {
     this.root = root;
     this.namespace = namespace;
     this.blocks = root.resolve("blocks");

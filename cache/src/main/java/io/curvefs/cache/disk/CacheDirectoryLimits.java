@@ -27,6 +27,9 @@ final class CacheDirectoryLimits {
   /** The most that {@code bin/mount.curvefs} adds to the heap limit for a block. */
   private static final int HEAP_BYTES_PER_BLOCK = 220;
 
+  /** The least free space that a growing cache asks of {@link UnmountedCacheEvictor}. */
+  private static final long GROWTH_BYTES_MIN = 1L << 30;
+
   private static final Logger log = LoggerFactory.getLogger(CacheDirectoryLimits.class);
 
   private final DiskTierOptions options;
@@ -120,6 +123,19 @@ final class CacheDirectoryLimits {
   long lastKnownRoom() {
     long room = lastRoomBytes;
     return room == Long.MAX_VALUE ? 0 : Math.max(0, room);
+  }
+
+  /** Returns the free space that is missing for the cache to grow during two rescan intervals. */
+  long bytesLacking() throws IOException {
+    long step = Math.max(GROWTH_BYTES_MIN, bytesMax / RESCAN_DIVISOR * 2);
+    long growth = Math.max(0, Math.min(step, share() - index.bytes()));
+    return growth + directory.copies().missingBytes() - spareBytes();
+  }
+
+  /** Like {@link #bytesLacking}, for inodes. */
+  long inodesLacking() throws IOException {
+    long step = (ownFilesMax / RESCAN_DIVISOR + 1) * 2L;
+    return Math.max(0, Math.min(step, (long) filesMax() - index.files())) - spareInodes();
   }
 
   private long spareBytes() throws IOException {

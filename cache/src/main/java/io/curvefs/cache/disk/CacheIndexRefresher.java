@@ -85,6 +85,9 @@ final class CacheIndexRefresher implements AutoCloseable {
   @GuardedBy("scanLock")
   private boolean failing;
 
+  @GuardedBy("scanLock")
+  private final UnmountedCacheEvictor unmounted;
+
   /** Used only by the heartbeat thread. */
   private long savedLastUseMillis;
 
@@ -106,6 +109,7 @@ final class CacheIndexRefresher implements AutoCloseable {
     this.limits = limits;
     this.hangDetector = hangDetector;
     this.onError = onError;
+    this.unmounted = new UnmountedCacheEvictor(directory.root(), limits, hangDetector);
     this.scanThread = AbandonableCallRunner.daemon("curvefs-cache-watch", this::watch);
     this.heartbeatThread =
         AbandonableCallRunner.daemon("curvefs-cache-presence", this::heartbeatLoop);
@@ -233,6 +237,7 @@ final class CacheIndexRefresher implements AutoCloseable {
       if (rescanNeeded.getAndSet(others.count() > 0)) {
         scanNow(others.nowMillis(), namesMax);
       }
+      unmounted.makeRoom(others.nowMillis());
       writer.trim();
       complete.countDown();
       failing = false;

@@ -102,6 +102,16 @@ final class MountHeartbeatFile {
     }
   }
 
+  /** Returns whether a process uses the directory, or stopped so recently that it may resume. */
+  boolean isInUse(long nowMillis) throws IOException {
+    for (Path file : CacheDirectory.filesOf(directory)) {
+      if (nowMillis - touchedMillis(file, nowMillis) <= REMOUNT_GRACE_PERIOD.toMillis()) {
+        return true;
+      }
+    }
+    return false;
+  }
+
   private static long bytesMaxIn(Path file) throws IOException {
     try {
       byte[] said = Files.readAllBytes(file);

@@ -15,6 +15,7 @@ import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.Comparator;
@@ -135,6 +136,15 @@ final class WholeFileCopy {
     WholeFileCopy copy = new WholeFileCopy(file, context, content);
     copy.refresh();
     return copy;
+  }
+
+  /** Returns whether a path is a directory that holds nothing but the files of a copy. */
+  static boolean hasOnlyOwnFiles(Path directory) throws IOException {
+    return Files.isDirectory(directory, LinkOption.NOFOLLOW_LINKS)
+        && CacheDirectory.filesOf(directory).stream()
+            .map(path -> path.getFileName().toString())
+            .allMatch(
+                name -> CONTENT_NAME.matcher(name).matches() || TAIL_NAME.matcher(name).matches());
   }
 
   private static @Nullable String contentOf(List<Path> files) {
