@@ -35,7 +35,7 @@ public final class ObjectFacts {
     UPLOAD_IN_FLIGHT,
     /** A clone or a snapshot may have given it to another file. */
     SHARED,
-    /** A shared chunk references it, by a check during which no group gained shared objects. */
+    /** A shared chunk references it. False only if no group gained it during the check. */
     CLONE_REFERENCE,
     /** A hold was placed during that check, so its view may contain a clone that is now gone. */
     HOLD_PLACED_SINCE,

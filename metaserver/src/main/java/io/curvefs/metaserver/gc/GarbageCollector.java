@@ -350,13 +350,14 @@ final class GarbageCollector {
         .forEach(step -> possiblyShared.addAll(step.objects));
     ReferencedObjectSet used = new ReferencedObjectSet();
     try {
-      used.addAll(shared.findReferenced(fileSystem, possiblyShared));
+      CloneReferenceCheck.References found = shared.findReferenced(fileSystem, possiblyShared);
+      used.addAll(found.used());
       boolean holdPlaced =
           !possiblyShared.isEmpty()
               && holds.read(fileSystem).getHolds().getGeneration() != held.getGeneration();
       steps.replaceAll(
           step ->
-              step.areShared()
+              step.areShared() && found.areKnown(step.objects)
                   ? step.with(Fact.CLONE_REFERENCE, false).with(Fact.HOLD_PLACED_SINCE, holdPlaced)
                   : step);
       return used;

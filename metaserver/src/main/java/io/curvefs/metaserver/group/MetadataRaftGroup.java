@@ -55,6 +55,7 @@ public final class MetadataRaftGroup {
   private final RaftGroupReplica<Outcome> raft;
   private final ForegroundLoad foreground;
   private final CommittedTransactions committed;
+  private final RecentClones clones;
   private final RecentRefusals sentRefusals = new RecentRefusals();
   private final Scheduler scheduler;
   private final ClockJumpFilter clockBounds;
@@ -71,6 +72,7 @@ public final class MetadataRaftGroup {
    * @param hasEarlierHistory {@code FileSystem.has_earlier_history}, by file system id
    * @param foreground shared by all groups of this server
    * @param committed must also be given each entry that the replica applies
+   * @param clones must wrap the replica's state machine
    */
   public MetadataRaftGroup(
       RaftGroupReplica<Outcome> raft,
@@ -79,12 +81,14 @@ public final class MetadataRaftGroup {
       IntPredicate hasEarlierHistory,
       ForegroundLoad foreground,
       CommittedTransactions committed,
+      RecentClones clones,
       Scheduler scheduler,
       ClockJumpFilter clockBounds) {
     this.scheduler = scheduler;
     this.clockBounds = clockBounds;
     this.foreground = foreground;
     this.committed = committed;
+    this.clones = clones;
     this.raft = raft;
     raft.listen(
         new LeadershipListener() {
@@ -136,6 +140,10 @@ public final class MetadataRaftGroup {
 
   public RecallCounters recalls() {
     return recalls;
+  }
+
+  public RecentClones clones() {
+    return clones;
   }
 
   public ForegroundLoad foreground() {

@@ -9,6 +9,7 @@ import io.curvefs.metaserver.group.CommittedTransactions;
 import io.curvefs.metaserver.group.ForegroundLoad;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.group.RecentClones;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
@@ -119,7 +120,8 @@ public final class HostedGroups implements AutoCloseable {
       coordinator.attachReplica(raft);
       return;
     }
-    DataGroupStateMachine replica = new DataGroupStateMachine();
+    RecentClones clones = new RecentClones();
+    LogEntryApplier<Outcome> replica = clones.recording(new DataGroupStateMachine());
     CommittedTransactions committed = new CommittedTransactions();
     LogEntryApplier<Outcome> applier =
         (entry, index, rows) -> {
@@ -137,6 +139,7 @@ public final class HostedGroups implements AutoCloseable {
             hasEarlierHistory,
             foreground,
             committed,
+            clones,
             scheduler,
             clockBounds);
     groups.put(id, group);

@@ -13,6 +13,7 @@ import java.nio.ByteBuffer;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An index, by slice, of the objects that a group's shared chunks reference. Needed because an
@@ -61,6 +62,11 @@ public final class SharedSliceIndex {
         RowKeys.lastSharing(fileSystem), ByteBuffer.allocate(Long.BYTES).putLong(logIndex).array());
   }
 
+  /** Parses the row that {@link #recordSharing} writes; 0 if there is none. */
+  public static long lastSharing(byte @Nullable [] row) {
+    return row == null ? 0 : ByteBuffer.wrap(row).getLong();
+  }
+
   /**
    * Reports which blocks of the given slices are still referenced. Ignores removed files, although
    * their index rows still exist.
@@ -77,8 +83,7 @@ public final class SharedSliceIndex {
     // read first, so that later sharing is detected
     byte[] last = rows.get(RowKeys.lastSharing(fileSystem));
     ParticipateReply.Builder reply =
-        ParticipateReply.newBuilder()
-            .setLastSharing(last == null ? 0 : ByteBuffer.wrap(last).getLong());
+        ParticipateReply.newBuilder().setLastSharing(lastSharing(last));
     for (Slice slice : request.getSlicesList()) {
       int used = used(rows, fileSystem, slice, exceptInode);
       if (used != 0) {

@@ -278,6 +278,10 @@ public final class RowKeys {
     return table(LAST_SHARING, fileSystem);
   }
 
+  public static boolean isLastSharing(byte[] key) {
+    return key[0] == LAST_SHARING;
+  }
+
   public static byte[] fileLocks(int fileSystem, long inode) {
     return key(FILE_LOCKS, fileSystem, inode, 0).array();
   }

@@ -7,7 +7,10 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -37,7 +40,10 @@ public final class WriteSet implements RowView {
 
   @Override
   public byte @Nullable [] get(byte[] key) {
-    byte[] changed = changes.get(key);
+    return resolve(key, changes.get(key));
+  }
+
+  private byte @Nullable [] resolve(byte[] key, byte @Nullable [] changed) {
     if (changed == null) {
       return base.get(key);
     }
@@ -128,6 +134,27 @@ public final class WriteSet implements RowView {
   /** Sets a savepoint: later rollbacks keep all changes made so far. */
   public void mark() {
     undo.clear();
+  }
+
+  /** Returns the matching keys that were put or deleted since the last {@link #mark}, once each. */
+  public Iterable<byte[]> keysChangedSinceMark(Predicate<byte[]> filter) {
+    Set<byte[]> keys = new TreeSet<>(UNSIGNED);
+    for (UndoRecord change : undo) {
+      if (filter.test(change.key)) {
+        keys.add(change.key);
+      }
+    }
+    return keys;
+  }
+
+  /** Returns the value that a key had at the last {@link #mark}, or null. */
+  public byte @Nullable [] getAtMark(byte[] key) {
+    for (UndoRecord change : undo) {
+      if (Arrays.equals(change.key, key)) {
+        return resolve(key, change.before);
+      }
+    }
+    return get(key);
   }
 
   /** Undoes every change since the last {@link #mark}. */

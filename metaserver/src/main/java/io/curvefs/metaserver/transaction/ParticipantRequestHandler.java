@@ -9,7 +9,6 @@ import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.PendingWriteRows;
-import io.curvefs.metaserver.state.SharedSliceIndex;
 import io.curvefs.metaserver.state.TransactionLocks;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowSnapshot;
@@ -104,8 +103,7 @@ public final class ParticipantRequestHandler {
               .raft()
               .readBarrier()
               .thenApplyAsync(
-                  passed ->
-                      SharedSliceIndex.findReferenced(group.rows(), request.getGetSharedSlices()),
+                  passed -> group.clones().answer(group.rows(), request.getGetSharedSlices()),
                   readers);
       case GET_PENDING_AGES ->
           group

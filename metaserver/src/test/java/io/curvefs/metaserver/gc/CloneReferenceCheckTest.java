@@ -62,6 +62,9 @@ class CloneReferenceCheckTest {
   private boolean isSilent;
   private int questions;
 
+  /** Whether the other group keeps cloning and, like release 0.7, does not say what. */
+  private boolean clonesThere;
+
   /** Happens once: when the first group has answered, and before the other does. */
   private Callable<?> meanwhile = () -> null;
 
@@ -95,7 +98,10 @@ class CloneReferenceCheckTest {
             .filter(slice -> usedThere.contains(slice.getId()))
             .toList();
     return CompletableFuture.completedFuture(
-        ParticipateReply.newBuilder().addAllUsed(used).build());
+        ParticipateReply.newBuilder()
+            .addAllUsed(used)
+            .setLastSharing(clonesThere ? questions : 0)
+            .build());
   }
 
   private void collect() throws IOException {
@@ -196,6 +202,35 @@ class CloneReferenceCheckTest {
     collect();
     assertThat(bucket.keys()).containsExactly(key(SLICE));
     assertThat(garbage()).isEmpty();
+  }
+
+  @Test
+  void a_clone_during_the_check_holds_up_only_its_own_objects() throws Exception {
+    writeShared(2);
+    bucket.put(key(SLICE + 1), List.of(ByteBuffer.allocate(LENGTH))).join();
+    create(3, SLICE + 1, true);
+    remove(2);
+    remove(3);
+    meanwhile =
+        () -> {
+          create(4, SLICE, true);
+          remove(4); // it may have been cloned onward
+          create(5, SLICE + 2, true);
+          return null;
+        };
+    collect();
+    assertThat(bucket.keys()).containsExactly(key(SLICE));
+    assertThat(garbage()).containsExactly(2L, 4L);
+  }
+
+  @Test
+  void a_group_that_cannot_name_its_clones_holds_up_all_shared_garbage() throws Exception {
+    writeShared(2);
+    remove(2);
+    clonesThere = true;
+    collect();
+    assertThat(bucket.keys()).containsExactly(key(SLICE));
+    assertThat(garbage()).containsExactly(2L);
   }
 
   @Test

@@ -7,6 +7,7 @@ import io.curvefs.metaserver.group.CommittedTransactions;
 import io.curvefs.metaserver.group.ForegroundLoad;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.group.RecentClones;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.RaftSettings;
@@ -70,14 +71,18 @@ public final class LocalGroup implements AutoCloseable {
   }
 
   private void start() throws Exception {
+    RecentClones clones = new RecentClones();
     group =
         new MetadataRaftGroup(
-            decorator.apply(startGroup(id, host, address, directory, new DataGroupStateMachine())),
+            decorator.apply(
+                startGroup(
+                    id, host, address, directory, clones.recording(new DataGroupStateMachine()))),
             LeasePeriods.DEFAULT,
             session -> false,
             fileSystem -> false,
             foreground,
             new CommittedTransactions(),
+            clones,
             Scheduler.SYSTEM,
             new ClockJumpFilter(WallClock.SYSTEM, System::nanoTime));
     while (group.leadership() == null) {
