@@ -7,6 +7,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import software.amazon.awssdk.auth.credentials.AwsCredentials;
 import software.amazon.awssdk.auth.credentials.AwsSessionCredentials;
+import software.amazon.awssdk.core.SdkSystemSetting;
 import software.amazon.awssdk.core.exception.SdkException;
 import software.amazon.awssdk.profiles.Profile;
 import software.amazon.awssdk.profiles.ProfileFile;
@@ -105,6 +106,43 @@ public final class AwsSettings {
                 && setting("aws.webIdentityTokenFile", "AWS_WEB_IDENTITY_TOKEN_FILE").isEmpty()
                 && (profile().isPresent() ? hasCredentials() : !profileName().equals("default")));
     return usesProfile ? new S3Credentials.Profile(profileName()) : S3Credentials.defaultChain();
+  }
+
+  /** Returns the first source of the credential chain that is configured, working or not. */
+  AwsCredentialSource source() {
+    AwsCredentialSource other = sourceWithoutProfile();
+    boolean isComplete =
+        usesSso()
+            || hasAny("credential_process", "login_session")
+            || (hasAny("aws_access_key_id") && hasAny("aws_secret_access_key"))
+            || (hasAny("role_arn")
+                && hasAny("source_profile", "credential_source", "web_identity_token_file"));
+    return credentials() instanceof S3Credentials.Profile
+            || (isComplete && AwsCredentialSource.PROFILE.compareTo(other) < 0)
+        ? AwsCredentialSource.PROFILE
+        : other;
+  }
+
+  AwsCredentialSource sourceWithoutProfile() {
+    if (!System.getProperty("aws.accessKeyId", "").isBlank()
+        && !System.getProperty("aws.secretAccessKey", "").isBlank()) {
+      return AwsCredentialSource.SYSTEM_PROPERTIES;
+    }
+    if (variable("AWS_ACCESS_KEY_ID").isPresent()
+        && variable("AWS_SECRET_ACCESS_KEY").isPresent()) {
+      return AwsCredentialSource.ENVIRONMENT;
+    }
+    if (has(SdkSystemSetting.AWS_WEB_IDENTITY_TOKEN_FILE) && has(SdkSystemSetting.AWS_ROLE_ARN)) {
+      return AwsCredentialSource.WEB_IDENTITY;
+    }
+    return has(SdkSystemSetting.AWS_CONTAINER_CREDENTIALS_FULL_URI)
+            || has(SdkSystemSetting.AWS_CONTAINER_CREDENTIALS_RELATIVE_URI)
+        ? AwsCredentialSource.CONTAINER
+        : AwsCredentialSource.INSTANCE_ROLE;
+  }
+
+  private boolean has(SdkSystemSetting name) {
+    return setting(name.property(), name.environmentVariable()).isPresent();
   }
 
   /** Returns the keys of {@link #credentials}, and fails if they are temporary. */

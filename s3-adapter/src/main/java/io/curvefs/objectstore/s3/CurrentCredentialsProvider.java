@@ -1,32 +1,41 @@
 package io.curvefs.objectstore.s3;
 
 import io.curvefs.objectstore.S3Credentials;
+import java.time.Instant;
+import java.time.InstantSource;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 import software.amazon.awssdk.auth.credentials.AnonymousCredentialsProvider;
 import software.amazon.awssdk.auth.credentials.AwsBasicCredentials;
 import software.amazon.awssdk.auth.credentials.AwsCredentials;
 import software.amazon.awssdk.auth.credentials.AwsCredentialsProvider;
-import software.amazon.awssdk.auth.credentials.DefaultCredentialsProvider;
-import software.amazon.awssdk.auth.credentials.ProfileCredentialsProvider;
+import software.amazon.awssdk.awscore.exception.AwsServiceException;
 import software.amazon.awssdk.core.exception.SdkClientException;
-import software.amazon.awssdk.utils.IoUtils;
 
-/**
- * Resolves the current credentials for each request. A named profile never falls back to another
- * identity. Thread-safe.
- */
+/** Resolves the current credentials for each request. Thread-safe. */
 final class CurrentCredentialsProvider implements AwsCredentialsProvider, AutoCloseable {
-  private record Lookup(AwsSettings settings, AwsCredentialsProvider provider) {}
+  private static final Logger log = LoggerFactory.getLogger(CurrentCredentialsProvider.class);
 
   private final Supplier<S3Credentials> configured;
-
-  /** Dropped after a failure, so that the next request finds new files and new logins. */
-  private final Map<S3Credentials, Lookup> lookups = new ConcurrentHashMap<>();
+  private final InstantSource clock;
+  private final Map<S3Credentials, AwsCredentialCache> caches = new ConcurrentHashMap<>();
+  private final AtomicBoolean isRefreshing = new AtomicBoolean();
+  private volatile boolean hasWarned;
 
   CurrentCredentialsProvider(Supplier<S3Credentials> configured) {
+    this(configured, InstantSource.system());
+  }
+
+  CurrentCredentialsProvider(Supplier<S3Credentials> configured, InstantSource clock) {
     this.configured = configured;
+    this.clock = clock;
   }
 
   @Override
@@ -38,65 +47,68 @@ final class CurrentCredentialsProvider implements AwsCredentialsProvider, AutoCl
     if (wanted instanceof S3Credentials.Anonymous) {
       return AnonymousCredentialsProvider.create().resolveCredentials();
     }
+    String profile = wanted instanceof S3Credentials.Profile named ? named.name() : null;
     try {
-      return lookUp(wanted);
-    } catch (AwsProfileException e) { // callers take other exceptions than the SDK's for bugs
+      return caches.computeIfAbsent(wanted, unused -> new AwsCredentialCache(profile, clock)).get();
+    } catch (AwsProfileException | AwsCredentialsException e) {
+      // callers take other exceptions than the SDK's for bugs
       throw SdkClientException.create(e.getMessage(), e);
     }
   }
 
-  private AwsCredentials lookUp(S3Credentials wanted) {
-    Lookup lookup = lookups.computeIfAbsent(wanted, CurrentCredentialsProvider::open);
+  /**
+   * Starts a refresh of the credentials in use, unless one is running. Must be called regularly.
+   */
+  void refreshOn(Executor threads) {
+    if (!caches.isEmpty() && isRefreshing.compareAndSet(false, true)) {
+      try {
+        threads.execute(this::refresh);
+      } catch (RejectedExecutionException | OutOfMemoryError e) {
+        isRefreshing.set(false); // the store is closed, or the host's thread limit is reached
+      }
+    }
+  }
+
+  private void refresh() {
     try {
-      return lookup.provider.resolveCredentials();
+      current().ifPresent(AwsCredentialCache::refresh);
+      hasWarned = false;
     } catch (RuntimeException e) {
-      lookups.remove(wanted, lookup); // not closed, because other requests may be using it
-      throw Thread.currentThread().isInterrupted() ? e : explained(lookup, e);
+      if (!hasWarned) {
+        log.warn("cannot refresh the AWS credentials, retrying: {}", e.getMessage());
+      }
+      hasWarned = true;
+    } finally {
+      isRefreshing.set(false);
     }
   }
 
-  private static Lookup open(S3Credentials wanted) {
-    AwsSettings settings =
-        new AwsSettings(
-            wanted instanceof S3Credentials.Profile named ? named.name() : null, System.getenv());
-    if (settings.credentials() instanceof S3Credentials.Profile profile) {
-      settings.requireValid();
-      return new Lookup(
-          settings,
-          ProfileCredentialsProvider.builder()
-              .profileFile(AwsProfileFile.reloading())
-              .profileName(AwsFileSyntax.sdkName(profile.name()))
-              .build());
+  /**
+   * Invalidates renewable credentials if the store has rejected them as expired.
+   *
+   * @return the outage that this amounts to; empty for any other response
+   */
+  Optional<AwsCredentialsException> invalidateIfExpired(AwsServiceException response) {
+    Optional<AwsCredentialCache> cache = current();
+    Optional<Instant> expiry = cache.flatMap(AwsCredentialCache::expiry);
+    if (expiry.isEmpty()
+        || !S3FailureClassifier.isExpiredToken(response, clock.instant().isAfter(expiry.get()))) {
+      return Optional.empty();
     }
-    return new Lookup(
-        settings,
-        DefaultCredentialsProvider.builder()
-            .profileFile(AwsProfileFile.reloading())
-            .profileName(AwsFileSyntax.sdkName(settings.profileName()))
-            .build());
+    AwsCredentialsException outage =
+        new AwsCredentialsException(
+            "the AWS credentials have expired: check that the credential provider renews them",
+            true);
+    cache.orElseThrow().invalidate(outage);
+    return Optional.of(outage);
   }
 
-  private static RuntimeException explained(Lookup lookup, RuntimeException failure) {
-    if (failure instanceof AwsProfileException) { // a file has become malformed
-      return failure;
-    }
-    AwsSettings settings = lookup.settings;
-    boolean isChain = lookup.provider instanceof DefaultCredentialsProvider;
-    if (isChain && !settings.hasCredentials()) {
-      return failure;
-    }
-    // The SDK's other messages list all providers or all profiles.
-    String reason =
-        !isChain && settings.hasCredentials()
-            ? " (" + String.valueOf(failure.getMessage()).lines().findFirst().orElse("") + ")"
-            : "";
-    return new AwsProfileException(
-        "AWS profile '%s' has no valid credentials%s: run '%s'"
-            .formatted(settings.profileName(), reason, settings.loginCommand()));
+  private Optional<AwsCredentialCache> current() {
+    return Optional.ofNullable(caches.get(configured.get()));
   }
 
   @Override
   public void close() {
-    lookups.values().forEach(lookup -> IoUtils.closeIfCloseableV2(lookup.provider, null));
+    caches.values().forEach(AwsCredentialCache::close);
   }
 }

@@ -70,6 +70,10 @@ final class S3ClientProvider {
     all.add(current);
   }
 
+  CurrentCredentialsProvider credentials() {
+    return credentials;
+  }
+
   CaBundle trusted() {
     return trusted;
   }

@@ -13,7 +13,6 @@ import java.security.cert.CertPathBuilderException;
 import java.security.cert.CertPathValidatorException;
 import java.security.cert.CertPathValidatorException.BasicReason;
 import java.security.cert.PKIXReason;
-import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeoutException;
@@ -21,7 +20,6 @@ import javax.net.ssl.SSLException;
 import org.apache.hc.client5.http.ConnectTimeoutException;
 import org.jspecify.annotations.Nullable;
 import software.amazon.awssdk.awscore.exception.AwsServiceException;
-import software.amazon.awssdk.core.SdkSystemSetting;
 import software.amazon.awssdk.core.exception.AbortedException;
 import software.amazon.awssdk.core.exception.ApiCallAttemptTimeoutException;
 import software.amazon.awssdk.core.exception.ApiCallTimeoutException;
@@ -52,13 +50,6 @@ final class S3FailureClassifier {
   /** Long enough for the messages of AWS, which name a role, an action, a key and a policy. */
   private static final int QUOTED_CHARS_MAX = 600;
 
-  /** Settings that each name a credential provider. */
-  private static final List<SdkSystemSetting> CREDENTIAL_SOURCES =
-      List.of(
-          SdkSystemSetting.AWS_CONTAINER_CREDENTIALS_FULL_URI,
-          SdkSystemSetting.AWS_CONTAINER_CREDENTIALS_RELATIVE_URI,
-          SdkSystemSetting.AWS_WEB_IDENTITY_TOKEN_FILE);
-
   /**
    * Error codes with which Alibaba OSS, Tencent COS, Huawei OBS and Volcengine TOS reject
    * path-style addressing.
@@ -79,7 +70,8 @@ final class S3FailureClassifier {
   }
 
   /**
-   * Converts an attempt's failure to an {@link ObjectStoreException}.
+   * Converts an attempt's failure to an {@link ObjectStoreException}. If the credentials have
+   * expired, the next attempt gets new ones.
    *
    * @param operation describes the operation, such as {@code reading 'key'}
    * @param cause the exception that the attempt threw
@@ -102,6 +94,16 @@ final class S3FailureClassifier {
           cause);
     }
     AwsServiceException response = find(cause, AwsServiceException.class);
+    AwsCredentialsException missing =
+        response == null
+            ? find(cause, AwsCredentialsException.class)
+            : clients.credentials().invalidateIfExpired(response).orElse(null);
+    if (missing != null) {
+      String message = String.valueOf(missing.getMessage());
+      return missing.isOutage()
+          ? new ObjectStoreException(Kind.UNREACHABLE, message, cause)
+          : denied(message, CHECK_KEYS, cause);
+    }
     return response != null
         ? fromErrorResponse(operation, response)
         : fromClientError(operation, cause);
@@ -113,7 +115,20 @@ final class S3FailureClassifier {
    */
   static boolean rejectsBatchDelete(AwsServiceException response) {
     int status = response.statusCode();
-    return !isOverload(status, code(response)) && Set.of(400, 405, 411, 501).contains(status);
+    return !isOverload(status, code(response))
+        && !TOKEN_CODES.contains(code(response))
+        && Set.of(400, 405, 411, 501).contains(status);
+  }
+
+  /**
+   * Whether the store has rejected temporary credentials as expired.
+   *
+   * @param isPastExpiry decides for the response to a HEAD, which has no error code
+   */
+  static boolean isExpiredToken(AwsServiceException response, boolean isPastExpiry) {
+    return code(response).isEmpty()
+        ? isPastExpiry && response.statusCode() == 400
+        : Set.of("ExpiredToken", "TokenRefreshRequired").contains(code(response));
   }
 
   /** Whether a delete failed only because the object is missing, as on Google Cloud Storage. */
@@ -330,19 +345,6 @@ final class S3FailureClassifier {
           cause);
     }
     String message = String.valueOf(cause.getMessage());
-    if (message.contains("Unable to load credentials")) {
-      for (SdkSystemSetting source : CREDENTIAL_SOURCES) {
-        // during boot, the provider may start after this process
-        if (source.getStringValue().isPresent()) {
-          return new ObjectStoreException(
-              Kind.UNREACHABLE,
-              "no credentials from %s=%s: check that the credential provider is running"
-                  .formatted(source.name(), source.getStringValue().get()),
-              cause);
-        }
-      }
-      return denied("no credentials found", CHECK_KEYS, cause);
-    }
     return new ObjectStoreException(
         Kind.REJECTED, "%s failed: %s".formatted(operation, firstSentence(message)), cause);
   }

@@ -40,6 +40,7 @@ public final class S3ObjectStore implements ObjectStore {
    */
   private static final Duration SHUTDOWN_TIMEOUT = Duration.ofSeconds(2);
 
+  private static final int REFRESH_CHECK_SECONDS = 10;
   private static final int CHECK_MILLIS_MIN = 10;
 
   /** Short enough to find a straggler soon after it is overdue. */
@@ -84,6 +85,11 @@ public final class S3ObjectStore implements ObjectStore {
             timer);
     this.batchDelete = new BatchDeleter(clients, calls, threads, limits, deletions, metrics);
     timer.scheduleWithFixedDelay(watch::check, 1, 1, TimeUnit.SECONDS);
+    timer.scheduleWithFixedDelay(
+        () -> clients.credentials().refreshOn(threads),
+        REFRESH_CHECK_SECONDS,
+        REFRESH_CHECK_SECONDS,
+        TimeUnit.SECONDS);
     long millis =
         Math.max(
             CHECK_MILLIS_MIN,
