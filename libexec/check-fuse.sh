@@ -33,3 +33,17 @@ check_fusermount() {
   [ -u /bin/fusermount ] || [ -u "$helper" ] \
     || cannot_mount "mounting without root needs a setuid fusermount: run 'chmod u+s $helper' as root"
 }
+
+# warn_of_apparmor QUICKSTART_ARGUMENT... : only warns, because the profile may be disabled or extended.
+warn_of_apparmor() {
+  local previous='' argument directory=''
+  [ -e /etc/apparmor.d/fusermount3 ] && ! has_sys_admin Eff || return 0
+  for argument; do
+    [[ $previous != --mount && $argument != --mount=* ]] || directory=$(realpath -m -- "${argument#--mount=}")
+    previous=$argument
+  done
+  case $directory in
+    '' | "${HOME:-/home}"/* | /mnt/* | /media/* | /tmp/*) ;;
+    *) echo "curvefs: AppArmor may forbid a mount on $directory: if so, use one below your home, /mnt, /media or /tmp" >&2 ;;
+  esac
+}

@@ -61,6 +61,19 @@ class FirstBuildTest {
   }
 
   @ParameterizedTest
+  @CsvSource({"--mount /scratch/a, true", "--mount=/scratch/a, true", "--mount /mnt/a, false"})
+  void a_mount_point_that_apparmor_may_forbid_causes_a_warning(String option, boolean warns) {
+    String confined =
+        """
+        install -D /dev/null etc/apparmor.d/fusermount3
+        mount -n --bind etc /etc
+        echo 'exit 1' > bin/install-packages
+        $user sh -c '"$@" %s' sh\
+        """;
+    assertThat(quickstart(confined.formatted(option)).err().contains("AppArmor")).isEqualTo(warns);
+  }
+
+  @ParameterizedTest
   @CsvSource({"11, java javac", "21, java"})
   void the_build_and_the_tests_skip_a_default_java_that_cannot_compile(int version, String tools) {
     String java =

@@ -115,7 +115,8 @@ public final class JnrFuseMount {
           "cannot mount on "
               + mountPoint
               + ": see the libfuse error above; the mount point must be an empty directory, and"
-              + " /dev/fuse must be accessible");
+              + " /dev/fuse must be accessible. Without root, AppArmor may allow only mount points"
+              + " below your home, /mnt, /media or /tmp");
     }
     FunctionCounter.builder(
             "curvefs.fuse.invalidations.timeouts", vfs.pageCache(), PageCache::timeouts)
