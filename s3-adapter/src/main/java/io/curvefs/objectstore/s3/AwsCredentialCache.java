@@ -83,8 +83,13 @@ final class AwsCredentialCache implements AutoCloseable {
       return found;
     } catch (AwsCredentialsException | AwsProfileException e) {
       discard(used, e);
-      throw e;
+      throw firstFailureOr(e);
     }
+  }
+
+  /** Later users of a lookup may have failed only because the first failure has closed it. */
+  private synchronized RuntimeException firstFailureOr(RuntimeException failure) {
+    return outage == null ? failure : outage.failure;
   }
 
   private void remember(AwsCredentials found) {
@@ -126,8 +131,8 @@ final class AwsCredentialCache implements AutoCloseable {
         failure instanceof AwsCredentialsException e && e.isOutage()
             ? new Outage(e, clock.instant())
             : null;
-    // Before the first success, the failure that closing causes would not count as an outage.
-    if (last != null || failure == null) {
+    // After another failure, closing would hide its cause from concurrent requests.
+    if (outage != null || failure == null) {
       used.close();
     }
   }
