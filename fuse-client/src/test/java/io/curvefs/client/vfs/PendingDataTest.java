@@ -359,4 +359,27 @@ class PendingDataTest extends OnLocalMount {
     byte[] copy = contentOfCopy();
     assertThat(copy).hasSizeGreaterThanOrEqualTo(LENGTH).isEqualTo(Arrays.copyOf(LOG, copy.length));
   }
+
+  @Test
+  void a_snapshot_does_not_cut_a_later_save_to_the_length_of_an_earlier_one() throws Exception {
+    InodeId next =
+        writer.vfs.entries().make(CALLER, directory, name("g"), FileType.REGULAR, 0644, 0).id();
+    byte[] longer = random(2, 2 * LENGTH).array();
+    journal.mark(file, DATA);
+    journal.mark(next, DATA);
+    TreeJobContext job = new TreeJobContext(JobCaller.ROOT, root, 2);
+    FutureTask<Boolean> snapshot =
+        waiting(job, new SnapshotCreateJob(vfs.trees(), directory, name("c")));
+    journal.uploadNext();
+    FutureTask<Boolean> done =
+        start(snapshot::get, () -> job.status().getWaiting().startsWith("g is"));
+
+    long handle = writer.vfs.handles().open(file, OpenMode.WRITE).handle();
+    writer.vfs.writes().writeFully(handle, 0, ByteBuffer.wrap(longer));
+    writer.vfs.handles().release(handle);
+    journal.uploadNext();
+    done.get();
+
+    assertThat(Arrays.mismatch(contentOfCopy(), longer)).isEqualTo(-1);
+  }
 }

@@ -212,10 +212,12 @@ record SnapshotCloneMode(
               original,
               (offset, end) -> {
                 live.awaitUploads(whole);
+                // The length must come from the same version as the data, which may be a later
+                // save.
                 return new RangeCloner(destination)
-                    .copy(file, target, offset, end - offset, chunks -> true);
+                    .copy(file, target, offset, Long.MAX_VALUE - offset, chunks -> true);
               });
-      if (length == original.getLength()) {
+      if (length >= original.getLength()) {
         return length;
       }
     } catch (ErrorCodeException e) {
