@@ -5,6 +5,8 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
@@ -26,12 +28,12 @@ public record Acl(ByteString bytes) {
   private static final int ID_AT = 4;
   private static final int PLAIN_ENTRIES = 3;
   private static final int NO_ID = -1;
-  private static final int OWNER = 0x01;
-  private static final int NAMED_USER = 0x02;
-  private static final int GROUP = 0x04;
-  private static final int NAMED_GROUP = 0x08;
-  private static final int MASK = 0x10;
-  private static final int OTHERS = 0x20;
+  public static final int OWNER = 0x01;
+  public static final int NAMED_USER = 0x02;
+  public static final int GROUP = 0x04;
+  public static final int NAMED_GROUP = 0x08;
+  public static final int MASK = 0x10;
+  public static final int OTHERS = 0x20;
 
   /**
    * Validates and wraps an encoded ACL.
@@ -52,6 +54,74 @@ public record Acl(ByteString bytes) {
       throw new ErrorCodeException(ErrorCode.ENOSPC);
     }
     return acl;
+  }
+
+  /** An entry with its rwx bits. The id counts only for a named user or group. */
+  public record Entry(int tag, int id, int access) {
+    boolean isNamed() {
+      return tag == NAMED_USER || tag == NAMED_GROUP;
+    }
+  }
+
+  /**
+   * Encodes entries as Linux does, for ACLs that no kernel has validated.
+   *
+   * @throws ErrorCodeException as {@link #checked}, and for all else that acl(5) does not allow
+   */
+  public static Acl of(List<Entry> entries) throws ErrorCodeException {
+    SortedMap<Long, Integer> sorted = new TreeMap<>();
+    for (Entry entry : entries) {
+      if (Integer.bitCount(entry.tag) != 1
+          || entry.tag > OTHERS
+          || (entry.access & ~7) != 0
+          || (entry.isNamed() && entry.id == NO_ID)
+          || sorted.put(sortKey(entry.tag, entry.isNamed() ? entry.id : NO_ID), entry.access)
+              != null) {
+        throw new ErrorCodeException(ErrorCode.EINVAL);
+      }
+    }
+    Acl acl = checked(encode(sorted).bytes);
+    if (!acl.isMinimal() && acl.find(MASK) < 0) {
+      throw new ErrorCodeException(ErrorCode.EINVAL);
+    }
+    return acl;
+  }
+
+  public List<Entry> entries() {
+    ByteBuffer encoded = bytes.asReadOnlyByteBuffer().slice().order(ByteOrder.LITTLE_ENDIAN);
+    List<Entry> entries = new ArrayList<>();
+    for (int at = HEAD_BYTES; at < bytes.size(); at += ENTRY_BYTES) {
+      entries.add(
+          new Entry(
+              encoded.getShort(at),
+              encoded.getInt(at + ID_AT),
+              encoded.getShort(at + PERMISSIONS_AT)));
+    }
+    return entries;
+  }
+
+  /** Returns the widest permission bits that give no process more access than this ACL. */
+  public int permissionsWithoutAcl() {
+    return permissions()
+        & (0700 | (commonAccess(GROUP | NAMED_USER) << 3) | commonAccess(NAMED_USER | NAMED_GROUP));
+  }
+
+  /** Returns the ACL with which neither group's members gain access if the file's group changes. */
+  public Acl forAnotherGroup() {
+    byte[] changed = bytes.toByteArray();
+    int others = changed[find(OTHERS)];
+    changed[find(GROUP)] = (byte) (others & commonAccess(GROUP | NAMED_GROUP));
+    changed[find(OTHERS)] = (byte) (others & commonAccess(GROUP));
+    return new Acl(ByteString.copyFrom(changed));
+  }
+
+  /** Returns the rwx bits that every entry with one of these tags grants, after the mask. */
+  private int commonAccess(int tags) {
+    int mask = permissions() >> 3;
+    return entries().stream()
+        .filter(entry -> (entry.tag & tags) != 0)
+        .mapToInt(entry -> entry.access & mask)
+        .reduce(7, (one, other) -> one & other);
   }
 
   /** Whether the ACL is minimal, that is, fully expressible by the permission bits of a mode. */
@@ -105,6 +175,10 @@ public record Acl(ByteString bytes) {
     entries.put(sortKey(NAMED_USER, uid), 7);
     entries.put(sortKey(MASK, NO_ID), 7);
     entries.put(sortKey(OTHERS, NO_ID), mode & 7);
+    return encode(entries);
+  }
+
+  private static Acl encode(SortedMap<Long, Integer> entries) {
     ByteBuffer encoded =
         ByteBuffer.allocate(HEAD_BYTES + entries.size() * ENTRY_BYTES)
             .order(ByteOrder.LITTLE_ENDIAN)

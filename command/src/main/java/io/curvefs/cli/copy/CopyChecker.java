@@ -8,12 +8,14 @@ import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.cli.parallel.WorkerPool.InterruptPolicy;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.tree.copy.CopyPermissions;
 import io.curvefs.client.tree.copy.CopyRules;
 import io.curvefs.client.tree.copy.CopyStreamWriter;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CopyEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.Xattr;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -36,6 +38,7 @@ final class CopyChecker {
   static final int LISTED_MAX = 10_000;
 
   private static final int SETUID_AND_SETGID = 06000;
+  private static final int SETGID = 02000;
   private static final int PENDING_MAX = 1024;
   private static final long PENDING_BYTES_MAX = 64 << 20;
 
@@ -52,6 +55,7 @@ final class CopyChecker {
   private final CopySource source;
   private final Path destination;
   private final boolean comparesOwners;
+  private final boolean comparesAcls;
   private final WorkerPool workers;
   private final OrderedTasks<Comparison> comparisons;
   private final byte[] buffer = new byte[CopyStreamWriter.SEGMENT_BYTES_MAX];
@@ -68,11 +72,17 @@ final class CopyChecker {
    * @param comparesOwners false for a user who cannot preserve owners, nor then the setuid and
    *     setgid bits
    */
-  CopyChecker(CopySource source, Path destination, boolean comparesOwners, int threads) {
+  CopyChecker(
+      CopySource source,
+      Path destination,
+      boolean comparesOwners,
+      boolean comparesAcls,
+      int threads) {
     this.source = source;
     this.destination = destination;
     this.directory = destination;
     this.comparesOwners = comparesOwners;
+    this.comparesAcls = comparesAcls;
     this.workers =
         new WorkerPool(Scheduler.SYSTEM, "copy-check", threads, InterruptPolicy.KEEP_WAITING);
     this.comparisons = new OrderedTasks<>(workers, PENDING_MAX, PENDING_BYTES_MAX, this::collect);
@@ -160,7 +170,7 @@ final class CopyChecker {
     boolean hasData = CopyStreamWriter.hasData(entry);
     bytes += hasData ? inode.getLength() : 0;
     if (hasData && inode.getLength() > buffer.length) {
-      String difference = compare(inode, copy, null, null);
+      String difference = compare(entry, copy, null, null);
       addResult(name, difference.isEmpty() ? compareLarge(copy, inode.getLength()) : difference);
       return;
     }
@@ -168,7 +178,7 @@ final class CopyChecker {
     entries++;
     comparisons.add(
         data == null ? 0 : data.length,
-        () -> new Comparison(name, compare(inode, copy, target, data)));
+        () -> new Comparison(name, compare(entry, copy, target, data)));
   }
 
   private byte[] readWhole(int length) throws IOException {
@@ -179,13 +189,22 @@ final class CopyChecker {
     return data;
   }
 
-  private String compare(Inode wanted, Path copy, @Nullable Path target, byte @Nullable [] data) {
+  private String compare(
+      CopyEntry entry, Path copy, @Nullable Path target, byte @Nullable [] data) {
     try {
       FileStatus found = FileStatus.of(copy);
       if (target != null) {
         return found.isSameInode(FileStatus.of(target)) ? "" : "the hard link differs";
       }
-      String difference = compareAttributes(wanted, LocalInodes.of(copy, found));
+      if (!entry.getOmitted().isEmpty()) {
+        return "a copy skips " + entry.getOmitted();
+      }
+      LocalXattrs xattrs = new LocalXattrs(copy);
+      Inode inode = xattrs.withAcls(LocalInodes.of(copy, found));
+      String difference = compareAttributes(expected(entry.getInode(), inode, copy), inode);
+      if (difference.isEmpty()) {
+        difference = compareXattrs(entry, xattrs);
+      }
       if (difference.isEmpty() && data != null) {
         return contentDifference(0, Arrays.mismatch(data, Files.readAllBytes(copy)));
       }
@@ -193,6 +212,32 @@ final class CopyChecker {
     } catch (IOException e) {
       return describe(e);
     }
+  }
+
+  /** Returns the permissions that a copy by this user has. */
+  private Inode expected(Inode original, Inode found, Path copy) throws IOException {
+    Inode wanted = comparesAcls ? original : CopyPermissions.withoutAcls(original);
+    if (comparesOwners || wanted.getGid() == found.getGid()) {
+      return wanted;
+    }
+    boolean isSharedWithGroup =
+        source instanceof TarSource
+            && wanted.getExtras().getAcl().isEmpty()
+            && (FileStatus.of(
+                            found.getType() == FileType.DIRECTORY ? copy : copy.resolveSibling("."))
+                        .permissions()
+                    & SETGID)
+                != 0;
+    return isSharedWithGroup ? wanted : CopyPermissions.forAnotherGroup(wanted);
+  }
+
+  private static String compareXattrs(CopyEntry entry, LocalXattrs found) throws IOException {
+    for (Xattr xattr : entry.getXattrsList()) {
+      if (!xattr.getValue().equals(found.get(xattr.getName()))) {
+        return "the attribute " + FileNameCodec.of(xattr.getName()) + " differs";
+      }
+    }
+    return "";
   }
 
   private String compareAttributes(Inode wanted, Inode found) {
@@ -208,6 +253,9 @@ final class CopyChecker {
     }
     if (wanted.getRdev() != found.getRdev()) {
       return "the device number differs";
+    }
+    if (!CopyPermissions.hasSameAcls(wanted, found)) {
+      return "the ACL differs";
     }
     if ((wanted.getMode() | ignored) != (found.getMode() | ignored)) {
       return "the mode is %o instead of %o".formatted(found.getMode(), wanted.getMode());

@@ -1,5 +1,6 @@
 package io.curvefs.cli.copy;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.cli.tree.ProcessStatus;
 import io.curvefs.cli.tree.TreeDestination;
 import io.curvefs.cli.tree.TreeJobRunner;
@@ -7,6 +8,7 @@ import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.proto.CopyTree;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
@@ -26,7 +28,8 @@ import picocli.CommandLine.Parameters;
     description = {
       "Copy a directory or a tar archive into a mount. Files are uploaded in parallel and created"
           + " in batches, which is much faster than cp or tar for small files.",
-      "Modes, times and links are preserved, and owners if you have permission to set them."
+      "Modes, ACLs, user attributes, times and links are preserved, and owners if you"
+          + " have permission to set them."
           + " A file appears only when it is complete. Files that DST already has"
           + " are not copied again, so the same command resumes an interrupted copy.",
       "Entries that would leave DST are skipped. The exit status is 1 if any entry was skipped."
@@ -71,6 +74,13 @@ public final class CopyCommand implements Callable<Integer> {
           "Keep files whose size and modification time match without comparing their bytes."
               + " This resumes the copy of the same archive faster.")
   private boolean trustTimes;
+
+  @Option(
+      names = "--inherit-acls",
+      description =
+          "Neither copy nor compare ACLs. New entries inherit the default ACL of their directory,"
+              + " which may give more access than SRC does.")
+  private boolean inheritAcls;
 
   @Option(
       names = "--threads",
@@ -148,7 +158,8 @@ public final class CopyCommand implements Callable<Integer> {
         TreeJobHandle.start(
             Files.createDirectories(target),
             TreeRequest.newBuilder().setThreads(threads).setCopy(request).build())) {
-      CopySender sender = new CopySender(entries, job);
+      Inode before = new LocalXattrs(target).withAcls(LocalInodes.read(target));
+      CopySender sender = new CopySender(entries, job, inheritAcls);
       Thread thread = new Thread(sender, "copy-sender");
       thread.setDaemon(true); // it may be waiting for its source when the job fails
       thread.start();
@@ -157,6 +168,9 @@ public final class CopyCommand implements Callable<Integer> {
       entries.notes().forEach(report::note);
       if (request.getArchive() && !trustTimes) {
         report.warnIfNotCompared();
+      }
+      if (!last.hasFailure()) {
+        warnOfAccess(report, sender, before, isNew);
       }
       report.copied(!last.hasFailure() && failure == null);
       if (failure != null && !(failure instanceof IOException)) {
@@ -176,6 +190,17 @@ public final class CopyCommand implements Callable<Integer> {
     }
   }
 
+  private void warnOfAccess(CopyReport report, CopySender sender, Inode before, boolean isNew) {
+    Inode root = sender.root();
+    ByteString defaultAcl = before.getExtras().getDefaultAcl();
+    boolean isFromSource = root != null && root.getExtras().getDefaultAcl().equals(defaultAcl);
+    report.warnOfAcls(
+        sender.hasSentXattrs(), !inheritAcls && !defaultAcl.isEmpty() && !isFromSource);
+    if (root != null && !isNew) {
+      report.warnIfWider(root, before);
+    }
+  }
+
   private int check(Path target, CopyReport report) throws IOException {
     if (!Files.exists(target)) {
       throw new IOException(
@@ -186,7 +211,9 @@ public final class CopyCommand implements Callable<Integer> {
     try (CopySource entries = openSource(target, null)) {
       CopyChecker.CheckResult result;
       try {
-        result = new CopyChecker(entries, target, comparesOwners, threads).run(report::checking);
+        result =
+            new CopyChecker(entries, target, comparesOwners, !inheritAcls, threads)
+                .run(report::checking);
       } catch (IOException e) {
         throw ofSource(e);
       }

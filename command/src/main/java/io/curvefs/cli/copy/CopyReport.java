@@ -10,6 +10,8 @@ import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.copy.CopyJob;
+import io.curvefs.client.tree.copy.CopyPermissions;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
 import java.util.ArrayList;
@@ -18,6 +20,8 @@ import java.util.Map;
 
 /** Prints the progress and the result of a copy or a check. Not thread-safe. */
 final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
+  private static final int SEARCH_BY_OTHER_USERS = 011;
+
   private final boolean json;
   private final long begun = System.nanoTime();
   private final ProgressLine progress = new ProgressLine();
@@ -79,6 +83,43 @@ final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
       note(
           "warning: the mount runs an older version, which compares only sizes and times:"
               + " if the archive has changed, copy it with --overwrite");
+    }
+  }
+
+  /**
+   * Explains ACLs that differ from the source's, or from what the destination would give.
+   *
+   * @param overridesDefaultAcl whether the destination has a default ACL that is not to apply
+   */
+  void warnOfAcls(boolean hasSentXattrs, boolean overridesDefaultAcl) {
+    if (!counts.containsKey(CopyJob.ACLS_LOST)) {
+      if (hasSentXattrs || overridesDefaultAcl) {
+        note(
+            "warning: the mount runs an older version, which drops ACLs and extended attributes"
+                + " and applies the destination's default ACL: run 'curvefs upgrade' on it and copy again");
+      }
+    } else if (count(CopyJob.ACLS_LOST) > 0) {
+      note(
+          "warning: the mount has the option noacl: %d entries lost their ACLs and the access that these gave"
+              .formatted(count(CopyJob.ACLS_LOST)));
+    } else if (overridesDefaultAcl) {
+      note(
+          "the destination's default ACL was not applied: to apply it, copy into a new directory with --inherit-acls");
+    }
+  }
+
+  /** Warns if an existing destination may admit users whom the source's top directory keeps out. */
+  void warnIfWider(Inode source, Inode destination) {
+    boolean hasSameGroup = source.getGid() == destination.getGid();
+    boolean hasSameAcl = source.getExtras().getAcl().equals(destination.getExtras().getAcl());
+    Inode allowed =
+        hasSameGroup && hasSameAcl
+            ? source
+            : CopyPermissions.forAnotherGroup(CopyPermissions.withoutAcls(source));
+    if ((destination.getMode() & ~allowed.getMode() & SEARCH_BY_OTHER_USERS) != 0) {
+      note(
+          "warning: the destination existed and keeps its permissions, which may admit more users"
+              + " than the source's: restrict it with chmod or setfacl");
     }
   }
 

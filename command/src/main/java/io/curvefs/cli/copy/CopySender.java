@@ -1,11 +1,14 @@
 package io.curvefs.cli.copy;
 
 import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.tree.copy.CopyPermissions;
 import io.curvefs.client.tree.copy.CopyStreamWriter;
 import io.curvefs.proto.CopyEntry;
+import io.curvefs.proto.Inode;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -14,16 +17,21 @@ import org.jspecify.annotations.Nullable;
  */
 final class CopySender implements Runnable {
   private static final int MESSAGE_BYTES = 64 << 10;
+  private static final Set<String> ROOT_PATHS = Set.of("", ".", "./");
 
   private final CopySource source;
   private final TreeJobHandle job;
+  private final boolean inheritsAcls;
   private final OutputStream messages;
   private final CopyStreamWriter out;
   private final byte[] buffer = new byte[CopyStreamWriter.SEGMENT_BYTES_MAX];
   private volatile @Nullable Throwable failure;
+  private volatile boolean hasSentXattrs;
+  private volatile @Nullable Inode root;
 
   /** Takes ownership of the source. */
-  CopySender(CopySource source, TreeJobHandle job) {
+  CopySender(CopySource source, TreeJobHandle job, boolean inheritsAcls) {
+    this.inheritsAcls = inheritsAcls;
     this.source = source;
     this.job = job;
     this.messages =
@@ -52,7 +60,7 @@ final class CopySender implements Runnable {
   public void run() {
     try (source) {
       for (CopyEntry entry = source.next(); entry != null; entry = source.next()) {
-        out.entry(entry);
+        sendEntry(entry);
         if (CopyStreamWriter.hasData(entry)) {
           sendData(entry);
         }
@@ -69,6 +77,34 @@ final class CopySender implements Runnable {
       }
       job.cancel(); // usually it has already ended, and its status says why
     }
+  }
+
+  /** Whether any entry had ACLs or extended attributes. */
+  boolean hasSentXattrs() {
+    return hasSentXattrs;
+  }
+
+  /** Returns the source's top directory, which an archive need not list. */
+  @Nullable Inode root() {
+    return root;
+  }
+
+  private void sendEntry(CopyEntry entry) throws IOException {
+    if (!entry.getOmitted().isEmpty() && entry.getProblem().isEmpty()) {
+      out.entry(
+          CopyEntry.newBuilder().setPath(entry.getPath()).setProblem(entry.getOmitted()).build());
+    }
+    if (ROOT_PATHS.contains(entry.getPath().toStringUtf8())) {
+      root = entry.getInode();
+    }
+    Inode inode = CopyPermissions.withoutAcls(entry.getInode());
+    if (!inheritsAcls) {
+      inode = inode.toBuilder().setExtras(entry.getInode().getExtras()).build();
+    }
+    if (CopyPermissions.hasAcls(inode) || entry.getXattrsCount() > 0) {
+      hasSentXattrs = true;
+    }
+    out.entry(entry.toBuilder().setInode(inode).clearOmitted().build());
   }
 
   private void sendData(CopyEntry entry) throws IOException {

@@ -4,9 +4,11 @@ import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.cli.parallel.WorkerPool.InterruptPolicy;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.client.mount.ImportedDataXattrs;
+import io.curvefs.client.tree.copy.CopyPermissions;
 import io.curvefs.client.tree.copy.CopyRules;
 import io.curvefs.client.tree.copy.CopyStreamWriter;
 import io.curvefs.proto.CopyEntry;
+import io.curvefs.proto.Inode;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -78,8 +80,8 @@ final class DirectorySource implements CopySource {
   }
 
   private static Prepared prepare(CopyEntryScanner.Found found) {
-    CopyEntry entry = found.entry();
-    if (CopyStreamWriter.hasData(entry) && isUnchanged(found)) {
+    CopyEntry entry = new LocalXattrs(found.path()).addTo(found.entry());
+    if (CopyStreamWriter.hasData(entry) && isUnchanged(entry, found.copy())) {
       entry = entry.toBuilder().setUnchanged(true).build();
     }
     if (!CopyStreamWriter.hasData(entry) || entry.getInode().getLength() > SMALL_FILE_BYTES) {
@@ -96,12 +98,20 @@ final class DirectorySource implements CopySource {
     }
   }
 
-  private static boolean isUnchanged(CopyEntryScanner.Found found) {
+  private static boolean isUnchanged(CopyEntry entry, @Nullable Path copy) {
+    Inode source = entry.getInode();
+    if (copy == null || source.getMtime().getSeconds() < REAL_MTIME_SECONDS_MIN) {
+      return false;
+    }
     try {
-      return found.copy() != null
-          && found.entry().getInode().getMtime().getSeconds() >= REAL_MTIME_SECONDS_MIN
-          && CopyRules.isUnchanged(found.entry().getInode(), LocalInodes.read(found.copy()))
-          && !ImportedDataXattrs.hasImportedData(found.copy());
+      Inode existing = LocalInodes.read(copy);
+      if (existing.getNlink() > 1) {
+        if (CopyPermissions.hasAcls(source) || entry.getXattrsCount() > 0) {
+          return false; // only the mount knows whether it must replace the file
+        }
+        existing = new LocalXattrs(copy).withAcls(existing);
+      }
+      return CopyRules.isUnchanged(source, existing) && !ImportedDataXattrs.hasImportedData(copy);
     } catch (IOException e) {
       return false;
     }

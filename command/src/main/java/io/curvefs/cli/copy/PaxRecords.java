@@ -2,6 +2,7 @@ package io.curvefs.cli.copy;
 
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
+import io.curvefs.client.tree.copy.CopyRules;
 import io.curvefs.proto.Timestamp;
 import java.math.BigDecimal;
 import java.math.RoundingMode;
@@ -10,6 +11,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
@@ -19,6 +21,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class PaxRecords {
   static final int SPARSE_NUMBERS_MAX = 2_000_000;
+  static final String XATTR = "SCHILY.xattr.";
 
   private static final Set<String> USED =
       Set.of(
@@ -29,6 +32,10 @@ final class PaxRecords {
           "gid",
           "atime",
           "mtime",
+          "SCHILY.acl.access",
+          "SCHILY.acl.default",
+          "SCHILY.xattr.system.posix_acl_access",
+          "SCHILY.xattr.system.posix_acl_default",
           "SCHILY.devmajor",
           "SCHILY.devminor",
           "SCHILY.realsize",
@@ -39,6 +46,11 @@ final class PaxRecords {
   private static final Pattern TIME = Pattern.compile("-?\\d{1,18}(\\.\\d{0,30})?");
 
   private final Map<String, String> values = new HashMap<>();
+
+  /** Stops growing once it has more than a copy accepts. */
+  private final Map<String, String> userXattrs = new TreeMap<>();
+
+  private long userXattrBytes;
 
   /** Offsets and lengths in turn, from GNU's sparse formats 0.0 and 0.1. */
   private final List<Long> sparseMap = new ArrayList<>();
@@ -67,6 +79,11 @@ final class PaxRecords {
           .forEach(number -> addToSparseMap(parseNumber(number)));
     } else if (USED.contains(key)) {
       values.put(key, value);
+    } else if (key.startsWith(XATTR + CopyRules.XATTR_PREFIX)
+        && userXattrBytes <= 3L * CopyRules.XATTRS_BYTES_MAX) { // an escape has three bytes
+      String name = key.substring(XATTR.length());
+      String replaced = userXattrs.put(name, value);
+      userXattrBytes += value.length() + (replaced == null ? name.length() : -replaced.length());
     }
   }
 
@@ -75,6 +92,10 @@ final class PaxRecords {
       throw new IllegalArgumentException("a sparse file has more than a million ranges");
     }
     sparseMap.add(number);
+  }
+
+  Map<String, String> userXattrs() {
+    return userXattrs;
   }
 
   List<Long> sparseMap() {

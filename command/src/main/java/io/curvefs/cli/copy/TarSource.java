@@ -47,6 +47,7 @@ final class TarSource implements CopySource {
   private final InputStream in;
   private final byte[] scratch = new byte[64 << 10];
   private final Set<String> notes = new CopyOnWriteArraySet<>();
+  private final AclTextParser aclParser = new AclTextParser();
   private PaxRecords global = new PaxRecords();
 
   /** The number of bytes read, after decompression. */
@@ -188,7 +189,7 @@ final class TarSource implements CopySource {
     if (pax.has("SCHILY.realsize") && !entry.getSparse() && !entry.hasHardLink()) {
       entry.setProblem("sparse files in the format of star are not supported: extract it with tar");
     }
-    return entry.build();
+    return new PaxXattrs(pax, aclParser).addTo(entry.build());
   }
 
   private ByteString relative(String path) {

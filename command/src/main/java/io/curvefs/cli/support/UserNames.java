@@ -62,7 +62,6 @@ public final class UserNames {
       return Integer.parseUnsignedInt(name);
     }
     return entries(database, List.of(name)).stream()
-        .filter(fields -> !name.startsWith("-")) // getent takes it for an option
         .map(fields -> (int) Long.parseLong(fields[2]))
         .findFirst()
         .orElseThrow(
@@ -73,7 +72,7 @@ public final class UserNames {
 
   /** Returns the fields of each entry. The first is its name, and the third its id. */
   private static List<String[]> entries(String database, List<String> keys) {
-    List<String> command = new ArrayList<>(List.of("getent", database));
+    List<String> command = new ArrayList<>(List.of("getent", "--", database));
     command.addAll(keys);
     return output(command)
         .lines()

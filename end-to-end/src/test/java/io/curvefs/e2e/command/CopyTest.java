@@ -254,13 +254,14 @@ class CopyTest {
   }
 
   @Test
-  void new_entries_inherit_the_default_acl_as_with_tar() {
+  void new_entries_inherit_the_default_acl_as_with_tar_on_request() {
     Shell.bash(
         local, "mkdir d; echo > d/f; truncate -s 2M d/sparse; chmod 640 d/*; tar cSf a.tar d");
     Shell.bash(mount.root(), "mkdir -p acl/{ours,tar}; setfacl -d -m u:77:rwx acl/*");
     Shell.bash(mount.path("acl/tar"), "tar xpf " + local.resolve("a.tar"));
 
-    copy(local.resolve("a.tar"), mount.path("acl/ours")).ok();
+    copy("--inherit-acls", local.resolve("a.tar"), mount.path("acl/ours")).ok();
+    copy("--inherit-acls", "--check", local.resolve("a.tar"), mount.path("acl/ours")).ok();
 
     assertThat(Shell.bash(mount.path("acl/ours"), "getfacl d d/*"))
         .contains("user:77:rwx")
@@ -432,5 +433,82 @@ class CopyTest {
         .contains("./foreign/d d 2770 0 61000")
         .isEqualTo(describe(mount.path("team/ours")))
         .isEqualTo(describe(mount.path("team/new")));
+  }
+
+  private static String attributes(Path tree) {
+    return Shell.bash(tree, "all=$(find . | sort); getfacl -n $all; getfattr -d $all");
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void acls_and_user_attributes_are_copied_compared_and_repaired(Storage storage) {
+    Shell.bash(
+        local,
+        """
+        mkdir -p src/d/plain; cd src; echo > d/f; echo > d/linked; ln d/linked d/again; mkfifo d/pipe
+        truncate -s 2M d/sparse d/plain/sparse; echo > d/plain/f; echo > d/bare; chmod -R go= d
+        setfacl -m u:61002:rwX,u:daemon:r,g:daemon:- . d d/{f,linked,pipe,sparse}; setfacl -dm u:61002:rx d
+        setfattr -n user.a=%b -v 0x00ff0a . d d/{f,linked,sparse}; setfattr -n user.empty d/bare
+        tar cSf ../text.tar --acls --xattrs --xattrs-include='user.*' .; tar cSf ../binary.tar --xattrs .
+        """);
+    Shell.bash(MOUNTS.get(storage).root(), "mkdir acls; setfacl -dm u:77:rwx acls");
+    String wanted = attributes(local.resolve("src"));
+    for (String name : List.of("src", "text.tar", "binary.tar")) {
+      Path source = local.resolve(name);
+      Path copy = MOUNTS.get(storage).path("acls/" + name);
+
+      String notes = copy(source, copy).ok().err();
+      assertThat(attributes(copy)).as(name).isEqualTo(wanted);
+      assertThat(notes).contains("default ACL was not applied");
+
+      Shell.bash(
+          copy.resolve("d"),
+          "setfacl -m g::rw f; setfacl -k .; setfacl -m u:77:r plain/f;"
+              + " setfattr -x user.empty bare; setfattr -n user.a=%b -v x linked");
+      assertThat(copy("--check", source, copy).err())
+          .contains(
+              "d/f: the ACL differs",
+              "d: the ACL differs",
+              "plain/f: the ACL differs",
+              "user.empty differs",
+              "user.a=%b differs");
+      assertThat(copy(source, copy).ok().err()).isEmpty();
+      assertThat(attributes(copy)).as(name).isEqualTo(wanted);
+      copy("--check", source, copy).ok();
+    }
+  }
+
+  @Test
+  void an_acl_that_is_not_copied_leaves_less_access() {
+    Shell.bash(
+        local,
+        """
+        mkdir -m 700 src src/d; cd src; echo > d/f; chmod 644 d/f; setfacl -m u:daemon:rwx d; setfacl -m g:77:- d/f
+        tar c --acls d | sed s/user:daemon/user:absent/ > ../a.tar
+        """);
+    Shell.bash(mount.root(), "mkdir -m 755 dropped");
+
+    Shell.Result unknown = copy(local.resolve("a.tar"), mount.path("unknown"));
+    Shell.Result dropped = copy("--inherit-acls", local.resolve("src"), mount.path("dropped"));
+
+    assertThat(unknown.exit()).isOne();
+    assertThat(unknown.err()).contains("no user 'absent'");
+    assertThat(dropped.ok().err()).contains("may admit more users");
+    assertThat(Shell.bash(mount.root(), "stat -c %a unknown/d dropped/d dropped/d/f"))
+        .isEqualTo("700\n700\n640\n");
+  }
+
+  @Test
+  void a_group_that_replaces_another_gains_no_access() {
+    Shell.bash(
+        local,
+        """
+        mkdir src; cd src; echo > plain; echo > shared; chgrp 6 *; chmod 660 *; setfacl -m u:77:r shared
+        for flag in '' --check; do setpriv --bounding-set=-all --inh-caps=-all %s copy $flag . %s; done
+        """
+            .formatted(Checkout.CURVEFS, mount.path("regrouped")));
+
+    assertThat(Shell.bash(mount.path("regrouped"), "stat -c %a plain; getfacl -cn shared | xargs"))
+        .isEqualTo("600\nuser::rw- user:77:r-- group::--- mask::rw- other::---\n");
   }
 }

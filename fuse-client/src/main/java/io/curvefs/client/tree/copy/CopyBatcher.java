@@ -19,7 +19,6 @@ import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.NewEntry;
 import java.io.IOException;
-import java.io.InputStream;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -102,11 +101,13 @@ final class CopyBatcher {
    *
    * @param data the content of a regular file: at most one chunk
    */
-  void add(CopyDirectory parent, ByteString name, Inode inode, InputStream data)
+  void add(CopyDirectory parent, ByteString name, Inode inode, CopyStreamReader data)
       throws IOException {
-    NewEntry.Builder entry = NewEntry.newBuilder().setName(name).setInode(inode);
+    NewEntry.Builder entry =
+        NewEntry.newBuilder().setName(name).setInode(inode).addAllXattrs(data.xattrs());
     ByteString inherited = parent.attributes().extras().getDefaultAcl();
     if (!inherited.isEmpty()
+        && !inode.hasExtras()
         && inode.getType() != FileType.SYMLINK
         && !new Acl(inherited).isMinimal()) {
       entry.getInodeBuilder().getExtrasBuilder().setAcl(inherited);

@@ -4,9 +4,11 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.Xattr;
 import java.io.Closeable;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -17,6 +19,7 @@ final class CopyComparison implements Closeable {
   private final CopyContext copy;
   private final Attributes existing;
   private final Inode wanted;
+  private final List<Xattr> xattrs;
   private @Nullable Long handle;
 
   /**
@@ -25,10 +28,11 @@ final class CopyComparison implements Closeable {
    * @param existing a file that the caller may read
    * @param wanted has the permissions that the file gets if it stays
    */
-  CopyComparison(CopyContext copy, Attributes existing, Inode wanted) {
+  CopyComparison(CopyContext copy, Attributes existing, Inode wanted, List<Xattr> xattrs) {
     this.copy = copy;
     this.existing = existing;
     this.wanted = wanted;
+    this.xattrs = xattrs;
   }
 
   /** Whether the file has this data. One that cannot be read differs, so that it is repaired. */
@@ -56,7 +60,7 @@ final class CopyComparison implements Closeable {
     if (!copy.markCopied(existing.id())) {
       return false;
     }
-    copy.keep(existing, wanted);
+    copy.keep(existing, wanted, xattrs);
     return true;
   }
 

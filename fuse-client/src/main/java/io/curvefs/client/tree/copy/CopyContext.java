@@ -18,10 +18,14 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.SetSecurityAttributes;
+import io.curvefs.proto.SetXattr;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.proto.Xattr;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.EnumSet;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
@@ -192,8 +196,9 @@ public final class CopyContext {
    *
    * @param wanted already reduced to what the caller may set
    */
-  void keep(Attributes existing, Inode wanted) throws IOException {
+  void keep(Attributes existing, Inode wanted, List<Xattr> xattrs) throws IOException {
     setPermissions(existing, wanted);
+    updateXattrs(existing, xattrs);
     markCopied(existing.id());
     job.count(CopyJob.UNCHANGED, 1);
   }
@@ -205,7 +210,7 @@ public final class CopyContext {
   }
 
   /**
-   * Gives an existing inode another mode and owner, unless it has them.
+   * Gives an existing inode another mode, owner and ACLs, unless it has them.
    *
    * @param wanted already reduced to what the caller may set
    */
@@ -214,11 +219,94 @@ public final class CopyContext {
       return;
     }
     if (mayChange(existing)) {
-      vfs.attributes().set(permissions(existing.id(), wanted));
+      applyPermissions(existing, wanted);
       vfs.trees().invalidateKernelAttributes(existing.id());
-    } else if (existing.mode() != wanted.getMode()) {
+    } else if (existing.mode() != wanted.getMode()
+        || !CopyPermissions.hasSameAcls(wanted, inode(existing))) {
       throw new ErrorCodeException(
-          ErrorCode.EPERM, "cannot set the mode, because the destination belongs to another user");
+          ErrorCode.EPERM,
+          "cannot set the mode or ACL, because the destination belongs to another user");
+    }
+  }
+
+  /**
+   * Sets the mode, owner and ACLs. No step gives access that neither the old nor the new ones give.
+   */
+  @CanIgnoreReturnValue
+  Attributes applyPermissions(Attributes existing, Inode wanted) throws IOException {
+    InodeId id = existing.id();
+    Attributes now = existing;
+    if (!CopyPermissions.hasSameAcls(wanted, inode(now))) {
+      Inode closed =
+          wanted.toBuilder()
+              .clearExtras()
+              .setMode(wanted.getMode() & CopyPermissions.OWNER_BITS)
+              .build();
+      if (!CopyRules.hasSamePermissions(closed, inode(now))) {
+        vfs.attributes().set(permissions(id, closed));
+      }
+      if (now.type() == FileType.REGULAR) {
+        vfs.trees().drain(id); // the mode of an open file may be pending
+      }
+      setAcls(id, wanted);
+      now = vfs.attributes().get(id);
+    }
+    return CopyRules.hasSamePermissions(wanted, inode(now))
+        ? now
+        : vfs.attributes().set(permissions(id, wanted));
+  }
+
+  void setAcls(InodeId id, Inode wanted) throws ErrorCodeException {
+    namespace.setAcl(
+        SetSecurityAttributes.newBuilder()
+            .setInode(id.value())
+            .setAcl(CopyPermissions.acl(wanted))
+            .setDefaultAcl(wanted.getExtras().getDefaultAcl()));
+  }
+
+  /** Whether an inode has these extended attributes, as far as the caller may know. */
+  boolean hasXattrs(Attributes existing, List<Xattr> xattrs) throws ErrorCodeException {
+    try {
+      for (Xattr xattr : xattrs) {
+        if (!caller.withOwnerOverride().may(existing, JobCaller.READ)
+            || !namespace
+                .meta()
+                .reads()
+                .xattr(existing.id(), xattr.getName())
+                .equals(xattr.getValue())) {
+          return false;
+        }
+      }
+      return true;
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.ENODATA) {
+        throw e;
+      }
+      return false;
+    }
+  }
+
+  /** Gives an existing inode these extended attributes, unless it has them. Its others stay. */
+  void updateXattrs(Attributes existing, List<Xattr> xattrs) throws ErrorCodeException {
+    if (hasXattrs(existing, xattrs)) {
+      return;
+    }
+    if (!mayChange(existing)) {
+      throw new ErrorCodeException(
+          ErrorCode.EPERM,
+          "cannot set extended attributes, because the destination belongs to another user");
+    }
+    setXattrs(existing.id(), xattrs);
+    vfs.trees().invalidateKernelAttributes(existing.id());
+  }
+
+  void setXattrs(InodeId id, List<Xattr> xattrs) throws ErrorCodeException {
+    for (Xattr xattr : xattrs) {
+      namespace.setXattr(
+          SetXattr.newBuilder()
+              .setInode(id.value())
+              .setName(xattr.getName())
+              .setValue(xattr.getValue()));
     }
   }
 
@@ -241,6 +329,7 @@ public final class CopyContext {
         .setAtime(time(attributes.atimeSeconds(), attributes.atimeNanos()))
         .setMtime(time(attributes.mtimeSeconds(), attributes.mtimeNanos()))
         .setRdev(attributes.rdev())
+        .setExtras(attributes.extras())
         .setSymlinkTarget(attributes.symlinkTarget())
         .build();
   }

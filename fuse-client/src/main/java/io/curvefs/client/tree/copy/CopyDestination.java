@@ -12,6 +12,7 @@ import io.curvefs.proto.CopyTree;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.Xattr;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Iterator;
@@ -130,23 +131,29 @@ final class CopyDestination {
                 .build();
     parent.isModified = true;
     CallerIdentity owner = new CallerIdentity(inode.getUid(), inode.getGid());
-    Attributes made =
-        copy.vfs.entries().make(owner, parent.id, name, FileType.DIRECTORY, inode.getMode(), 0);
+    boolean needsAcls =
+        inode.hasExtras()
+            && (CopyPermissions.hasAcls(inode)
+                || !parent.attributes().extras().getDefaultAcl().isEmpty());
+    int mode = needsAcls ? inode.getMode() & CopyPermissions.OWNER_BITS : inode.getMode();
+    Attributes made = copy.vfs.entries().make(owner, parent.id, name, FileType.DIRECTORY, mode, 0);
     copy.created(made.id(), inode);
     copy.added(parent, List.of(name));
     if (source != null && !CopyRules.hasSamePermissions(inode, CopyContext.inode(made))) {
-      // The parent has the setgid bit or a default ACL.
-      return copy.vfs.attributes().set(CopyContext.permissions(made.id(), inode));
+      // It has ACLs, or the parent has the setgid bit or a default ACL.
+      made = copy.applyPermissions(made, inode);
+      copy.vfs.trees().invalidateKernelAttributes(made.id());
     }
     return made;
   }
 
-  /** Copies a directory's own entry. A destination that existed keeps its mode and owner. */
-  void copyDirectory(List<ByteString> names, Inode source) throws IOException {
+  /** Copies a directory's own entry. A destination that existed keeps its attributes. */
+  void copyDirectory(List<ByteString> names, Inode source, List<Xattr> xattrs) throws IOException {
     boolean isKnown = names.isEmpty() || open.containsKey(names);
     CopyDirectory directory = isKnown ? open(names, true) : openChild(names, true, source);
     directory.times = source;
     if (!isKnown && directory.isNew) {
+      copy.setXattrs(directory.id, xattrs);
       return;
     }
     Attributes existing = directory.attributes();
@@ -160,6 +167,7 @@ final class CopyDestination {
     copy.markCopied(directory.id);
     copy.setPermissions(existing, wanted);
     directory.refresh();
+    copy.updateXattrs(existing, xattrs);
   }
 
   /** Closes the least recently used directories if too many are open for the budget. */

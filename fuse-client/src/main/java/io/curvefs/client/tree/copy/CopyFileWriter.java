@@ -12,6 +12,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.Xattr;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -53,7 +54,7 @@ final class CopyFileWriter {
   void write(
       CopyDirectory parent, ByteString name, Inode inode, boolean replaces, CopyStreamReader data)
       throws IOException {
-    TemporaryFile file = new TemporaryFile(parent, name, inode, replaces);
+    TemporaryFile file = new TemporaryFile(parent, name, inode, data.xattrs(), replaces);
     if (inode.getLength() <= buffer.length && !data.isSparse()) {
       byte[] whole = new byte[(int) inode.getLength()];
       data.readNBytes(whole, 0, whole.length);
@@ -77,7 +78,7 @@ final class CopyFileWriter {
       TaskGroup.Task beforeReplacing,
       CopyStreamReader data)
       throws IOException {
-    TemporaryFile file = new TemporaryFile(parent, name, inode, true);
+    TemporaryFile file = new TemporaryFile(parent, name, inode, data.xattrs(), true);
     MemoryAllowance memory = copy.job.reservation().allowance(TreeJobContext.TASK_BYTES);
     if (inode.getLength() > COMPARED_WHOLE_BYTES_MAX || !memory.tryAdd(inode.getLength())) {
       try (existing) {
@@ -184,6 +185,7 @@ final class CopyFileWriter {
 
     private final ByteString temporary;
     private final Inode inode;
+    private final List<Xattr> xattrs;
     private final boolean replaces;
 
     /** Null until the file is created. */
@@ -193,10 +195,12 @@ final class CopyFileWriter {
     private long end;
     private boolean isPublished;
 
-    TemporaryFile(CopyDirectory parent, ByteString name, Inode inode, boolean replaces) {
+    TemporaryFile(
+        CopyDirectory parent, ByteString name, Inode inode, List<Xattr> xattrs, boolean replaces) {
       this.parent = parent;
       this.name = name;
       this.inode = inode;
+      this.xattrs = xattrs;
       this.replaces = replaces;
       this.temporary =
           ByteString.copyFromUtf8(TEMPORARY_PREFIX + UUID.nameUUIDFromBytes(name.toByteArray()));
@@ -215,6 +219,11 @@ final class CopyFileWriter {
         handle = vfs.handles().createOpenInternal(owner, parent.id, temporary, OWNER_ONLY).handle();
       }
       id = vfs.handles().inodeOf(handle);
+      Inode closed = inode.toBuilder().setMode(OWNER_ONLY).build(); // the final mode sets the mask
+      if (!CopyPermissions.hasSameAcls(closed, CopyContext.inode(copy.namespace.lastKnown(id)))) {
+        copy.setAcls(id, closed);
+      }
+      copy.setXattrs(id, xattrs);
     }
 
     void write(long offset, ByteBuffer data) throws IOException {

@@ -47,6 +47,12 @@ public final class CopyJob {
    */
   public static final String COMPARED = "compared";
 
+  /**
+   * The entries whose ACLs a mount with noacl dropped. A mount that copies neither ACLs nor
+   * extended attributes does not report this count.
+   */
+  public static final String ACLS_LOST = "acls_lost";
+
   private final TreeJobContext job;
   private final CopyTree request;
   private final @Nullable SliceUploader uploader;
@@ -71,6 +77,7 @@ public final class CopyJob {
 
   public void run() throws IOException {
     job.count(COMPARED, 0);
+    job.count(ACLS_LOST, 0);
     try {
       for (CopyEntry entry = input.next(); entry != null; entry = input.next()) {
         job.checkCancelled();
@@ -95,16 +102,31 @@ public final class CopyJob {
     }
   }
 
-  private void copy(CopyEntry entry) throws IOException {
-    if (!entry.getProblem().isEmpty()) {
-      job.skip(entry.getPath(), ErrorCode.EIO, entry.getProblem());
+  /** Validates the ACLs and derives the mode from them, or drops them if they are not enforced. */
+  private Inode resolveAcls(Inode sent) throws ErrorCodeException {
+    if (!sent.hasExtras()) {
+      return sent;
+    }
+    if (job.caller().acls()) {
+      return CopyPermissions.withAcls(
+          sent, sent.getExtras().getAcl(), sent.getExtras().getDefaultAcl());
+    }
+    job.count(ACLS_LOST, CopyPermissions.hasAcls(sent) ? 1 : 0);
+    return CopyPermissions.withAcls(sent, ByteString.EMPTY, ByteString.EMPTY);
+  }
+
+  private void copy(CopyEntry sent) throws IOException {
+    if (!sent.getProblem().isEmpty()) {
+      job.skip(sent.getPath(), ErrorCode.EIO, sent.getProblem());
       return;
     }
+    CopyEntry entry = sent.toBuilder().setInode(resolveAcls(sent.getInode())).build();
     List<ByteString> names = CopyRules.names(entry.getPath());
     CopyRules.requireValid(entry.getInode());
+    CopyRules.requireValidXattrs(entry);
     FileType type = entry.getInode().getType();
     if (type == FileType.DIRECTORY) {
-      destination.copyDirectory(names, entry.getInode());
+      destination.copyDirectory(names, entry.getInode(), entry.getXattrsList());
       return;
     }
     if (names.isEmpty()) {
@@ -179,7 +201,8 @@ public final class CopyJob {
     Inode source = entry.getInode();
     Inode permitted = ownership.of(source, parent.attributes());
     Inode wanted = CopyRules.hasSamePermissions(source, present) ? source : permitted;
-    if (!CopyRules.isUnchanged(wanted, present)) {
+    if (!CopyRules.isUnchanged(wanted, present)
+        || (existing.nlink() > 1 && !copy.hasXattrs(existing, entry.getXattrsList()))) {
       return false;
     }
     if (!existing.pending().isEmpty() && !awaitUpload(entry, existing)) {
@@ -192,7 +215,7 @@ public final class CopyJob {
       return false;
     }
     if (!request.getCompare() || !CopyStreamWriter.hasData(entry)) {
-      copy.keep(existing, wanted);
+      copy.keep(existing, wanted, entry.getXattrsList());
       return true;
     }
     if (entry.getSparse() || !job.caller().may(existing, JobCaller.READ)) {
@@ -209,7 +232,7 @@ public final class CopyJob {
         parent,
         name,
         permitted,
-        new CopyComparison(copy, existing, wanted),
+        new CopyComparison(copy, existing, wanted, entry.getXattrsList()),
         beforeReplacing,
         input);
     return true;

@@ -5,7 +5,7 @@ import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 
-/** Decides the owner, group and mode of a copied entry. Thread-safe. */
+/** Decides the owner, group, mode and ACLs of a copied entry. Thread-safe. */
 record CopyOwnership(TreeJobContext job, boolean isArchive) {
   private static final int SETGID = 02000;
 
@@ -32,8 +32,13 @@ record CopyOwnership(TreeJobContext job, boolean isArchive) {
 
   private Inode permitted(Inode source, Attributes directory, int defaultGroup) {
     Inode.Builder inode = CopyRules.copiedFields(source).setMode(source.getMode() & 07777);
+    if (source.hasExtras()) {
+      inode.setExtras(source.getExtras());
+    }
     job.caller().restrict(inode, defaultGroup);
+    boolean isSharedWithGroup = false;
     if ((directory.mode() & SETGID) != 0 && !job.caller().mayChangeOwners()) {
+      isSharedWithGroup = isArchive && source.getExtras().getAcl().isEmpty();
       if (isArchive && inode.getGid() != directory.gid()) {
         inode.setGid(directory.gid()).setMode(inode.getMode() & 01777);
       }
@@ -41,6 +46,8 @@ record CopyOwnership(TreeJobContext job, boolean isArchive) {
         inode.setMode(inode.getMode() | SETGID);
       }
     }
-    return inode.build();
+    return inode.getGid() == source.getGid() || isSharedWithGroup
+        ? inode.build()
+        : CopyPermissions.forAnotherGroup(inode.build());
   }
 }

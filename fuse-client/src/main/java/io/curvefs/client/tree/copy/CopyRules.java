@@ -4,8 +4,10 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.CopyEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.Xattr;
 import io.curvefs.slice.ChunkLayout;
 import java.util.List;
 
@@ -15,6 +17,16 @@ public final class CopyRules {
   public static final int PATH_BYTES_MAX = 4095;
 
   public static final int NAME_BYTES_MAX = 255;
+
+  /** The namespace of the extended attributes that are copied. */
+  public static final String XATTR_PREFIX = "user.";
+
+  /** With its paths and ACLs, an entry then fits in the 64 KiB that a mount reads. */
+  public static final int XATTRS_BYTES_MAX = 40 << 10;
+
+  /** The metaserver's limit for one inode. */
+  private static final int XATTRS_MAX = 1024;
+
   private static final long NANOS_MAX = 999_999_999;
   private static final ByteString DOT = ByteString.copyFromUtf8(".");
   private static final ByteString DOT_DOT = ByteString.copyFromUtf8("..");
@@ -79,8 +91,8 @@ public final class CopyRules {
   }
 
   /**
-   * Whether an existing inode can stay in place of a source's, at most with another mode and owner.
-   * An inode with several links is never changed, because one may be outside the destination.
+   * Whether an existing inode can stay in place of a source's, at most with other permissions. An
+   * inode with several links is never changed, because one may be outside the destination.
    */
   public static boolean isUnchanged(Inode source, Inode existing) {
     return source.getType() == existing.getType()
@@ -105,9 +117,33 @@ public final class CopyRules {
         .setSymlinkTarget(source.getSymlinkTarget());
   }
 
-  static boolean hasSamePermissions(Inode one, Inode other) {
-    return one.getMode() == other.getMode()
-        && one.getUid() == other.getUid()
-        && one.getGid() == other.getGid();
+  static boolean hasSamePermissions(Inode wanted, Inode existing) {
+    return wanted.getMode() == existing.getMode()
+        && wanted.getUid() == existing.getUid()
+        && wanted.getGid() == existing.getGid()
+        && CopyPermissions.hasSameAcls(wanted, existing);
+  }
+
+  /** Rejects extended attributes that need privileges, or that would fail their whole batch. */
+  public static void requireValidXattrs(CopyEntry entry) throws ErrorCodeException {
+    FileType type = entry.getInode().getType();
+    long bytes = 0;
+    for (Xattr xattr : entry.getXattrsList()) {
+      String name = xattr.getName().toStringUtf8();
+      if (!name.startsWith(XATTR_PREFIX)
+          || name.equals(XATTR_PREFIX)
+          || name.indexOf(0) >= 0
+          || xattr.getName().size() > NAME_BYTES_MAX
+          || (type != FileType.REGULAR && type != FileType.DIRECTORY)) {
+        throw new ErrorCodeException(ErrorCode.EINVAL, "an attribute is not valid on Linux");
+      }
+      bytes += xattr.getSerializedSize();
+    }
+    if (bytes > XATTRS_BYTES_MAX || entry.getXattrsCount() > XATTRS_MAX) {
+      throw new ErrorCodeException(
+          ErrorCode.EINVAL,
+          "more than %d attributes or %d KiB: copy them with 'rsync -X'"
+              .formatted(XATTRS_MAX, XATTRS_BYTES_MAX >> 10));
+    }
   }
 }

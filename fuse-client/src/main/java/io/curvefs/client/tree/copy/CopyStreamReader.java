@@ -3,10 +3,12 @@ package io.curvefs.client.tree.copy;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CopyEntry;
+import io.curvefs.proto.Xattr;
 import java.io.DataInputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
+import java.util.List;
 import java.util.function.IntConsumer;
 import org.jspecify.annotations.Nullable;
 
@@ -64,6 +66,10 @@ final class CopyStreamReader extends InputStream {
     hasEnded = !CopyStreamWriter.hasData(entry);
     position = 0;
     return entry;
+  }
+
+  List<Xattr> xattrs() {
+    return entry.getXattrsList();
   }
 
   boolean isSparse() {
