@@ -3,6 +3,8 @@ package io.curvefs.cli.clone;
 import io.curvefs.cli.local.FileStatus;
 import io.curvefs.client.mount.ImportedDataXattrs;
 import io.curvefs.client.tree.clone.CloneCounts;
+import io.curvefs.client.tree.copy.CopyPermissions;
+import io.curvefs.proto.Inode;
 import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -77,6 +79,7 @@ final class InodeCopier {
    */
   void finish(Path original, FileStatus status, Path copy) throws IOException {
     FileStatus made = FileStatus.of(copy);
+    List<String> names = CloneSyscalls.attributeNames(original);
     int mode = status.permissions();
     if ((made.uid() != status.uid() || made.gid() != status.gid())
         && !CloneSyscalls.setOwner(copy, status.uid(), status.gid())) {
@@ -86,9 +89,14 @@ final class InodeCopier {
       if (!hasGroup || !status.isDirectory()) {
         mode &= ~SETUID_AND_SETGID; // they would grant the privileges of a different user or group
       }
+      if (!hasGroup && names.remove(ACCESS_ACL)) {
+        count(CloneCounts.ATTRIBUTES_LOST, 1);
+        mode &= CopyPermissions.OWNER_BITS;
+      } else if (!hasGroup) {
+        mode = CopyPermissions.forAnotherGroup(Inode.newBuilder().setMode(mode).build()).getMode();
+      }
     }
 
-    List<String> names = CloneSyscalls.attributeNames(original);
     names.sort(Comparator.comparing(ACCESS_ACL::equals));
     for (String name : names) {
       if (!CloneSyscalls.copyAttribute(original, copy, name)) {

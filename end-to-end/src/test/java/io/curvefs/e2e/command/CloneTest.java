@@ -264,7 +264,7 @@ class CloneTest {
     Shell.bash(
         one.root(),
         "mkdir -p rights/src; cd rights/src; echo > secret; echo run > tool; chown 5:6 *; chmod 600"
-            + " secret; chmod 6755 tool");
+            + " secret; chmod 6775 tool");
 
     Shell.Result result =
         Shell.run(

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.client.tree.copy.CopyPermissions;
 import io.curvefs.client.tree.copy.CopyRules;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;
@@ -56,6 +57,9 @@ public record CloneTemplate(
       }
     }
 
+    if (inode.getGid() != original.getGid()) {
+      inode = CopyPermissions.forAnotherGroup(inode.build()).toBuilder();
+    }
     NewEntry.Builder entry = NewEntry.newBuilder().setName(name).setInode(inode);
     for (Xattr xattr : source.getXattrsList()) {
       if (mayCopy(caller, original, xattr.getName())) {
