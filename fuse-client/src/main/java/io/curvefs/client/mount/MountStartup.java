@@ -205,6 +205,9 @@ public final class MountStartup {
             MountIdentity.fixedOptions(options)),
         fuse);
     fuse.start();
+    if (!options.keepsUpdatedbConf()) {
+      UpdatedbExclusion.addTo(UpdatedbExclusion.file());
+    }
     if (data.budget().streamBytes() > 0) {
       KernelReadAheadTuner.raise(entry.device());
     }

@@ -18,7 +18,7 @@ import java.util.stream.Stream;
 /** Reads the mount table from /proc/self/mountinfo; see proc(5). */
 public final class MountTable {
   private static final Path MOUNT_INFO = Path.of("/proc/self/mountinfo");
-  private static final String TYPE = "fuse.curvefs";
+  static final String TYPE = "fuse.curvefs";
 
   private MountTable() {}
 

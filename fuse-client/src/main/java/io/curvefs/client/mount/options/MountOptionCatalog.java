@@ -64,6 +64,9 @@ final class MountOptionCatalog {
           "list_snapshots",
           "include the directories DIR.snapshots and .snapshots in listings; programs that walk"
               + " a tree then also find the files of its snapshots");
+  static final MountOptionDefinition<Boolean> KEEP_UPDATEDB_CONF =
+      MOUNTING.toggle(
+          "keep_updatedb_conf", "do not add fuse.curvefs to PRUNEFS in /etc/updatedb.conf");
   static final MountOptionDefinition<List<String>> SOURCE_PROFILES =
       MOUNTING.add(
           "source_profiles",

@@ -74,6 +74,7 @@ public record MountOptions(
     passed = List.copyOf(passed);
     given = Map.copyOf(given);
     isOn(MountOptionCatalog.NO_RESTART, given); // rejects a value
+    isOn(MountOptionCatalog.KEEP_UPDATEDB_CONF, given); // likewise
     sourcePolicy(given); // rejects an empty value
     MountOptionCatalog.SITE.valueIn(given); // likewise
     requireMinimum(MountOptionCatalog.MEMORY_LIMIT, given);
@@ -243,6 +244,11 @@ public record MountOptions(
   /** Returns by how much the request threads lower their nice value. */
   public int priorityBoost() {
     return MountOptionCatalog.PRIORITY_BOOST.valueIn(given);
+  }
+
+  /** Whether the configuration of updatedb(8) must stay unchanged. */
+  public boolean keepsUpdatedbConf() {
+    return isOn(MountOptionCatalog.KEEP_UPDATEDB_CONF, given);
   }
 
   /** Whether listings include snapshot directories. */

@@ -1,0 +1,53 @@
+package io.curvefs.client.mount;
+
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class UpdatedbExclusionTest {
+  @TempDir Path directory;
+
+  private String edited(String text) throws IOException {
+    Path file = Files.writeString(directory.resolve("conf"), text, ISO_8859_1);
+    UpdatedbExclusion.addTo(file);
+    Object inode = Files.getAttribute(file, "unix:ino");
+    UpdatedbExclusion.addTo(file);
+    assertThat(Files.getAttribute(file, "unix:ino")).isEqualTo(inode);
+    assertThat(directory.toFile().list()).containsExactly("conf");
+    return Files.readString(file, ISO_8859_1);
+  }
+
+  @Test
+  void the_type_is_added_once_and_all_other_bytes_stay() throws IOException {
+    assertThat(edited("# PRUNEFS=\"\377\"\nPRUNEFS = \"nfs\" # \"x\"\n"))
+        .isEqualTo("# PRUNEFS=\"\377\"\nPRUNEFS = \"nfs fuse.curvefs\" # \"x\"\n");
+    assertThat(edited("# PRUNEFS")).isEqualTo("# PRUNEFS\nPRUNEFS=\"fuse.curvefs\"\n");
+    assertThat(edited("PRUNEFS=\"FUSE.CURVEFS a\"")).isEqualTo("PRUNEFS=\"FUSE.CURVEFS a\"");
+  }
+
+  @Test
+  void a_missing_file_or_an_unknown_syntax_changes_nothing() throws IOException {
+    UpdatedbExclusion.addTo(directory.resolve("absent"));
+    assertThat(edited("export PRUNEFS='nfs'\n")).isEqualTo("export PRUNEFS='nfs'\n");
+  }
+
+  @Test
+  void the_target_of_a_link_is_replaced_as_a_whole_and_keeps_its_mode() throws IOException {
+    Path file = Files.writeString(directory.resolve("conf"), "PRUNEFS=\"\"");
+    Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-rw----"));
+    Path old = Files.createLink(directory.resolve("old"), file);
+    Path link = Files.createSymbolicLink(directory.resolve("link"), file);
+
+    UpdatedbExclusion.addTo(link);
+
+    assertThat(link).isSymbolicLink().hasContent("PRUNEFS=\"fuse.curvefs\"");
+    assertThat(old).hasContent("PRUNEFS=\"\"");
+    assertThat(Files.getPosixFilePermissions(file)).isEqualTo(Files.getPosixFilePermissions(old));
+  }
+}
