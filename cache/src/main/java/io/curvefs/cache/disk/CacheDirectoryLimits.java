@@ -4,7 +4,9 @@ import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.DiskCacheEntryId;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierSpace;
+import io.curvefs.cache.TierSpace.ShortDisk;
 import java.io.IOException;
+import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import org.slf4j.Logger;
@@ -152,8 +154,14 @@ final class CacheDirectoryLimits {
   }
 
   TierSpace capacity() throws IOException {
+    long limit = limit();
+    long configured = shareOf(bytesMaxNow);
+    List<ShortDisk> shortDisks =
+        limit < configured
+            ? List.of(new ShortDisk(directory.root().toString(), Math.max(0, spareBytes())))
+            : List.of();
     return new TierSpace(
-        Math.max(0, Math.min(limit(), shareOf(bytesMaxNow))), index.bytes(), index.heldBytes());
+        Math.max(0, Math.min(limit, configured)), index.bytes(), index.heldBytes(), shortDisks);
   }
 
   /** Returns the current limit on the number of files, given the disk's free inodes. */

@@ -512,12 +512,7 @@ public final class DiskTier implements AutoCloseable {
     try {
       for (DiskCacheDirectory store : stores.all()) {
         store.monitor().awaitComplete(remainingScanWait());
-        TierSpace room = store.capacity();
-        sum =
-            new TierSpace(
-                sum.bytesMax() + room.bytesMax(),
-                sum.bytesUsed() + room.bytesUsed(),
-                sum.bytesHeld() + room.bytesHeld());
+        sum = sum.plus(store.capacity());
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();

@@ -63,8 +63,12 @@ public final class CacheClusterCommand {
         "With --replace, these servers replace those of an existing cluster."
       })
   static final class CacheClusterAddCommand extends NamedCacheClusterCommand {
-    @Parameters(index = "1", paramLabel = SERVERS_LABEL, description = SERVERS_HELP)
-    private String addresses;
+    @Parameters(
+        index = "1..*",
+        arity = "1..*",
+        paramLabel = SERVERS_LABEL,
+        description = SERVERS_HELP)
+    private List<String> addresses;
 
     @Option(names = "--replace", description = "Replace the servers of an existing cluster.")
     private boolean replace;
@@ -74,7 +78,7 @@ public final class CacheClusterCommand {
 
     @Override
     public Integer call() throws IOException {
-      List<CacheMembers.Given> given = CacheMembers.Given.parseAll(addresses);
+      List<CacheMembers.Given> given = CacheMembers.Given.parseAll(String.join(" ", addresses));
       List<HostPort> listed = given.stream().map(CacheMembers.Given::address).toList();
       Map<HostPort, Long> capacities = force ? Map.of() : probe(listed, List.of());
       CacheClusterEditor.Change change;
@@ -132,15 +136,19 @@ public final class CacheClusterCommand {
         "Mounts keep running, and only the share of these servers moves."
       })
   static final class AddServer extends NamedCacheClusterCommand {
-    @Parameters(index = "1", paramLabel = SERVERS_LABEL, description = SERVERS_HELP)
-    private String addresses;
+    @Parameters(
+        index = "1..*",
+        arity = "1..*",
+        paramLabel = SERVERS_LABEL,
+        description = SERVERS_HELP)
+    private List<String> addresses;
 
     @Option(names = "--force", description = "Skip the check that the servers are reachable.")
     private boolean force;
 
     @Override
     public Integer call() throws IOException {
-      List<CacheMembers.Given> given = CacheMembers.Given.parseAll(addresses);
+      List<CacheMembers.Given> given = CacheMembers.Given.parseAll(String.join(" ", addresses));
       List<HostPort> listed = given.stream().map(CacheMembers.Given::address).toList();
       try (AdminClient client = connect()) {
         CacheClusterEditor editor = new CacheClusterEditor(client, name);
@@ -160,15 +168,18 @@ public final class CacheClusterCommand {
       })
   static final class RemoveServer extends NamedCacheClusterCommand {
     @Parameters(
-        index = "1",
+        index = "1..*",
+        arity = "1..*",
         paramLabel = "HOST:PORT[,...]",
         description = "Addresses of the servers, as 'list' shows them.")
-    private String addresses;
+    private List<String> addresses;
 
     @Override
     public Integer call() throws IOException {
       List<HostPort> listed =
-          CacheMembers.Given.parseAll(addresses).stream().map(CacheMembers.Given::address).toList();
+          CacheMembers.Given.parseAll(String.join(" ", addresses)).stream()
+              .map(CacheMembers.Given::address)
+              .toList();
       try (AdminClient client = connect()) {
         CacheClusterEditor editor = new CacheClusterEditor(client, name);
         List<HostPort> members = addresses(editor.require());

@@ -5,7 +5,6 @@ import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.CacheServer;
 import io.curvefs.runtime.rpc.HostPort;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -35,7 +34,7 @@ record CacheMembers(Map<HostPort, Integer> weights) {
   record Given(HostPort address, @Nullable Integer weight) {
     /** Parses {@code HOST:PORT[=WEIGHT],...}. */
     static List<Given> parseAll(String text) {
-      List<Given> all = Arrays.stream(text.split(",", -1)).map(Given::parse).toList();
+      List<Given> all = HostPort.splitList(text).stream().map(Given::parse).toList();
       if (all.stream().map(Given::address).distinct().count() < all.size()) {
         throw new IllegalArgumentException("a server is listed twice: list each once");
       }

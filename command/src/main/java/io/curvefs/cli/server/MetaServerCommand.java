@@ -210,7 +210,10 @@ public final class MetaServerCommand implements Callable<Integer> {
                 address,
                 dataDirectory,
                 peers == null ? Map.of(server, address) : MetaServerConfig.parsePeers(peers),
-                join.stream().map(HostPort::parse).toList(),
+                join.stream()
+                    .flatMap(list -> HostPort.splitList(list).stream())
+                    .map(HostPort::parse)
+                    .toList(),
                 zone,
                 groups,
                 blockCacheMib << 20,

@@ -75,7 +75,7 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
 
   public List<HostPort> metaservers() {
     String typed = inheritedOption("--meta", addresses);
-    List<String> named = typed == null ? addressesFromToken() : List.of(typed.split(",", -1));
+    List<String> named = typed == null ? addressesFromToken() : HostPort.splitList(typed);
     return (named.isEmpty() ? List.of(LOCAL) : named).stream().map(HostPort::parse).toList();
   }
 

@@ -73,4 +73,13 @@ class CacheMembersTest {
     assertThatThrownBy(() -> CacheMembers.Given.parseAll("a:1=5,a:1"))
         .hasMessageContaining("twice");
   }
+
+  @Test
+  void servers_may_be_separated_by_lines_or_by_commas_with_blanks() {
+    for (String list : new String[] {"a:1\nb:1=5\n", "a:1\r\n\r\nb:1=5", " a:1 , b:1 = 5"}) {
+      assertThat(CacheMembers.Given.parseAll(list))
+          .isEqualTo(CacheMembers.Given.parseAll("a:1,b:1=5"));
+    }
+    assertThatThrownBy(() -> CacheMembers.Given.parseAll(" \n")).hasMessageContaining("HOST:PORT");
+  }
 }

@@ -102,4 +102,12 @@ class TypingMistakesTest extends InspectionFixture {
     assertThat(run("warmup", "absent").err()).contains("one of add, list");
     assertThat(run("snapshot", "--absent").err()).contains("Unknown option");
   }
+
+  @Test
+  void a_list_of_servers_may_arrive_as_several_arguments() {
+    accepted("cachecluster add split 127.0.0.1:1, 127.0.0.1:2 127.0.0.1:3 --force");
+    accepted("cachecluster remove-server split 127.0.0.1:2 127.0.0.1:3");
+    assertThat(refused("cachecluster add-server split 127.0.0.1:4 127.0.0.1:4 --force"))
+        .contains("listed twice");
+  }
 }

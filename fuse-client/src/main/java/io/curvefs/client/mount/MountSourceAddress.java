@@ -27,7 +27,7 @@ public record MountSourceAddress(List<HostPort> servers, String fileSystem) {
           "'" + text + "' is not a valid mount source: use HOST:PORT[,HOST:PORT...]/FSNAME");
     }
     List<HostPort> servers = new ArrayList<>();
-    for (String server : text.substring(0, slash).split(",", -1)) {
+    for (String server : HostPort.splitList(text.substring(0, slash))) {
       try {
         servers.add(HostPort.parse(server));
       } catch (IllegalArgumentException e) {

@@ -6,6 +6,7 @@ import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.WarmupCacheAccess;
 import java.util.Locale;
+import java.util.stream.Collectors;
 
 /**
  * The capacity of a cache tier.
@@ -34,7 +35,7 @@ record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, lo
     HeldSpace held = new HeldSpace(room.bytesHeld(), blocksHeld).minus(released);
     return new TierCapacity(
         tier,
-        new TierSpace(room.bytesMax(), room.bytesUsed(), held.bytes()),
+        new TierSpace(room.bytesMax(), room.bytesUsed(), held.bytes(), room.shortDisks()),
         blocksMax,
         held.blocks());
   }
@@ -68,7 +69,7 @@ record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, lo
 
   /** Explains why the data does not fit, and how to make room. */
   String shortage(WarmupSpaceEstimate need) {
-    return room.bytesMax() == 0
+    return room.bytesMax() == 0 && room.shortDisks().isEmpty()
         ? noCapacityMessage()
         : charge(need) > room.bytesObtainable() ? tooSmallFor(charge(need)) : tooFewBlocksFor(need);
   }
@@ -99,15 +100,28 @@ record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, lo
   private String tooSmallFor(long needed) {
     return switch (tier) {
       case DISK ->
-          ("needs %s, the disk cache can take %s: mount with a larger cache_size, evict"
+          ("needs %s, the disk cache can take %s: %s, evict"
                   + " pinned files ('curvefs warmup unpin' removes all pins, including those of"
                   + " deleted files)")
-              .formatted(text(needed), text(room.bytesObtainable()));
+              .formatted(text(needed), text(room.bytesObtainable()), diskAdvice());
       case MEMCACHED ->
           ("needs %s, the memcached servers can take %s: give them more memory or SSD space"
                   + " or add servers")
               .formatted(text(needed), text(room.bytesObtainable()));
     };
+  }
+
+  private String diskAdvice() {
+    if (room.shortDisks().isEmpty()) {
+      return "mount with a larger cache_size";
+    }
+    return room.shortDisks().stream()
+            .map(
+                disk ->
+                    "the disk of %s has %s of free space above cache_free"
+                        .formatted(disk.directory(), text(disk.spareBytes())))
+            .collect(Collectors.joining(", "))
+        + "; free some space, mount with a smaller cache_free or another cache_dir";
   }
 
   private String tooFewBlocksFor(WarmupSpaceEstimate need) {

@@ -106,7 +106,7 @@ public record MetaServerConfig(
    */
   public static Map<ServerId, HostPort> parsePeers(String text) {
     Map<ServerId, HostPort> peers = new TreeMap<>((a, b) -> Integer.compare(a.value(), b.value()));
-    for (String part : text.split(",", -1)) {
+    for (String part : HostPort.splitList(text)) {
       int equals = part.indexOf('=');
       try {
         ServerId id = new ServerId(Integer.parseInt(part.substring(0, Math.max(0, equals)).trim()));

@@ -1,6 +1,7 @@
 package io.curvefs.runtime.rpc;
 
 import java.net.InetSocketAddress;
+import java.util.List;
 
 /**
  * An unresolved TCP address in {@code host:port} form.
@@ -27,6 +28,14 @@ public record HostPort(String host, int port) {
     } catch (IllegalArgumentException e) {
       throw new IllegalArgumentException("not HOST:PORT: '" + text + "'", e);
     }
+  }
+
+  /**
+   * Splits a list of servers at commas, blanks and line ends. An empty item stays, for its parser
+   * to reject.
+   */
+  public static List<String> splitList(String text) {
+    return List.of(text.strip().replaceAll("\\s*=\\s*", "=").split("\\s*,\\s*|\\s+", -1));
   }
 
   public InetSocketAddress resolve() {
