@@ -55,7 +55,7 @@ final class CopyChecker {
   private final CopySource source;
   private final Path destination;
   private final boolean comparesOwners;
-  private final boolean comparesAcls;
+  private final CopyAclPolicy acls;
   private final WorkerPool workers;
   private final OrderedTasks<Comparison> comparisons;
   private final byte[] buffer = new byte[CopyStreamWriter.SEGMENT_BYTES_MAX];
@@ -76,13 +76,13 @@ final class CopyChecker {
       CopySource source,
       Path destination,
       boolean comparesOwners,
-      boolean comparesAcls,
+      CopyAclPolicy acls,
       int threads) {
     this.source = source;
     this.destination = destination;
     this.directory = destination;
     this.comparesOwners = comparesOwners;
-    this.comparesAcls = comparesAcls;
+    this.acls = acls;
     this.workers =
         new WorkerPool(Scheduler.SYSTEM, "copy-check", threads, InterruptPolicy.KEEP_WAITING);
     this.comparisons = new OrderedTasks<>(workers, PENDING_MAX, PENDING_BYTES_MAX, this::collect);
@@ -96,6 +96,7 @@ final class CopyChecker {
   CheckResult run(LongConsumer progress) throws IOException {
     try (workers) {
       for (CopyEntry entry = source.next(); entry != null; entry = source.next()) {
+        acls.onEntry(entry);
         start(entry);
         progress.accept(entries);
       }
@@ -216,7 +217,7 @@ final class CopyChecker {
 
   /** Returns the permissions that a copy by this user has. */
   private Inode expected(Inode original, Inode found, Path copy) throws IOException {
-    Inode wanted = comparesAcls ? original : CopyPermissions.withoutAcls(original);
+    Inode wanted = acls.inherits() ? CopyPermissions.withoutAcls(original) : original;
     if (comparesOwners || wanted.getGid() == found.getGid()) {
       return wanted;
     }

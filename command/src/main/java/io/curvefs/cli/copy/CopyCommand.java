@@ -76,11 +76,11 @@ public final class CopyCommand implements Callable<Integer> {
   private boolean trustTimes;
 
   @Option(
-      names = "--inherit-acls",
+      names = "--exact-acls",
       description =
-          "Neither copy nor compare ACLs. New entries inherit the default ACL of their directory,"
-              + " which may give more access than SRC does.")
-  private boolean inheritAcls;
+          "Copy and compare the ACLs of SRC even if DST has a default ACL. Otherwise new entries"
+              + " inherit that, which may give more access than SRC does.")
+  private boolean exactAcls;
 
   @Option(
       names = "--threads",
@@ -159,7 +159,8 @@ public final class CopyCommand implements Callable<Integer> {
             Files.createDirectories(target),
             TreeRequest.newBuilder().setThreads(threads).setCopy(request).build())) {
       Inode before = new LocalXattrs(target).withAcls(LocalInodes.read(target));
-      CopySender sender = new CopySender(entries, job, inheritAcls);
+      CopyAclPolicy acls = new CopyAclPolicy(before, exactAcls);
+      CopySender sender = new CopySender(entries, job, acls);
       Thread thread = new Thread(sender, "copy-sender");
       thread.setDaemon(true); // it may be waiting for its source when the job fails
       thread.start();
@@ -171,6 +172,7 @@ public final class CopyCommand implements Callable<Integer> {
       }
       if (!last.hasFailure()) {
         warnOfAccess(report, sender, before, isNew);
+        report.warnIfInherited(acls);
       }
       report.copied(!last.hasFailure() && failure == null);
       if (failure != null && !(failure instanceof IOException)) {
@@ -194,8 +196,7 @@ public final class CopyCommand implements Callable<Integer> {
     Inode root = sender.root();
     ByteString defaultAcl = before.getExtras().getDefaultAcl();
     boolean isFromSource = root != null && root.getExtras().getDefaultAcl().equals(defaultAcl);
-    report.warnOfAcls(
-        sender.hasSentXattrs(), !inheritAcls && !defaultAcl.isEmpty() && !isFromSource);
+    report.warnOfAcls(sender.hasSentXattrs(), exactAcls && !defaultAcl.isEmpty() && !isFromSource);
     if (root != null && !isNew) {
       report.warnIfWider(root, before);
     }
@@ -207,16 +208,18 @@ public final class CopyCommand implements Callable<Integer> {
           FileNameCodec.of(destination)
               + " does not exist: --check only compares, so copy without it first");
     }
+    CopyAclPolicy acls =
+        new CopyAclPolicy(new LocalXattrs(target).withAcls(LocalInodes.read(target)), exactAcls);
     boolean comparesOwners = ProcessStatus.mayChangeOwners();
     try (CopySource entries = openSource(target, null)) {
       CopyChecker.CheckResult result;
       try {
         result =
-            new CopyChecker(entries, target, comparesOwners, !inheritAcls, threads)
-                .run(report::checking);
+            new CopyChecker(entries, target, comparesOwners, acls, threads).run(report::checking);
       } catch (IOException e) {
         throw ofSource(e);
       }
+      report.warnIfInherited(acls);
       report.checked(result);
       return result.differences() == 0 ? 0 : 1;
     }

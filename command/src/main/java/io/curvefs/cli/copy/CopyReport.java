@@ -102,9 +102,14 @@ final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
       note(
           "warning: the mount has the option noacl: %d entries lost their ACLs and the access that these gave"
               .formatted(count(CopyJob.ACLS_LOST)));
-    } else if (overridesDefaultAcl) {
+    }
+  }
+
+  void warnIfInherited(CopyAclPolicy acls) {
+    if (acls.inherits()) {
       note(
-          "the destination's default ACL was not applied: to apply it, copy into a new directory with --inherit-acls");
+          "warning: the destination's default ACL applies instead of the source's ACLs, and may"
+              + " give more access: --exact-acls prevents that");
     }
   }
 

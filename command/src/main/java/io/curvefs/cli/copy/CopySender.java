@@ -8,7 +8,6 @@ import io.curvefs.proto.Inode;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
-import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -17,11 +16,10 @@ import org.jspecify.annotations.Nullable;
  */
 final class CopySender implements Runnable {
   private static final int MESSAGE_BYTES = 64 << 10;
-  private static final Set<String> ROOT_PATHS = Set.of("", ".", "./");
 
   private final CopySource source;
   private final TreeJobHandle job;
-  private final boolean inheritsAcls;
+  private final CopyAclPolicy acls;
   private final OutputStream messages;
   private final CopyStreamWriter out;
   private final byte[] buffer = new byte[CopyStreamWriter.SEGMENT_BYTES_MAX];
@@ -30,8 +28,8 @@ final class CopySender implements Runnable {
   private volatile @Nullable Inode root;
 
   /** Takes ownership of the source. */
-  CopySender(CopySource source, TreeJobHandle job, boolean inheritsAcls) {
-    this.inheritsAcls = inheritsAcls;
+  CopySender(CopySource source, TreeJobHandle job, CopyAclPolicy acls) {
+    this.acls = acls;
     this.source = source;
     this.job = job;
     this.messages =
@@ -94,11 +92,12 @@ final class CopySender implements Runnable {
       out.entry(
           CopyEntry.newBuilder().setPath(entry.getPath()).setProblem(entry.getOmitted()).build());
     }
-    if (ROOT_PATHS.contains(entry.getPath().toStringUtf8())) {
+    acls.onEntry(entry);
+    if (CopyAclPolicy.isRoot(entry)) {
       root = entry.getInode();
     }
     Inode inode = CopyPermissions.withoutAcls(entry.getInode());
-    if (!inheritsAcls) {
+    if (!acls.inherits()) {
       inode = inode.toBuilder().setExtras(entry.getInode().getExtras()).build();
     }
     if (CopyPermissions.hasAcls(inode) || entry.getXattrsCount() > 0) {

@@ -254,14 +254,14 @@ class CopyTest {
   }
 
   @Test
-  void new_entries_inherit_the_default_acl_as_with_tar_on_request() {
+  void new_entries_inherit_the_default_acl_as_with_tar() {
     Shell.bash(
         local, "mkdir d; echo > d/f; truncate -s 2M d/sparse; chmod 640 d/*; tar cSf a.tar d");
     Shell.bash(mount.root(), "mkdir -p acl/{ours,tar}; setfacl -d -m u:77:rwx acl/*");
     Shell.bash(mount.path("acl/tar"), "tar xpf " + local.resolve("a.tar"));
 
-    copy("--inherit-acls", local.resolve("a.tar"), mount.path("acl/ours")).ok();
-    copy("--inherit-acls", "--check", local.resolve("a.tar"), mount.path("acl/ours")).ok();
+    copy(local.resolve("a.tar"), mount.path("acl/ours")).ok();
+    copy("--check", local.resolve("a.tar"), mount.path("acl/ours")).ok();
 
     assertThat(Shell.bash(mount.path("acl/ours"), "getfacl d d/*"))
         .contains("user:77:rwx")
@@ -457,9 +457,8 @@ class CopyTest {
       Path source = local.resolve(name);
       Path copy = MOUNTS.get(storage).path("acls/" + name);
 
-      String notes = copy(source, copy).ok().err();
+      copy("--exact-acls", source, copy).ok();
       assertThat(attributes(copy)).as(name).isEqualTo(wanted);
-      assertThat(notes).contains("default ACL was not applied");
 
       Shell.bash(
           copy.resolve("d"),
@@ -486,14 +485,14 @@ class CopyTest {
         mkdir -m 700 src src/d; cd src; echo > d/f; chmod 644 d/f; setfacl -m u:daemon:rwx d; setfacl -m g:77:- d/f
         tar c --acls d | sed s/user:daemon/user:absent/ > ../a.tar
         """);
-    Shell.bash(mount.root(), "mkdir -m 755 dropped");
+    Shell.bash(mount.root(), "mkdir -m 755 dropped; setfacl -dm u:78:r dropped");
 
     Shell.Result unknown = copy(local.resolve("a.tar"), mount.path("unknown"));
-    Shell.Result dropped = copy("--inherit-acls", local.resolve("src"), mount.path("dropped"));
+    Shell.Result dropped = copy(local.resolve("src"), mount.path("dropped"));
 
     assertThat(unknown.exit()).isOne();
     assertThat(unknown.err()).contains("no user 'absent'");
-    assertThat(dropped.ok().err()).contains("may admit more users");
+    assertThat(dropped.ok().err()).contains("may admit more users", "--exact-acls");
     assertThat(Shell.bash(mount.root(), "stat -c %a unknown/d dropped/d dropped/d/f"))
         .isEqualTo("700\n700\n640\n");
   }
