@@ -103,18 +103,14 @@ class LateDataTest extends WritebackFixture {
   }
 
   @Test
-  void a_rebooted_host_does_not_append_before_a_successor_that_has_not_committed_yet()
-      throws Exception {
+  void a_rebooted_host_shows_the_whole_length_of_an_unchanged_file_at_once() throws Exception {
     startDownload(true);
-    long successor = other.vfs.handles().open(file, OpenMode.WRITE).handle();
-
-    crash(false);
+    crash(true);
+    awaitThat("the length shows", () -> lengthElsewhere(file) == FIRST.length + LATE.length);
     awaitUploaded();
-    append(other, successor, THEIRS);
-    other.vfs.handles().release(successor);
 
-    assertEndsAs(FIRST, THEIRS);
-    assertThat(staged().damaged()).singleElement().asString().contains("200000 bytes");
+    assertEndsAs(FIRST, LATE);
+    assertThat(staged().damaged()).isEmpty();
   }
 
   @Test

@@ -5,7 +5,6 @@ import io.curvefs.client.file.object.LaterChanges;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.object.WriteBasis;
 import io.curvefs.client.meta.session.MetaClient;
-import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SliceId;
@@ -84,7 +83,6 @@ final class ConflictScan {
       version = Math.min(version, file.getDataVersion());
     } while (!left.isEmpty());
     List<PendingBlock> unmarked = unmarked(file);
-    abandons |= isLate && unmarked.stream().anyMatch(this::isAppendOfEarlierMount);
     if (isLate && !abandons && !unmarked.isEmpty() && unmarked.get(0).basis().version() >= 0) {
       abandons = isChangedAfter(unmarked.get(0).journalOrigin(), file);
     }
@@ -100,16 +98,6 @@ final class ConflictScan {
         abandons ? unmarked : List.of(),
         isContested,
         isLate);
-  }
-
-  /**
-   * A successor may have resumed from the length without it, and no metadata shows that until its
-   * first commit. After a worker's crash, the writer may still be alive.
-   */
-  private boolean isAppendOfEarlierMount(PendingBlock block) {
-    return block.isAppend()
-        && block.basis().session() == 0
-        && meta.state().origin() == MountState.Origin.MOUNT;
   }
 
   /** Whether another writer has marked, truncated or written any part of the file after a block. */

@@ -308,10 +308,7 @@ final class JournaledBlockUploader
     if (!changes.abandoned().isEmpty()) {
       journal.setAsideUnused(
           changes.abandoned().stream().map(PendingBlock::id).toList(),
-          "another mount has changed "
-              + state.writers().describe(inode)
-              + " since"
-              + (isLate ? ", or may be continuing it" : ""));
+          "another mount has changed " + state.writers().describe(inode) + " since");
     }
     boolean hasLost = isLate && bucket.dropLate(changes.version());
     hasLost |= state.yieldTo(changes);
