@@ -91,7 +91,10 @@ public final class CachedFile {
   @GuardedBy("this")
   private long writtenEnd;
 
-  /** The kernel's length as its direct appends reveal it; 0 after a reply has given it another. */
+  /**
+   * The kernel's length as its direct appends reveal it; 0 after a truncate. It discards any other
+   * reply that overlaps a write.
+   */
   public volatile long appendedEnd;
 
   /** Held while the kernel is being given a length below {@link #appendedEnd}. */
@@ -297,7 +300,7 @@ public final class CachedFile {
     if (now.length() != length) {
       mappedWrites.expectInvalidation();
     }
-    appendedEnd = isWriting() ? appendedEnd : 0;
+
     onLength(now);
   }
 

@@ -381,6 +381,7 @@ public final class PageCache implements FileDataListener {
     }
     // A notification that waits for a page has already set its length.
     boolean isHeld = tryAcquire(file.notifying);
+    file.appendedEnd = 0;
     file.onReply(now);
     if (isHeld) {
       file.notifying.release();
@@ -404,6 +405,24 @@ public final class PageCache implements FileDataListener {
   /** Lowers the kernel's length. The wait is bounded, because that needs locks of the kernel. */
   public void resetLength(CachedFile file) {
     startReset(file);
+    awaitReset(file);
+  }
+
+  /** Returns the length that appends have given the kernel, or 0. */
+  public long appendedEnd(InodeId inode) {
+    CachedFile file = files.get(inode);
+    return file == null ? 0 : file.appendedEnd;
+  }
+
+  /** Spares the next read its EINTR. A reset requests attributes too, and must not await itself. */
+  public void resetIfShorter(Attributes now, long appendedEndBefore) {
+    CachedFile file = now.length() < appendedEndBefore ? files.get(now.id()) : null;
+    if (file != null && startReset(file)) {
+      awaitReset(file);
+    }
+  }
+
+  private void awaitReset(CachedFile file) {
     kernel.runIdle(
         () -> {
           if (tryAcquire(file.resetting)) {
@@ -412,8 +431,10 @@ public final class PageCache implements FileDataListener {
         });
   }
 
-  private void startReset(CachedFile file) {
-    if (file.resetting.tryAcquire()) {
+  @CanIgnoreReturnValue
+  private boolean startReset(CachedFile file) {
+    boolean starts = file.resetting.tryAcquire();
+    if (starts) {
       kernel.resetLength(
           file.inode,
           () -> {
@@ -421,6 +442,7 @@ public final class PageCache implements FileDataListener {
             file.resetting.release();
           });
     }
+    return starts;
   }
 
   private static boolean tryAcquire(Semaphore lock) {

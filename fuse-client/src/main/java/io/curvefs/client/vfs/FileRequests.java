@@ -81,30 +81,34 @@ public final class FileRequests {
     if (skipsOpens()) {
       staleReads.beforeOpen(inode);
     }
+    long appendedEnd = cache.appendedEnd(inode);
     Attributes found = attributesEvenIfRemoved(inode, false);
     if (skipsOpens() && found.isRegular() && found.nlink() == 0 && files.find(inode) == null) {
       // The file could be deleted under a new reader, so the kernel must look its path up again.
       throw new ErrorCodeException(ErrorCode.ESTALE);
     }
-    return reply(found);
+    return reply(found, appendedEnd);
   }
 
   /** Serves a read that has reached the cached length, and would end at the one in the reply. */
   public Attributes getattrForRead(InodeId inode, long handle) throws IOException {
+    long appendedEnd = 0;
     if (skipsOpens()) {
       staleReads.checkUnopened(namespace.attributes(inode));
     } else {
       OpenFiles.FileHandle open = files.get(handle);
       if (!open.isWritable()) { // a logger's lseek(2) to the end sends this request too
         open.data.commitAppends(Long.MAX_VALUE); // while the reader locks no page
+        appendedEnd = cache.appendedEnd(inode);
       }
       staleReads.checkLength(open.cached);
     }
-    return reply(attributesEvenIfRemoved(inode, !skipsOpens()));
+    return reply(attributesEvenIfRemoved(inode, !skipsOpens()), appendedEnd);
   }
 
-  private Attributes reply(Attributes found) throws ErrorCodeException {
+  private Attributes reply(Attributes found, long appendedEnd) throws ErrorCodeException {
     vfs.snapshots().rejectIfDeleted(found);
+    cache.resetIfShorter(found, appendedEnd);
     cache.beforeReply(found);
     return found;
   }

@@ -111,6 +111,18 @@ class PageCacheTest {
     assertThat(sent).containsExactly("invalidate");
   }
 
+  /** The kernel discards a reply that overlaps an append, and would pad the read with zeros. */
+  @Test
+  void only_the_reply_to_a_truncate_is_known_to_shorten_a_file_with_appends() {
+    handle.file().appendedEnd = 10;
+    cache.beforeReply(at(2, 4));
+    assertThat(cache.resetIfTooLong(handle.file(), 4)).isTrue();
+
+    handle.file().appendedEnd = 10;
+    cache.beforeTruncateReply(at(3, 4));
+    assertThat(cache.resetIfTooLong(handle.file(), 4)).isFalse();
+  }
+
   @Test
   void a_truncate_during_the_drop_is_not_undone() {
     kernel.onDropPages =
