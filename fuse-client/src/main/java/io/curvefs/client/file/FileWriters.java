@@ -29,7 +29,7 @@ public interface FileWriters {
   default void logDropped(InodeId file) {
     LoggerFactory.getLogger(FileWriters.class)
         .warn(
-            "{}: the last writes of a killed program are dropped, because another host has changed the file since",
+            "{}: the last writes of a killed program are dropped, because another host has changed the file since, or may be continuing it",
             describe(file));
   }
 }

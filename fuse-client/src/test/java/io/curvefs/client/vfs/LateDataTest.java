@@ -103,14 +103,18 @@ class LateDataTest extends WritebackFixture {
   }
 
   @Test
-  void a_rebooted_host_shows_the_whole_length_of_an_unchanged_file_at_once() throws Exception {
+  void a_rebooted_host_does_not_append_before_a_successor_that_has_not_committed_yet()
+      throws Exception {
     startDownload(true);
-    crash(true);
-    awaitThat("the length shows", () -> lengthElsewhere(file) == FIRST.length + LATE.length);
-    awaitUploaded();
+    long successor = other.vfs.handles().open(file, OpenMode.WRITE).handle();
 
-    assertEndsAs(FIRST, LATE);
-    assertThat(staged().damaged()).isEmpty();
+    crash(false);
+    awaitUploaded();
+    append(other, successor, THEIRS);
+    other.vfs.handles().release(successor);
+
+    assertEndsAs(FIRST, THEIRS);
+    assertThat(staged().damaged()).singleElement().asString().contains("200000 bytes");
   }
 
   @Test
@@ -156,6 +160,24 @@ class LateDataTest extends WritebackFixture {
 
     assertThat(failure != null).isEqualTo(isKilled);
     assertEndsAs(FIRST, THEIRS, isKilled ? new byte[0] : LATE);
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void a_stalled_host_does_not_append_before_a_successor_that_has_not_committed_yet(
+      boolean usesJournal) throws Exception {
+    long handle = startDownload(usesJournal);
+    mount.vfs.handles().setKillDetector(thread -> thread == THREAD);
+    expireSession();
+    long successor = other.vfs.handles().open(file, OpenMode.WRITE).handle();
+
+    objects.heal();
+    var unused = catchThrowable(() -> mount.vfs.writes().flushOnClose(handle));
+    awaitUploaded();
+    append(other, successor, THEIRS);
+    other.vfs.handles().release(successor);
+
+    assertEndsAs(FIRST, THEIRS);
   }
 
   @Test

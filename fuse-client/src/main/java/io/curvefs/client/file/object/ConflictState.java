@@ -101,11 +101,16 @@ final class ConflictState {
 
   /**
    * Adds the condition for a mark that newly covers the blocks from this one on. Returns false if
-   * it would cover abandoned blocks, which the next mount would then take for acknowledged.
+   * it would cover abandoned or expired blocks, which the next mount would then take for
+   * acknowledged.
    */
-  boolean addCondition(MarkPending.Builder mark, PendingBlock first, boolean isLate) {
+  boolean addCondition(
+      MarkPending.Builder mark, PendingBlock first, boolean isLate, boolean hasExpired) {
     mark.setWrittenIn(isLate ? 0 : first.basis().session())
         .setCheckedVersion(isLate ? ownVersion : isContested ? -1 : checkedVersion);
-    return first.sequence() > abandonedUpTo;
+    if (first.isAppend() && !isLate && !hasExpired) {
+      mark.setCheckedVersion(-1); // a retry in the next session must not make it acknowledged
+    }
+    return first.sequence() > abandonedUpTo && !(isLate && hasExpired);
   }
 }

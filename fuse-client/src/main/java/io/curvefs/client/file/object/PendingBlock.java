@@ -50,6 +50,7 @@ public final class PendingBlock {
   private volatile @Nullable List<Extent> surviving;
 
   private volatile WriteBasis basis = WriteBasis.UNKNOWN;
+  private volatile boolean outlivesSession;
 
   /** Null unless the extents include unchanged bytes of mapped pages, and may still be cut. */
   private @Nullable PageChanges pageChanges;
@@ -139,6 +140,7 @@ public final class PendingBlock {
   void replace(PendingBlock original) {
     sequence = original.sequence;
     basis = original.basis;
+    outlivesSession = original.outlivesSession;
     predecessors = original.predecessors;
     mtime = original.mtime;
     List<Extent> left = original.surviving;
@@ -241,6 +243,20 @@ public final class PendingBlock {
   /** Must precede the first commit of a journaled block. */
   public void setBasis(WriteBasis known) {
     basis = known;
+  }
+
+  /**
+   * Whether it is an append of an earlier session, and so is dropped if it is late, even from an
+   * unchanged file. A successor may have resumed from the length without it, which no metadata
+   * shows until its first commit.
+   */
+  public boolean isExpiredAppend(int session) {
+    return isAppend() && !outlivesSession && (basis.session() == 0 || basis.session() != session);
+  }
+
+  /** Exempts it from {@link #isExpiredAppend}: it may be acknowledged, or have a live writer. */
+  public void outliveSession() {
+    outlivesSession = true;
   }
 
   public BlockOrigin journalOrigin() {

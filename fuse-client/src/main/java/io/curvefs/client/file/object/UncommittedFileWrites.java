@@ -979,7 +979,7 @@ public final class UncommittedFileWrites {
     mark.getWriteBuilder().setEndsLine(endsLine && mark.getWrite().getAppended());
     for (PendingBlock block : pending.journaledPrefix()) {
       if (!marks.cover(block)) {
-        return conflicts.addCondition(mark, block, isLate);
+        return conflicts.addCondition(mark, block, isLate, hasExpired(block));
       }
     }
     return true;
@@ -1236,13 +1236,19 @@ public final class UncommittedFileWrites {
     return requestInFlight || marking || unanswered != null || journalInDoubt;
   }
 
-  /** Makes a commit of late data fail if another mount has changed the file. */
+  /** Makes a commit of late data fail if another mount has changed the file, or may be about to. */
   synchronized void setCondition(
       CommitExtents.Builder request, PendingCommit commit, boolean isLate) {
     request.clearIfVersion();
     if (isLate && commit.blocks().stream().anyMatch(this::isUnacknowledged)) {
-      request.setIfVersion(conflicts.ownVersion());
+      boolean hasExpired = commit.blocks().stream().anyMatch(this::hasExpired);
+      request.setIfVersion(hasExpired ? -1 : conflicts.ownVersion()); // no file has version -1
     }
+  }
+
+  private boolean hasExpired(PendingBlock block) {
+    return isUnacknowledged(block)
+        && block.isExpiredAppend(store.namespace().meta().pendingWrites().session());
   }
 
   /**

@@ -83,6 +83,9 @@ final class ConflictScan {
       version = Math.min(version, file.getDataVersion());
     } while (!left.isEmpty());
     List<PendingBlock> unmarked = unmarked(file);
+    if (isLate) {
+      checkExpiredAppends(Set.copyOf(unmarked));
+    }
     if (isLate && !abandons && !unmarked.isEmpty() && unmarked.get(0).basis().version() >= 0) {
       abandons = isChangedAfter(unmarked.get(0).journalOrigin(), file);
     }
@@ -98,6 +101,17 @@ final class ConflictScan {
         abandons ? unmarked : List.of(),
         isContested,
         isLate);
+  }
+
+  /** After a restore from a backup, an acknowledged block may have lost its mark. */
+  private void checkExpiredAppends(Set<PendingBlock> unmarked) {
+    for (PendingBlock block : blocks) {
+      if (unmarked.contains(block) && !meta.fileSystem().getHasEarlierHistory()) {
+        abandons |= block.isExpiredAppend(session);
+      } else {
+        block.outliveSession();
+      }
+    }
   }
 
   /** Whether another writer has marked, truncated or written any part of the file after a block. */

@@ -20,6 +20,7 @@ import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -308,7 +309,10 @@ final class JournaledBlockUploader
     if (!changes.abandoned().isEmpty()) {
       journal.setAsideUnused(
           changes.abandoned().stream().map(PendingBlock::id).toList(),
-          "another mount has changed " + state.writers().describe(inode) + " since");
+          "another mount has changed "
+              + state.writers().describe(inode)
+              + " since"
+              + (isLate ? ", or may be continuing it" : ""));
     }
     boolean hasLost = isLate && bucket.dropLate(changes.version());
     hasLost |= state.yieldTo(changes);
@@ -483,7 +487,12 @@ final class JournaledBlockUploader
     place(source);
     unchecked = blocks;
     blocks.forEach(block -> chunks.setGeneration(block.generation()));
-    state.recover(blocks.stream().map(JournaledBlockUploader::recovered).toList());
+    boolean writersMayLive = store.namespace().meta().state().origin() != MountState.Origin.MOUNT;
+    List<PendingBlock> pending = blocks.stream().map(JournaledBlockUploader::recovered).toList();
+    if (writersMayLive) {
+      pending.forEach(PendingBlock::outliveSession);
+    }
+    state.recover(pending);
   }
 
   static PendingBlock recovered(StagedBlock block) {
@@ -498,6 +507,9 @@ final class JournaledBlockUploader
             JournalPosition.of(block.writerId(), block.sequence()));
     pending.setBasis(new WriteBasis(0, block.knownVersion()));
     pending.setPlacement(block.placement());
+    if (!block.needsMark()) {
+      pending.outliveSession();
+    }
     return pending;
   }
 

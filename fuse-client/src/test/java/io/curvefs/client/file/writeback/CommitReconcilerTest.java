@@ -53,7 +53,8 @@ class CommitReconcilerTest {
             NOW,
             0,
             -1,
-            BlockPlacement.AT_OFFSET));
+            BlockPlacement.AT_OFFSET,
+            false));
   }
 
   private void mark(long writer, long sequence) {

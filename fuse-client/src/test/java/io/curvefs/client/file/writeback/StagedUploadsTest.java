@@ -257,7 +257,8 @@ class StagedUploadsTest {
             written,
             0,
             -1,
-            BlockPlacement.AT_OFFSET));
+            BlockPlacement.AT_OFFSET,
+            false));
   }
 
   private static void fail(HeldPuts.Put put) {

@@ -359,6 +359,7 @@ public final class Journal implements Closeable {
       message.setPlacement(block.placement());
       if (block.knownVersion() >= 0) {
         message.setKnownVersion(block.knownVersion());
+        message.setNeedsMark(block.placement() == BlockPlacement.AT_END);
       }
       JournalRecord record = JournalRecord.newBuilder().setBlock(message).build();
       if (record.getSerializedSize() > JournalFormat.RECORD_BYTES_MAX) {

@@ -23,6 +23,7 @@ import java.util.List;
  * @param staged when it was appended to the journal
  * @param generation the file's {@code Inode.generation}; negative if unknown
  * @param knownVersion see {@code JournalBlock.known_version}; negative if absent
+ * @param needsMark see {@code JournalBlock.needs_mark}
  */
 public record StagedBlock(
     long writerId,
@@ -37,7 +38,8 @@ public record StagedBlock(
     Timestamp staged,
     int generation,
     long knownVersion,
-    BlockPlacement placement) {
+    BlockPlacement placement,
+    boolean needsMark) {
   public StagedBlock {
     extents = List.copyOf(extents);
   }
@@ -57,7 +59,8 @@ public record StagedBlock(
         message.getStaged(),
         message.hasGeneration() ? message.getGeneration() : -1,
         message.hasKnownVersion() ? message.getKnownVersion() : -1,
-        message.getPlacement());
+        message.getPlacement(),
+        message.getNeedsMark());
   }
 
   StagedBlock withMtime(Timestamp changed) {
@@ -74,7 +77,8 @@ public record StagedBlock(
         staged,
         generation,
         knownVersion,
-        placement);
+        placement,
+        needsMark);
   }
 
   /** Returns the same data under a different block id. */
@@ -92,6 +96,7 @@ public record StagedBlock(
         staged,
         generation,
         knownVersion,
-        placement);
+        placement,
+        needsMark);
   }
 }
