@@ -5,8 +5,10 @@ import java.time.Duration;
 import java.time.Instant;
 import java.time.InstantSource;
 import java.util.Optional;
+import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 import software.amazon.awssdk.auth.credentials.AwsCredentials;
+import software.amazon.awssdk.core.exception.AbortedException;
 
 /**
  * The credentials of one profile, or of the chain. Those with an expiry time are refreshed halfway
@@ -27,6 +29,7 @@ final class AwsCredentialCache implements AutoCloseable {
 
   private final @Nullable String profile;
   private final InstantSource clock;
+  private final ReentrantLock fetching = new ReentrantLock();
   private volatile @Nullable Entry last;
 
   /** Written under the lock. Replaced to bypass the SDK's cache, and to find new logins. */
@@ -72,7 +75,26 @@ final class AwsCredentialCache implements AutoCloseable {
     }
   }
 
+  /** Requests wait for one fetch: if it is slow, the SDK would start another for each of them. */
   private AwsCredentials load() {
+    Entry known = last;
+    if (known != null && known.credentials.expirationTime().isEmpty()) {
+      return fetch(); // every request asks for long-term keys, which the SDK has cached
+    }
+    try {
+      fetching.lockInterruptibly();
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw AbortedException.create("interrupted while waiting for credentials", e);
+    }
+    try {
+      return fetch();
+    } finally {
+      fetching.unlock();
+    }
+  }
+
+  private AwsCredentials fetch() {
     AwsCredentialLookup used = lookup;
     if (used == null) {
       used = open();

@@ -71,6 +71,12 @@ final class AwsCredentialLookup implements AutoCloseable {
   }
 
   private RuntimeException explained(RuntimeException failure) {
+    if (CredentialProcessTimeout.isCauseOf(failure)) {
+      return new AwsCredentialsException(
+          "no credentials from AWS profile '%s', whose credential_process was killed: check that it ends within %d s"
+              .formatted(settings.profileName(), CredentialProcessTimeout.SECONDS),
+          true);
+    }
     boolean hasWorked = PINNED.containsKey(selection);
     String reason = String.valueOf(failure.getMessage()).lines().findFirst().orElse("");
     if (source == AwsCredentialSource.INSTANCE_ROLE && !hasWorked) { // no setting names it

@@ -116,7 +116,8 @@ final class AwsProfileFile {
       return last.profiles;
     }
     String normalized = AwsFileSyntax.normalize(text, path, type);
-    ProfileFile profiles = parseWithSdk(normalized);
+    ProfileFile profiles =
+        parseWithSdk(CredentialProcessTimeout.addTo(normalized, CredentialProcessTimeout.SECONDS));
     last = new Parsed(path, text, profiles);
     if (isSubstituted() || !isAcceptedBySdk(text)) {
       // Those clients need settings such as endpoints, but no credentials.
