@@ -56,7 +56,7 @@ class DumpFormatTest {
       {"type":"end","lines":12,"inodes":8,"directories":2,"files":1,"length_bytes":73400320,"sha256":"f48597579feb3d683d49a5cf90f78adea94369ca0930d69e65fdab5cbbdba3c1"}
       """;
 
-  private static final String GOLDEN_WITH_IMPORTS =
+  static final String GOLDEN_WITH_IMPORTS =
       """
       {"type":"curvefs_dump","version":2,"name":"train","uuid":"3fa85f64-5717-4562-b3fc-2c963f66afa6","cluster":"0f8fad5b-d9cb-469f-a165-70867728950e","time":"2027-01-15T08:00:00.000000005Z","bucket":"data","endpoint":"http://s3:9000","region":"us-east-1","addressing_style":"path","trash_seconds":0,"next_session":77,"sources":[{"id":2016823679,"bucket":"datasets","endpoint":"https://other","region":"eu-west-1","addressing_style":"virtual","prefix":"image net/","credentials":"keys"}]}
       {"type":"directory","path":"/","mode":"0640","uid":5,"gid":6,"atime":"2027-01-15T08:00:00.000000005Z","mtime":"2027-01-15T08:00:00Z","ctime":"2027-01-15T08:00:00.500Z"}
@@ -68,7 +68,7 @@ class DumpFormatTest {
   private static final Timestamp TIME =
       Timestamp.newBuilder().setSeconds(1_800_000_000).setNanos(5).build();
 
-  private static final DumpHeader HEADER =
+  static final DumpHeader HEADER =
       new DumpHeader(
           "train",
           "3fa85f64-5717-4562-b3fc-2c963f66afa6",
@@ -92,7 +92,7 @@ class DumpFormatTest {
 
   private static final DumpEntry.InodeEntry ROOT = node("/", inode(FileType.DIRECTORY));
 
-  private static final List<DumpEntry> ENTRIES =
+  static final List<DumpEntry> ENTRIES =
       List.of(
           ROOT,
           node(
@@ -427,7 +427,7 @@ class DumpFormatTest {
     return ByteString.copyFrom(latin1, ISO_8859_1);
   }
 
-  private static Inode.Builder inode(FileType type) {
+  static Inode.Builder inode(FileType type) {
     return Inode.newBuilder()
         .setType(type)
         .setMode(0640)
@@ -439,7 +439,7 @@ class DumpFormatTest {
         .setCtime(TIME.toBuilder().setNanos(500_000_000));
   }
 
-  private static DumpEntry.InodeEntry node(String path, Inode.Builder inode) {
+  static DumpEntry.InodeEntry node(String path, Inode.Builder inode) {
     return new DumpEntry.InodeEntry(path(path), inode.build());
   }
 
@@ -447,7 +447,7 @@ class DumpFormatTest {
     return new DumpEntry.ExtentsEntry(path(path), List.of(pieces));
   }
 
-  private static DumpEntry.ChunkExtent piece(int chunk, int offset, long slice) {
+  static DumpEntry.ChunkExtent piece(int chunk, int offset, long slice) {
     return new DumpEntry.ChunkExtent(
         chunk,
         Extent.newBuilder()
@@ -459,7 +459,7 @@ class DumpFormatTest {
             .build());
   }
 
-  private static byte[] write(List<DumpEntry> entries) throws IOException {
+  static byte[] write(List<DumpEntry> entries) throws IOException {
     return write(HEADER, entries);
   }
 
@@ -486,7 +486,7 @@ class DumpFormatTest {
     return entries;
   }
 
-  private static byte[] gzip(byte[] plain) throws IOException {
+  static byte[] gzip(byte[] plain) throws IOException {
     ByteArrayOutputStream bytes = new ByteArrayOutputStream();
     try (OutputStream out = new GZIPOutputStream(bytes)) {
       out.write(plain);

@@ -35,7 +35,7 @@ class BackupFormatTest {
         .build();
   }
 
-  private static byte[] backup() throws IOException {
+  static byte[] backup() throws IOException {
     ByteArrayOutputStream out = new ByteArrayOutputStream();
     BackupWriter writer = new BackupWriter(out, HEADER);
     writer.add(0, List.of(row("k", "v"), row("l", "")));

@@ -61,6 +61,12 @@ final class BlockingTcpConnection {
 
   BlockingTcpConnection() throws IOException {}
 
+  /** Creates a connection whose bytes pass through the given transport, not through its socket. */
+  BlockingTcpConnection(Transport transport) throws IOException {
+    this.transport = transport;
+    closeSocket();
+  }
+
   /** Starts a new request with the given timeout. */
   void begin(Duration timeLeft) {
     lastProgressNanos = System.nanoTime();
