@@ -27,11 +27,8 @@ import com.tngtech.archunit.lang.ConditionEvents;
 import com.tngtech.archunit.lang.SimpleConditionEvent;
 import io.curvefs.client.pagecache.Kernel;
 import io.curvefs.client.process.CurvefsHome;
-import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.PrefixListing;
-import java.io.IOException;
-import java.nio.file.Files;
 import java.time.Clock;
 import java.util.Arrays;
 import java.util.Map;
@@ -490,34 +487,54 @@ class ArchitectureTest {
           .should()
           .dependOnClassesThat()
           .haveNameMatching(
-              ".*client.file.object.(UncommittedFileWrites|PendingBlock|JournalPosition|FileJournal|BlockUploader|BlockSink|JournalCommitListener|FileExtentCache|DirtyBlock)");
+              ".*client.file.object.(UncommittedFileWrites|WriteOverlay|JournaledWrites|CommitOrder|PendingBlock|JournalPosition|FileJournal|BlockUploader|BlockSink|JournalCommitListener|FileExtentCache|DirtyBlock)");
 
   @ArchTest
   static final ArchRule theWriteStateOfObjectFilesIsPrivate =
       fields()
           .that()
           .areDeclaredInClassesThat()
-          .haveNameMatching(".*client.file.object.(UncommittedFileWrites|PendingBlock)")
+          .haveNameMatching(
+              ".*client.file.object.(UncommittedFileWrites|WriteOverlay|JournaledWrites|CommitOrder|PendingBlock)")
+          .and()
+          .areNotFinal()
           .should()
           .bePrivate();
 
-  /** Reads the sources, because ArchUnit does not see synchronized blocks. */
   @ArchTest
-  static void noClassLocksTheWriteStateOfObjectFilesFromOutside(JavaClasses classes)
-      throws IOException {
-    JavaClass state = classes.get("io.curvefs.client.file.object.UncommittedFileWrites");
-    Set<String> users = new TreeSet<>();
-    state
-        .getDirectDependenciesToSelf()
-        .forEach(use -> users.add(use.getOriginClass().getName().replaceAll("\\$.*", "")));
-    assertThat(users).isNotEmpty();
-    for (String user : users) {
-      String source = "fuse-client/src/main/java/" + user.replace('.', '/') + ".java";
-      assertThat(Files.readAllLines(Checkout.HOME.resolve(source)))
-          .as(user)
-          .noneMatch(line -> line.matches(".*synchronized \\((?!this\\)).*"));
-    }
-  }
+  static final ArchRule onlyItsPartsLockTheWriteStateOfObjectFiles =
+      noClasses()
+          .that(
+              not(
+                  nameMatching(
+                      ".*[.](UncommittedFileWrites|WriteOverlay|JournaledWrites|CommitOrder|CommitPlanner)([$].*)?")))
+          .should()
+          .accessTargetWhere(
+              DescribedPredicate.describe(
+                  "the target is the lock or a part that needs it",
+                  access ->
+                      access
+                          .getTarget()
+                          .getFullName()
+                          .matches(
+                              ".*[.](UncommittedFileWrites|WriteOverlay|JournaledWrites)[.]\\w+")));
+
+  @ArchTest
+  static final ArchRule onlyTheOverlayAddsAndRemovesUncommittedData =
+      noClasses()
+          .that(not(nameMatching(".*[.](WriteOverlay|SealedBlockQueue|DirtyBlocks)")))
+          .should()
+          .accessTargetWhere(
+              DescribedPredicate.describe(
+                  "the target changes the data",
+                  access ->
+                      access
+                              .getTargetOwner()
+                              .getSimpleName()
+                              .matches("SealedBlockQueue|DirtyBlocks")
+                          && access
+                              .getName()
+                              .matches("add|remove|replace|put|append|seal|release")));
 
   @ArchTest
   static final ArchRule sharedMetadataTypesDoNotDependOnTheirUsers =

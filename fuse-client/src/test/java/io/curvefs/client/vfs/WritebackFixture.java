@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.WriteBackBacklogStats;
-import io.curvefs.client.file.object.UncommittedFileWrites;
+import io.curvefs.client.file.object.FileWriteLock;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.LocalCluster;
@@ -159,7 +159,7 @@ abstract class WritebackFixture {
 
   /** Whether the thread waits for a file's pending blocks to make progress. */
   static boolean waitsForPendingBlocks(Thread thread) {
-    return BlockedThreads.waitsOn(thread, UncommittedFileWrites.class);
+    return BlockedThreads.waitsOn(thread, FileWriteLock.class);
   }
 
   WriteBackBacklogStats staged() {

@@ -27,7 +27,7 @@ import org.slf4j.LoggerFactory;
  * older ones, and one request at a time. An inline block travels in its commit instead, and is
  * uploaded only if the metaserver declines it. What is committed is durable. A block whose upload
  * or commit fails stays dirty and is retried by the next flush. This class does the I/O, and
- * reports each outcome to {@link UncommittedFileWrites}. Thread-safe.
+ * reports each outcome to {@link CommitPlanner}. Thread-safe.
  *
  * <p>Pages of a mapping are committed whole only on condition that no other mount has changed the
  * file. Otherwise the same objects are committed with extents for the changed bytes alone.
@@ -42,6 +42,7 @@ public final class BlockUploader implements BlockSink {
   private final InodeId inode;
   private final FileExtentCache chunks;
   private final UncommittedFileWrites state;
+  private final CommitPlanner planner;
   private final JournalCommitListener listener;
 
   public BlockUploader(
@@ -54,6 +55,7 @@ public final class BlockUploader implements BlockSink {
     this.inode = inode;
     this.chunks = chunks;
     this.state = state;
+    this.planner = new CommitPlanner(store, inode, chunks, state);
     this.listener = listener;
   }
 
@@ -62,12 +64,12 @@ public final class BlockUploader implements BlockSink {
   /** Uploads a block from memory, unless it is journaled, dropped or already being uploaded. */
   @Override
   public void send(PendingBlock block) {
-    List<ByteBuffer> content = state.beginUpload(block);
+    List<ByteBuffer> content = planner.beginUpload(block);
     if (content == null) {
       return;
     }
     if (block.inline() != null) {
-      store.cache().share(block.id(), content).thenRun(() -> state.shared(block));
+      store.cache().share(block.id(), content).thenRun(() -> planner.shared(block));
     } else {
       upload(block, content);
     }
@@ -82,17 +84,17 @@ public final class BlockUploader implements BlockSink {
 
   /** Retries the failed uploads with the same keys and data. */
   private void retryUploads() {
-    state.beginRetries().forEach(this::upload);
+    planner.beginRetries().forEach(this::upload);
   }
 
   /** Handles the end of an upload. Runs on an object store thread and must not block. */
   private void uploaded(
       PendingBlock block, @Nullable UnitChecksums checksums, @Nullable Throwable failure) {
     if (failure != null) {
-      state.uploadFailed(block, failure);
+      planner.uploadFailed(block, failure);
       return;
     }
-    cacheOrRelease(block, state.uploaded(block), true, checksums);
+    cacheOrRelease(block, planner.uploaded(block), true, checksums);
     scheduleCommitIfDue();
   }
 
@@ -132,16 +134,16 @@ public final class BlockUploader implements BlockSink {
    * @param blocksMin the number of uploaded blocks that justifies a commit while more are to come
    */
   public void scheduleCommitIfDue(int blocksMin) {
-    if (state.tryQueueCommit(blocksMin)) {
+    if (planner.tryQueueCommit(blocksMin)) {
       store.background().execute(this::commitInBackground);
     }
   }
 
   private void commitInBackground() {
-    boolean due = state.dequeueCommit();
+    boolean due = planner.dequeueCommit();
     try {
       while (due && commitUploaded()) {
-        due = state.isCommitDue(COMMIT_BLOCKS);
+        due = planner.isCommitDue(COMMIT_BLOCKS);
       }
     } catch (ErrorCodeException e) {
       log.error("inode {}: cannot commit written data: {}", inode, e.getMessage());
@@ -164,18 +166,18 @@ public final class BlockUploader implements BlockSink {
   }
 
   private void commitAll() throws ErrorCodeException {
-    UncommittedFileWrites.Flush flush = state.beginFlush();
+    CommitPlanner.Flush flush = planner.beginFlush();
     retryUploads();
     boolean progressed = false;
     while (true) {
-      UncommittedFileWrites.FlushStep step = state.awaitFlushStep(flush, progressed);
-      if (step == UncommittedFileWrites.FlushStep.DONE) {
+      CommitPlanner.FlushStep step = planner.awaitFlushStep(flush, progressed);
+      if (step == CommitPlanner.FlushStep.DONE) {
         return;
       }
-      if (step == UncommittedFileWrites.FlushStep.RETRY_UPLOADS) {
+      if (step == CommitPlanner.FlushStep.RETRY_UPLOADS) {
         retryUploads();
       }
-      progressed = step == UncommittedFileWrites.FlushStep.COMMIT && commitUploaded();
+      progressed = step == CommitPlanner.FlushStep.COMMIT && commitUploaded();
     }
   }
 
@@ -187,26 +189,27 @@ public final class BlockUploader implements BlockSink {
   private boolean commitUploaded() throws ErrorCodeException {
     awaitPredecessors();
     SessionId session = awaitSession();
-    PendingCommit commit = state.beginCommit();
-    if (commit == null) {
+    CommitOrder.Turn<PendingCommit> turn = planner.beginCommit();
+    if (turn == null) {
       return false;
     }
+    PendingCommit commit = turn.content();
     Attributes after;
     try {
       after = sendCommit(commit);
     } catch (ErrorCodeException e) {
-      return handleRefusal(commit, session, e);
+      return handleRefusal(turn, session, e);
     } catch (AppendCopier.CopyFailedException e) {
-      state.commitPostponed(commit, e);
+      planner.commitPostponed(turn, e);
       return false;
     } catch (RuntimeException | Error e) {
-      if (state.commitFailed(commit, null)) {
+      if (planner.commitFailed(turn, null)) {
         listener.onInDoubt(null);
       }
       throw e;
     }
     List<Integer> toMerge = TailMerger.dueChunks(commit.request(), after);
-    Map<PendingBlock, DirtyBlock> carried = state.committed(commit, after, !toMerge.isEmpty());
+    Map<PendingBlock, DirtyBlock> carried = planner.committed(turn, after, !toMerge.isEmpty());
     try {
       carried.forEach((block, window) -> cacheOrRelease(block, window, true));
       int inlineBytes =
@@ -219,9 +222,7 @@ public final class BlockUploader implements BlockSink {
       // The file's next commit waits for the merge, so that appends cannot outrun it.
       toMerge.forEach(index -> store.tails().merge(store, inode, chunks, index, inlineBytes > 0));
     } finally {
-      if (!toMerge.isEmpty()) {
-        state.endRequest();
-      }
+      turn.close();
       listener.onCommitted(
           commit.blocks()); // last, so that a drain of the journal waits for the merge
     }
@@ -230,17 +231,17 @@ public final class BlockUploader implements BlockSink {
 
   /** Waits briefly, so that another host's outage keeps no background thread. */
   private void awaitPredecessors() throws ErrorCodeException {
-    List<PendingWrite> marks = state.awaitedPredecessors();
+    List<PendingWrite> marks = planner.awaitedPredecessors();
     try {
       if (!marks.isEmpty() && store.namespace().uploads().areOver(inode, marks)) {
-        state.predecessorsEnded(marks);
+        planner.predecessorsEnded(marks);
       }
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
-        state.backOff();
+        planner.backOff();
         throw e;
       }
-      state.predecessorsEnded(marks); // the commit finds that out too
+      planner.predecessorsEnded(marks); // the commit finds that out too
     }
   }
 
@@ -253,7 +254,7 @@ public final class BlockUploader implements BlockSink {
             .commit(
                 commit.request(),
                 commit.attributes(),
-                request -> state.setCondition(request, commit, state.isLate()));
+                request -> planner.setCondition(request, commit, state.isLate()));
       } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.SPANS_CHUNKS) {
           throw e;
@@ -269,23 +270,24 @@ public final class BlockUploader implements BlockSink {
 
   /** Returns whether another attempt has committed the blocks. */
   private boolean handleRefusal(
-      PendingCommit commit, @Nullable SessionId session, ErrorCodeException refused)
+      CommitOrder.Turn<PendingCommit> turn, @Nullable SessionId session, ErrorCodeException refused)
       throws ErrorCodeException {
+    PendingCommit commit = turn.content();
     PageChanges.Origin condition = commit.condition();
     // In another session, the refusal may be that of a retry whose first attempt was applied.
     if (condition != null && refused.errorCode() == ErrorCode.CHANGED && isCurrent(session)) {
-      state.commitOutdated(condition);
+      planner.commitOutdated(turn, condition);
       return commitUploaded();
     }
     if (refused.errorCode() == ErrorCode.CHANGED && commit.isWriteThrough() && state.isLate()) {
       dropLate(Long.MAX_VALUE);
     }
     if (refused.errorCode() == ErrorCode.INLINE_DECLINED) {
-      List<PendingBlock> journaled = state.commitDeclined(commit);
+      List<PendingBlock> journaled = planner.commitDeclined(turn);
       store.smallWrites().onDeclined();
       listener.onDeclined(journaled);
       retryUploads();
-    } else if (state.commitFailed(commit, refused)) {
+    } else if (planner.commitFailed(turn, refused)) {
       listener.onInDoubt(refused);
     } else {
       throw refused;
@@ -298,13 +300,13 @@ public final class BlockUploader implements BlockSink {
    * doubt. Returns null if the commit needs none.
    */
   private @Nullable SessionId awaitSession() throws ErrorCodeException {
-    if (!state.isNextCommitWriteThrough()) {
+    if (!planner.isNextCommitWriteThrough()) {
       return null; // the metaserver can always determine whether a journaled block is committed
     }
     try {
       return store.namespace().meta().session();
     } catch (ErrorCodeException e) {
-      state.backOff();
+      planner.backOff();
       throw e;
     }
   }

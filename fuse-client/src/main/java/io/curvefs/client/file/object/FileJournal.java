@@ -6,13 +6,13 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * The write-back journal as one file sees it. {@link UncommittedFileWrites} calls it under its
- * lock, so that the records have the order of the file's changes. No method may block.
+ * The write-back journal as one file sees it. {@link JournaledWrites} calls it under the file's
+ * lock, so that the records have the order of the file's changes. No method may block or call back.
  */
 public interface FileJournal {
   /**
    * Starts to append a block, unless the journal refuses it. Another thread later reports {@link
-   * UncommittedFileWrites#appended} or {@link UncommittedFileWrites#appendFailed}.
+   * JournaledWrites#appended} or {@link JournaledWrites#appendFailed}.
    */
   JournalPosition append(PendingBlock block, List<ByteBuffer> content);
 

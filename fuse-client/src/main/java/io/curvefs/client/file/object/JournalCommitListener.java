@@ -15,7 +15,7 @@ public interface JournalCommitListener {
 
   /**
    * A commit of journaled blocks has failed, and the file commits nothing until it is {@link
-   * UncommittedFileWrites#reconciled}.
+   * JournaledWrites#reconciled}.
    *
    * @param refused null after an internal error
    */

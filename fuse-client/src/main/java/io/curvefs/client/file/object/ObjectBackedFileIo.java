@@ -47,6 +47,7 @@ public final class ObjectBackedFileIo implements FileIo {
   private final InodeId inode;
   private final FileExtentCache chunks;
   private final UncommittedFileWrites written;
+  private final WriteOverlay overlay;
   private final BlockSink uploader;
   private final ObjectFileWriter writer;
   private final ObjectFileReader reader;
@@ -75,9 +76,10 @@ public final class ObjectBackedFileIo implements FileIo {
         new FileExtentCache(
             store.namespace(), store.namespace().meta().scheduler(), inode, listener);
     this.written = new UncommittedFileWrites(store, inode, chunks);
+    this.overlay = written.overlay();
     this.uploader = sinks.of(inode, chunks, written);
     this.writer = new ObjectFileWriter(store, inode, written, uploader, chunks);
-    this.reader = new ObjectFileReader(store, inode, written, chunks, readAhead, null);
+    this.reader = new ObjectFileReader(store, inode, overlay, chunks, readAhead, null);
   }
 
   @Override
@@ -124,7 +126,7 @@ public final class ObjectBackedFileIo implements FileIo {
   @Override
   public int read(ReadPatternTracker stream, long offset, ByteBuffer dst, Attributes attributes)
       throws IOException {
-    if (written.hasAppended()) {
+    if (overlay.hasAppended()) {
       return readWithPlacedAppends(stream, offset, dst);
     }
     chunks.requireVersion(attributes.dataVersion());
@@ -140,13 +142,13 @@ public final class ObjectBackedFileIo implements FileIo {
       throws IOException {
     long end = offset + dst.remaining();
     commitAppends(end);
-    long uncommittedEnd = written.endWithoutAppends();
+    long uncommittedEnd = overlay.endWithoutAppends();
     Attributes committed = store.namespace().lastKnown(inode);
     long appendsEnd = written.readableAppendsEnd(committed);
     if (appendsEnd == 0
         && end > committed.length()
         && written.hasMarkedBlocks()
-        && written.hasUncommittedAppends()) {
+        && overlay.hasUncommittedAppends()) {
       writer.drain(); // another appender has appeared, or a commit has just ended
     }
     committed = appendsEnd == 0 ? store.namespace().lastKnown(inode) : committed;
@@ -232,15 +234,15 @@ public final class ObjectBackedFileIo implements FileIo {
 
   @Override
   public boolean hasAppendedPastEnd(long kernelLength) throws ErrorCodeException {
-    return written.hasAppended()
-        && written.appendsStart(kernelLength)
+    return overlay.hasAppended()
+        && overlay.appendsStart(kernelLength)
             > store.namespace().lastKnown(inode).lengthWithPending();
   }
 
   @CanIgnoreReturnValue
   @Override
   public boolean commitAppends(long end) throws IOException {
-    if (!written.hasUncommittedAppends()) {
+    if (!overlay.hasUncommittedAppends()) {
       return false;
     }
     Attributes committed = store.namespace().lastKnown(inode);
@@ -254,7 +256,7 @@ public final class ObjectBackedFileIo implements FileIo {
       written.awaitCommitBriefly();
     }
     uploader.tryAnnounce();
-    if (written.hasSealed()
+    if (overlay.hasSealed()
         && written.readableAppendsEnd(store.namespace().lastKnown(inode)) == 0) {
       writer.drain();
     }
@@ -301,9 +303,9 @@ public final class ObjectBackedFileIo implements FileIo {
   @Override
   public Attributes setAttributes(SetAttributes.Builder set, AttributeSource action)
       throws IOException {
-    boolean hasPendingAttributes = written.hasAttributes();
+    boolean hasPendingAttributes = overlay.hasAttributes();
     boolean ofContent = set.hasLength() || set.hasMtime() || set.hasAtime();
-    if (!hasPendingAttributes && !(ofContent && written.hasPending())) {
+    if (!hasPendingAttributes && !(ofContent && overlay.hasPending())) {
       return sendSetAttributes(set, action);
     }
     writer.makeDurable();
@@ -367,13 +369,13 @@ public final class ObjectBackedFileIo implements FileIo {
 
   @Override
   public boolean isDirty() {
-    return written.uncommitted() != null;
+    return overlay.uncommitted() != null;
   }
 
   @Override
   public Attributes withUncommitted(AttributeSource committed) throws ErrorCodeException {
     written.awaitRecovered();
-    UncommittedFileWrites.UncommittedChanges uncommitted = written.uncommitted();
+    WriteOverlay.UncommittedChanges uncommitted = overlay.uncommitted();
     Attributes attributes = committed.get();
     if (uncommitted != null
         && (uploader.dropObsolete(attributes) || hasShrunk(uncommitted, attributes))) {
@@ -389,12 +391,11 @@ public final class ObjectBackedFileIo implements FileIo {
   }
 
   /** Whether the earlier end is gone, as when a concurrent caller has dropped obsolete blocks. */
-  private boolean hasShrunk(
-      UncommittedFileWrites.UncommittedChanges earlier, Attributes committed) {
+  private boolean hasShrunk(WriteOverlay.UncommittedChanges earlier, Attributes committed) {
     if (earlier.end() <= committed.length()) {
       return false;
     }
-    UncommittedFileWrites.UncommittedChanges now = written.uncommitted();
+    WriteOverlay.UncommittedChanges now = overlay.uncommitted();
     return now == null || now.end() < earlier.end();
   }
 
@@ -406,7 +407,7 @@ public final class ObjectBackedFileIo implements FileIo {
     try {
       uploader.awaitCommitted();
     } catch (IOException e) {
-      if (written.hasPending() && !written.hasLostBlocks()) {
+      if (overlay.hasPending() && !written.hasLostBlocks()) {
         throw e;
       }
     }
@@ -414,7 +415,7 @@ public final class ObjectBackedFileIo implements FileIo {
 
   /** Returns whether the file must be retained even when it is not open. */
   boolean hasPending() {
-    return written.hasPending();
+    return overlay.hasPending();
   }
 
   /**

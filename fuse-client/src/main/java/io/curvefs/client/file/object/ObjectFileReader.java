@@ -47,7 +47,7 @@ final class ObjectFileReader {
 
   private final ObjectIoContext store;
   private final InodeId inode;
-  private final UncommittedFileWrites state;
+  private final WriteOverlay overlay;
   private final FileExtentCache chunks;
   private final FileReadAhead readAhead;
   private final @Nullable PendingContent remote;
@@ -62,7 +62,7 @@ final class ObjectFileReader {
   ObjectFileReader(
       ObjectIoContext store,
       InodeId inode,
-      UncommittedFileWrites state,
+      WriteOverlay overlay,
       FileExtentCache chunks,
       FileReadAhead readAhead,
       @Nullable PendingContent remote) {
@@ -70,12 +70,12 @@ final class ObjectFileReader {
     this.readAhead = readAhead;
     this.store = store;
     this.inode = inode;
-    this.state = state;
+    this.overlay = overlay;
     this.chunks = chunks;
   }
 
   ObjectFileReader with(PendingContent content) {
-    return new ObjectFileReader(store, inode, state, chunks, readAhead, content);
+    return new ObjectFileReader(store, inode, overlay, chunks, readAhead, content);
   }
 
   private SliceBlockId locate(SliceBlockId id) {
@@ -97,7 +97,7 @@ final class ObjectFileReader {
             stream, fileLength, readAhead(stream, offset, length, fileLength), withAppends);
     int from = dst.position();
     // copy before fetching the extents: dirty data may move into them concurrently
-    List<DirtyBlocks.DirtyDataCopy> dirty = state.copyDirty(offset, length);
+    List<DirtyBlocks.DirtyDataCopy> dirty = overlay.copyDirty(offset, length);
     for (int attempt = 1; ; attempt++) {
       try {
         readExtents(read, offset, dst.duplicate().limit(from + length));
@@ -119,7 +119,7 @@ final class ObjectFileReader {
     for (DirtyBlocks.DirtyDataCopy part : dirty) {
       dst.put(from + part.offset(), part.bytes(), 0, part.bytes().capacity());
     }
-    state.overlayDirty(offset, dst, from, length);
+    overlay.overlayDirty(offset, dst, from, length);
     dst.position(from + length);
     return length;
   }
@@ -157,7 +157,7 @@ final class ObjectFileReader {
     int from = ChunkLayout.chunkOffset(offset);
     if (length > fileLength - offset
         || length > ChunkLayout.CHUNK_BYTES - from
-        || state.uncommitted() != null) {
+        || overlay.uncommitted() != null) {
       return null;
     }
     List<Extent> pieces =
@@ -180,7 +180,7 @@ final class ObjectFileReader {
   boolean isCold() {
     try {
       List<Extent> first = VisibleExtents.inRange(extents(0), 0, 1);
-      if (first.isEmpty() || state.uncommitted() != null) {
+      if (first.isEmpty() || overlay.uncommitted() != null) {
         return false;
       }
       SliceBlockId id = ExtentBlocks.at(inode, first.get(0), first.get(0).getSliceOffset());
@@ -230,7 +230,7 @@ final class ObjectFileReader {
     SliceBlockId id = locate(ExtentBlocks.at(inode, piece, piece.getSliceOffset()));
     if (store.cache().modeFor(id, ReadPattern.RANDOM) == ReadMode.WHOLE
         && !store.cache().isInMemory(id)
-        && !state.isPending(id)) {
+        && !overlay.isPending(id)) {
       store.cache().prefetch(id);
     }
   }
@@ -242,9 +242,9 @@ final class ObjectFileReader {
 
   private List<Extent> extents(int chunk, boolean withAppends) throws ErrorCodeException {
     while (true) {
-      UncommittedFileWrites.PendingExtents pending = state.pendingExtents(chunk, withAppends);
+      WriteOverlay.PendingExtents pending = overlay.pendingExtents(chunk, withAppends);
       List<Extent> committed = chunks.extents(chunk);
-      if (!state.isCurrent(pending)) {
+      if (!overlay.isCurrent(pending)) {
         continue; // a block has moved from pending to committed
       }
       List<Extent> sent = remote == null ? pending.extents() : remote.extents(chunk);
@@ -275,7 +275,7 @@ final class ObjectFileReader {
       int within = at % ChunkLayout.BLOCK_BYTES;
       int count = Math.min(piece.getLength() - done, id.length() - within);
       ByteBuffer part = dst.duplicate().limit(dst.position() + count);
-      if (!state.readPending(id, within, part)) {
+      if (!overlay.readPending(id, within, part)) {
         ReadMode mode = store.cache().modeFor(id, read.pattern);
         if (mode == ReadMode.STREAM) {
           readAhead.hold(id, ExtentBlocks.rangeOf(chunkStart, piece, id), read.stream);

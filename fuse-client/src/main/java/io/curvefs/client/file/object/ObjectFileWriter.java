@@ -119,7 +119,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
   @CanIgnoreReturnValue
   private long send(boolean mayInline) throws ErrorCodeException {
     long sent = 0;
-    for (long start : state.dirtyBlockStarts()) {
+    for (long start : state.overlay().dirtyBlockStarts()) {
       sent += sendBlock(start, mayInline);
     }
     state.untrackIfClean(this);
@@ -135,20 +135,21 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
   void flushOlderThan(Duration age) {
     if (state.tryBeginBackgroundFlush(age)) {
       store.background().execute(this::flushOld);
-    } else if (state.hasAppended() && !state.isLate() && state.tryBeginEmptyCommit()) {
-      store.background().execute(this::commitNothing);
+    } else if (state.overlay().hasAppended() && !state.isLate()) {
+      CommitOrder.Ticket ticket = state.tryBeginEmptyCommit();
+      if (ticket != null) {
+        store.background().execute(() -> commitNothing(ticket));
+      }
     }
   }
 
-  private void commitNothing() {
+  private void commitNothing(CommitOrder.Ticket ticket) {
     CommitExtents.Builder empty = CommitExtents.newBuilder().setInode(inode.value());
     chunks.passGenerationTo(empty::setGeneration);
-    try {
+    try (ticket) {
       state.emptyCommitApplied(store.namespace().commit(empty));
     } catch (ErrorCodeException e) {
       log.debug("inode {}: cannot advance the data version: {}", inode, e.getMessage());
-    } finally {
-      state.endRequest();
     }
   }
 
@@ -203,7 +204,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
   }
 
   private void withInlineDecision(Flush flush) throws IOException {
-    if (!state.fitsInCommit() || !store.smallWrites().isActive()) {
+    if (!state.overlay().fitsInCommit() || !store.smallWrites().isActive()) {
       flush.run(false);
       return;
     }

@@ -22,9 +22,10 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A sealed block, and the extents that will reference it. Only {@link UncommittedFileWrites}
- * changes it, under its lock; each event checks the {@link BlockState} that it starts from. The
- * public accessors need no lock while the caller is appending, uploading or reconciling the block.
+ * A sealed block, and the extents that will reference it. Only {@link UncommittedFileWrites} and
+ * its parts change it, under their lock; each event checks the {@link BlockState} that it starts
+ * from. The public accessors need no lock while the caller is appending, uploading or reconciling
+ * the block.
  */
 public final class PendingBlock {
   /** The protobuf tag and length that precede an extent. */

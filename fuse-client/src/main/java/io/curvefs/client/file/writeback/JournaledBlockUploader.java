@@ -8,9 +8,9 @@ import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.object.BlockSink;
 import io.curvefs.client.file.object.BlockUploader;
 import io.curvefs.client.file.object.FileExtentCache;
-import io.curvefs.client.file.object.FileJournal;
 import io.curvefs.client.file.object.JournalCommitListener;
 import io.curvefs.client.file.object.JournalPosition;
+import io.curvefs.client.file.object.JournaledWrites;
 import io.curvefs.client.file.object.LaterChanges;
 import io.curvefs.client.file.object.ObjectIoContext;
 import io.curvefs.client.file.object.PendingBlock;
@@ -29,15 +29,12 @@ import io.curvefs.proto.AwaitUploads;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.SetAttributes;
-import io.curvefs.proto.Timestamp;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalLong;
-import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -48,7 +45,7 @@ import org.slf4j.LoggerFactory;
  * journal; it is then uploaded from there and committed in the background. A block that the journal
  * refuses is written through. A commit with an unknown outcome is reconciled before the next one.
  * Write-through uploads and all commits are delegated to a {@link BlockUploader}. This class does
- * the I/O, and reports each outcome to {@link UncommittedFileWrites}. Thread-safe.
+ * the I/O, and reports each outcome to {@link JournaledWrites}. Thread-safe.
  *
  * <p>Invariant: all blocks of one instance are in one journal, so a disk takes only its own files
  * with it, and their sequence numbers give their order.
@@ -58,7 +55,6 @@ import org.slf4j.LoggerFactory;
  */
 final class JournaledBlockUploader
     implements BlockSink,
-        FileJournal,
         JournalCommitListener,
         JournalUploadQueue.BlockOwner,
         UploadRequestPoller.MarkedFile {
@@ -67,6 +63,8 @@ final class JournaledBlockUploader
   private final ObjectIoContext store;
   private final InodeId inode;
   private final UncommittedFileWrites state;
+  final JournaledWrites journaled;
+  private final JournalPlacement placement;
   private final BlockUploader bucket;
   private final FileExtentCache chunks;
   private final JournalUploadQueue uploads;
@@ -74,14 +72,6 @@ final class JournaledBlockUploader
   private final SharedCacheCopier copier;
   private final JournaledSetattr changes;
   private final Consumer<InodeId> drained;
-
-  /** The mount's first journal, until the file is placed. */
-  private volatile Journal journal;
-
-  private volatile boolean isPlaced;
-
-  /** The journal's {@link Journal#losses} that the blocks already reflect. */
-  private volatile int lossesSeen;
 
   /** The blocks of an earlier mount, until they are checked for missing predecessors. */
   private volatile List<StagedBlock> unchecked = List.of();
@@ -106,93 +96,34 @@ final class JournaledBlockUploader
     this.uploads = uploads;
     this.requests = requests;
     this.copier = copier;
-    this.journal = uploads.journals().all().get(0);
+    this.placement = new JournalPlacement(store, inode, chunks, uploads, this::journaled);
+    this.journaled = state.setJournal(placement);
     this.drained = drained;
-    this.changes = new JournaledSetattr(store, inode, state, this);
-    state.setJournal(this);
+    this.changes = new JournaledSetattr(store, inode, journaled, this);
   }
 
   // ---- appending to the journal, or bypassing it ----
 
   @Override
-  public JournalPosition append(PendingBlock block, List<ByteBuffer> content) {
-    boolean hasFormat10 = store.namespace().meta().pendingWrites().hasFormat10();
-    Journal.NewBlock record =
-        new Journal.NewBlock(
-            inode,
-            block.id(),
-            block.chunk(),
-            block.extents(),
-            block.fileEnd(),
-            block.mtime(),
-            chunks.generation(),
-            hasFormat10 ? block.basis().version() : -1,
-            block.placement());
-    if (!isPlaced) {
-      // Before format version 10, a file has room for the watermarks of only four writers.
-      Journal chosen = uploads.journals().choose(record, hasFormat10);
-      if (chosen == null) {
-        return bypass();
-      }
-      place(chosen);
-    }
-    OptionalLong sequence = journal.append(record, content, failure -> journaled(block, failure));
-    return sequence.isPresent()
-        ? JournalPosition.of(journal.writerId(), sequence.getAsLong())
-        : bypass();
-  }
-
-  private void place(Journal chosen) {
-    journal = chosen;
-    isPlaced = true;
-    lossesSeen = chosen.losses();
-  }
-
-  @Override
   public Journal journal() {
-    return journal;
-  }
-
-  @Override
-  public boolean isLost() {
-    return journal.isLost();
-  }
-
-  @Override
-  public JournalPosition bypass() {
-    return new JournalPosition(journal.writerId(), 0, journal.lastAccepted());
-  }
-
-  @Override
-  public CompletableFuture<Void> appendMtime(long upTo, Timestamp mtime) {
-    return journal.appendMtime(inode, upTo, mtime);
-  }
-
-  @Override
-  public void rename(PendingBlock block) {
-    journal.rename(block.position().sequence(), block.id(), block.extents());
-  }
-
-  @Override
-  public long lastUploadNanos() {
-    return uploads.lastUploadNanos(journal);
+    return placement.journal();
   }
 
   /** Handles the completion of an append. Runs on the journal's thread and must not block. */
   private void journaled(PendingBlock block, @Nullable IOException failure) {
     if (failure != null) {
-      state.appendFailed(block);
+      journaled.appendFailed(block);
       bucket.send(block);
       return;
     }
-    UncommittedFileWrites.Appended appended = state.appended(block);
+    JournaledWrites.Appended appended = journaled.appended(block);
     bucket.cacheOrRelease(
         block, appended.data(), appended.isPending() && !isCachedAfterUpload(block.id()));
-    uploads.onJournaled(journal, block.id().length());
+    uploads.onJournaled(journal(), block.id().length());
     InlineBlock inline = block.inline();
     if (!appended.isPending()) {
       if (appended.isOldest()) {
-        uploads.done(journal, inode, block.position().sequence());
+        uploads.done(journal(), inode, block.position().sequence());
       }
     } else if (block.isSuperseded()) {
       scheduleCommitIfDue();
@@ -241,14 +172,14 @@ final class JournaledBlockUploader
     }
     changes.sendAttributes(); // overlaps with the journal write
     // A lost file can still be truncated, and announce reports the loss.
-    if (!state.awaitJournaled() || (!isLost() && !journal.isCrashSafe(inode))) {
+    if (!journaled.awaitJournaled() || (!placement.isLost() && !journal().isCrashSafe(inode))) {
       awaitCommitted();
     }
   }
 
   @Override
   public void announce() throws IOException {
-    if ((isLost() && state.hasUnmarkedBlocks()) || !tryMark()) {
+    if ((placement.isLost() && journaled.hasUnmarkedBlocks()) || !tryMark()) {
       awaitCommitted();
     }
   }
@@ -273,7 +204,7 @@ final class JournaledBlockUploader
 
   @Override
   public void onAwaited(AwaitUploads.File request) {
-    copier.start(request, journal, state::journaledBlocks);
+    copier.start(request, journal(), journaled::journaledBlocks);
     uploads.prioritizeBriefly(this);
     bucket.scheduleCommitIfDue(1); // later blocks must not delay the commit of the awaited ones
   }
@@ -282,12 +213,12 @@ final class JournaledBlockUploader
     if (state.hasLostBlocks()) {
       throw new ErrorCodeException(
           ErrorCode.EHOSTDOWN,
-          "inode " + inode + " has data on the failed disk of journal " + journal.name());
+          "inode " + inode + " has data on the failed disk of journal " + journal().name());
     }
   }
 
   private PendingMarkSender marks() {
-    return new PendingMarkSender(store.namespace(), inode, chunks, state);
+    return new PendingMarkSender(store.namespace(), inode, chunks, state, journaled);
   }
 
   @Override
@@ -295,7 +226,7 @@ final class JournaledBlockUploader
     boolean isLate = state.isLate();
     return dropCovered(file)
         || bucket.dropObsolete(file)
-        || yieldToLaterChanges(state.blocksToCheck(file.dataVersion(), isLate), isLate);
+        || yieldToLaterChanges(journaled.blocksToCheck(file.dataVersion(), isLate), isLate);
   }
 
   /** Takes from the blocks what other mounts have changed since; returns whether they lost any. */
@@ -307,26 +238,27 @@ final class JournaledBlockUploader
     }
     LaterChanges changes = new ConflictScan(store.namespace().meta(), blocks, isLate).run(inode);
     if (!changes.abandoned().isEmpty()) {
-      journal.setAsideUnused(
-          changes.abandoned().stream().map(PendingBlock::id).toList(),
-          "another mount has changed "
-              + state.writers().describe(inode)
-              + " since"
-              + (isLate ? ", or may be continuing it" : ""));
+      journal()
+          .setAsideUnused(
+              changes.abandoned().stream().map(PendingBlock::id).toList(),
+              "another mount has changed "
+                  + state.writers().describe(inode)
+                  + " since"
+                  + (isLate ? ", or may be continuing it" : ""));
     }
     boolean hasLost = isLate && bucket.dropLate(changes.version());
-    hasLost |= state.yieldTo(changes);
+    hasLost |= journaled.yieldTo(changes);
     scheduleCommitIfDue();
     return hasLost;
   }
 
   private boolean dropCovered(Attributes file) throws ErrorCodeException {
-    if (!state.hasEndedMark(file)) {
+    if (!journaled.hasEndedMark(file)) {
       return false;
     }
     // Only the watermarks prove that the blocks must not be committed.
     List<PendingBlock> covered =
-        state.removeCovered(store.namespace().meta().reads().chunks(inode, 0, 1).getInodes(0));
+        journaled.removeCovered(store.namespace().meta().reads().chunks(inode, 0, 1).getInodes(0));
     dropFromJournal(covered);
     scheduleCommitIfDue();
     return !covered.isEmpty();
@@ -336,19 +268,16 @@ final class JournaledBlockUploader
 
   @Override
   public boolean isWanted(PendingBlock block) {
-    int losses = journal.losses();
-    if (losses != lossesSeen) { // other hosts may have rewritten the file while it was lost
-      state.detachFromSession();
-      lossesSeen = losses;
-    }
-    return state.isPending(block) && !block.isSuperseded();
+    placement.ifLostSince(journaled::detachFromSession); // other hosts may have rewritten the file
+
+    return journaled.isPending(block) && !block.isSuperseded();
   }
 
   @Override
   public void uploadedFromJournal(PendingBlock block, boolean good) {
-    state.uploadFromJournalEnded(block, good);
+    journaled.uploadFromJournalEnded(block, good);
     if (good) {
-      delete(state.deletableObjects(List.of(block)));
+      delete(journaled.deletableObjects(List.of(block)));
       bucket.scheduleCommitIfDue();
     } else {
       bucket.scheduleCommitIfDue(1); // a failed block does not hold up those before it
@@ -357,7 +286,7 @@ final class JournaledBlockUploader
 
   @Override
   public void uploadFailed(PendingBlock block, Throwable cause) {
-    boolean isFirst = state.attemptFailed(block, cause);
+    boolean isFirst = journaled.uploadFailed(block, cause);
     // A removed file must not wait in the journal for space. One block per file checks for that.
     if (isFirst && DirtyDataRetryPolicy.errorCodeOf(cause) != ErrorCode.EIO) {
       checkFileExists();
@@ -415,7 +344,7 @@ final class JournaledBlockUploader
   private void notifyDone(List<PendingBlock> blocks) {
     long done = blocks.stream().mapToLong(block -> block.position().sequence()).max().orElse(0);
     if (done != 0) {
-      uploads.done(journal, inode, done);
+      uploads.done(journal(), inode, done);
     }
     drained.accept(inode);
   }
@@ -456,15 +385,16 @@ final class JournaledBlockUploader
       return;
     }
     if (meta.fileSystem().getHasEarlierHistory()) {
-      journal.setAsideUnused(
-          dropped.stream().map(PendingBlock::id).toList(),
-          "the file was removed or the file system was restored or recovered since");
+      journal()
+          .setAsideUnused(
+              dropped.stream().map(PendingBlock::id).toList(),
+              "the file was removed or the file system was restored or recovered since");
     } else {
       log.warn(
           "write-back: inode {} no longer exists, so its {} bytes in {} are discarded",
           inode,
           dropped.stream().mapToLong(block -> block.id().length()).sum(),
-          journal.name());
+          journal().name());
     }
   }
 
@@ -473,7 +403,7 @@ final class JournaledBlockUploader
    * commit can have referenced.
    */
   void dropFromJournal(List<PendingBlock> dropped) {
-    delete(state.deletableObjects(dropped));
+    delete(journaled.deletableObjects(dropped));
     notifyDone(dropped);
   }
 
@@ -484,7 +414,7 @@ final class JournaledBlockUploader
    * their upload.
    */
   void recover(Journal source, List<StagedBlock> blocks) {
-    place(source);
+    placement.place(source);
     unchecked = blocks;
     blocks.forEach(block -> chunks.setGeneration(block.generation()));
     boolean writersMayLive = store.namespace().meta().state().origin() != MountState.Origin.MOUNT;
@@ -492,7 +422,7 @@ final class JournaledBlockUploader
     if (writersMayLive) {
       pending.forEach(PendingBlock::outliveSession);
     }
-    state.recover(pending);
+    journaled.recover(pending);
   }
 
   static PendingBlock recovered(StagedBlock block) {
@@ -527,7 +457,7 @@ final class JournaledBlockUploader
     if (refused.errorCode() != ErrorCode.CHANGED) {
       uploads.commitFailed(inode, refused);
       if (refused.errorCode() != ErrorCode.SESSION_EXPIRED) {
-        state.failWaiters(refused);
+        journaled.failWaiters(refused);
       }
     }
     uploads.reconcileLater(this::reconcile);
@@ -539,7 +469,7 @@ final class JournaledBlockUploader
    * still be in flight).
    */
   void reconcile() {
-    List<PendingBlock> blocks = state.blocksInDoubt();
+    List<PendingBlock> blocks = journaled.blocksInDoubt();
     if (blocks == null) {
       return;
     }
@@ -551,7 +481,7 @@ final class JournaledBlockUploader
       boolean isLate = state.isLate();
       yieldToLaterChanges(blocks.subList(outcome.committed(), blocks.size()), isLate);
       // Always refresh: the file may be gone, and its length has changed if any block is committed.
-      state.adoptMarks(store.namespace().freshAttributes(inode));
+      journaled.adoptMarks(store.namespace().freshAttributes(inode));
       Map<PendingBlock, PendingBlock> replacements = new HashMap<>();
       for (PendingBlock block : outcome.inDoubt()) {
         replacements.put(block, block.renamed(store.sliceIds().next().value()));
@@ -580,13 +510,13 @@ final class JournaledBlockUploader
 
   private ReadReply readChunkAndAdoptMarks(int chunk) throws ErrorCodeException {
     ReadReply reply = store.namespace().meta().reads().chunks(inode, chunk, 1);
-    state.adoptMarks(Attributes.of(reply.getInodes(0)));
+    journaled.adoptMarks(Attributes.of(reply.getInodes(0)));
     return reply;
   }
 
   void applyReconciliation(
       List<PendingBlock> committed, Map<PendingBlock, PendingBlock> replacements) {
-    state.reconciled(committed, replacements).forEach(block -> uploads.add(this, block));
+    journaled.reconciled(committed, replacements).forEach(block -> uploads.add(this, block));
     notifyDone(committed);
     scheduleCommitIfDue();
   }

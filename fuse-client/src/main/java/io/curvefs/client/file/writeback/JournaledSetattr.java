@@ -2,10 +2,12 @@ package io.curvefs.client.file.writeback;
 
 import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.file.object.BlockSink;
+import io.curvefs.client.file.object.CommitOrder;
 import io.curvefs.client.file.object.JournalPosition;
+import io.curvefs.client.file.object.JournaledWrites;
 import io.curvefs.client.file.object.ObjectIoContext;
 import io.curvefs.client.file.object.PendingBlock;
-import io.curvefs.client.file.object.UncommittedFileWrites;
+import io.curvefs.client.file.object.WriteOverlay;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -27,14 +29,11 @@ final class JournaledSetattr {
 
   private final ObjectIoContext store;
   private final InodeId inode;
-  private final UncommittedFileWrites state;
+  private final JournaledWrites state;
   private final JournaledBlockUploader commits;
 
   JournaledSetattr(
-      ObjectIoContext store,
-      InodeId inode,
-      UncommittedFileWrites state,
-      JournaledBlockUploader commits) {
+      ObjectIoContext store, InodeId inode, JournaledWrites state, JournaledBlockUploader commits) {
     this.store = store;
     this.inode = inode;
     this.state = state;
@@ -46,15 +45,15 @@ final class JournaledSetattr {
    * deferred commit.
    */
   void sendAttributes() throws ErrorCodeException {
-    UncommittedFileWrites.UncommittedChanges changes = state.beginAttributesRequest();
-    if (changes == null) {
+    CommitOrder.Turn<WriteOverlay.UncommittedChanges> turn = state.beginAttributesRequest();
+    if (turn == null) {
       return;
     }
-    try {
+    try (turn) {
+      WriteOverlay.UncommittedChanges changes = turn.content();
       store.namespace().setAttributes(changes.attributes(), changes.changed());
       state.attributesSent(changes.attributes());
     } finally {
-      state.endRequest();
       commits.scheduleCommitIfDue();
     }
   }
@@ -105,18 +104,18 @@ final class JournaledSetattr {
   private Optional<Attributes> truncateToZero(
       SetAttributes.Builder set, FileAttributeView.AttributeSource action)
       throws ErrorCodeException {
-    List<PendingBlock> obsolete = state.beginTruncation();
-    if (obsolete == null) {
+    CommitOrder.Turn<List<PendingBlock>> turn = state.beginTruncation();
+    if (turn == null) {
       return Optional.empty();
     }
-    try {
+    try (turn) {
+      List<PendingBlock> obsolete = turn.content();
       set.addAllStaged(JournalPosition.ranges(obsolete));
       Attributes after = action.get();
       state.truncated(obsolete);
       commits.dropFromJournal(obsolete);
       return Optional.of(after);
     } finally {
-      state.endRequest();
       commits.scheduleCommitIfDue();
     }
   }

@@ -1,6 +1,8 @@
 package io.curvefs.client.file.writeback;
 
+import io.curvefs.client.file.object.CommitOrder;
 import io.curvefs.client.file.object.FileExtentCache;
+import io.curvefs.client.file.object.JournaledWrites;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.object.UncommittedFileWrites;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
@@ -22,24 +24,26 @@ import org.slf4j.LoggerFactory;
  * only blocks that are durable in the journal. Thread-safe.
  */
 record PendingMarkSender(
-    NamespaceClient namespace, InodeId inode, FileExtentCache chunks, UncommittedFileWrites state) {
+    NamespaceClient namespace,
+    InodeId inode,
+    FileExtentCache chunks,
+    UncommittedFileWrites state,
+    JournaledWrites journaled) {
   private static final Logger log = LoggerFactory.getLogger(PendingMarkSender.class);
 
   /** Marks all durable blocks. Returns false if the caller must commit them instead. */
   boolean tryMark() throws ErrorCodeException {
-    List<PendingBlock> due = state.beginMarking();
-    if (due.isEmpty()) {
+    CommitOrder.Turn<List<PendingBlock>> due = journaled.beginMarking();
+    if (due == null) {
       return true;
     }
-    try {
-      for (PendingBlock last : due) {
+    try (due) {
+      for (PendingBlock last : due.content()) {
         if (!tryMarkUpTo(last)) {
           return false;
         }
       }
       return true;
-    } finally {
-      state.endMarking();
     }
   }
 
@@ -59,13 +63,13 @@ record PendingMarkSender(
                     .newMark()
                     .setWriter(last.position().writer())
                     .setSequence(last.position().sequence()));
-    if (!state.prepareMark(mark, last, state.isLate())) {
+    if (!journaled.prepareMark(mark, last, state.isLate(), marks.hasAppendedMarks())) {
       return false;
     }
     chunks.passGenerationTo(mark::setGeneration);
     Attributes after = namespace.markPending(mark);
     if (after != null) {
-      state.marked(last, after);
+      journaled.marked(last, after);
     }
     return after != null;
   }

@@ -219,7 +219,7 @@ public final class Writeback implements BlockSinkProvider {
   }
 
   private void whenDrained(UncommittedFileWrites state, BlockSink commits, Runnable then) {
-    if (state.hasPending()) {
+    if (state.overlay().hasPending()) {
       commits.scheduleCommitIfDue(); // a backoff may have prevented it
       uploads.reconcileLater(() -> whenDrained(state, commits, then));
     } else {

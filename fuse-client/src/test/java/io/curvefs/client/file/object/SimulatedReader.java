@@ -65,7 +65,7 @@ public final class SimulatedReader {
           new ObjectFileReader(
               context,
               inode,
-              new UncommittedFileWrites(context, inode, extents),
+              new UncommittedFileWrites(context, inode, extents).overlay(),
               extents,
               readAhead,
               null);

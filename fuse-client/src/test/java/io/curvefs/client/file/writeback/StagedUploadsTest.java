@@ -202,13 +202,13 @@ class StagedUploadsTest {
   /** A block of {@link #INODE} that is safe in the journal, and not handed on. */
   private PendingBlock staged(long slice) {
     PendingBlock block = journaled(slice);
-    adopt(state, List.of(block));
+    adopt(commits, List.of(block));
     return block;
   }
 
-  private static void adopt(UncommittedFileWrites file, List<PendingBlock> blocks) {
-    file.recover(blocks);
-    var unused = file.reconciled(List.of(), Map.of());
+  private static void adopt(JournaledBlockUploader file, List<PendingBlock> blocks) {
+    file.journaled.recover(blocks);
+    var unused = file.journaled.reconciled(List.of(), Map.of());
   }
 
   private PendingBlock journaled(long slice) {
@@ -426,7 +426,7 @@ class StagedUploadsTest {
   void an_old_backlog_does_not_throttle_writers_while_uploads_succeed() throws Exception {
     List<PendingBlock> old =
         List.of(journaled(1), journaled(2, Timestamp.newBuilder().setSeconds(-1000).build()));
-    adopt(state, old);
+    adopt(commits, old);
     old.forEach(block -> uploads.add(commits, block));
     HeldPuts.Put first = objects.await();
     objects.await(); // the uploader is listening for the end of the first
@@ -468,7 +468,7 @@ class StagedUploadsTest {
             store, INODE, null, otherState, uploads, null, null, inode -> {});
     uploads.add(commits, staged(101));
     List<PendingBlock> awaited = List.of(journaled(102), journaled(103), journaled(104));
-    adopt(otherState, awaited);
+    adopt(other, awaited);
     uploads.add(other, awaited.get(0));
     uploads.prioritize(other);
     uploads.add(other, awaited.get(1)); // it was on its way to the journal
@@ -497,7 +497,7 @@ class StagedUploadsTest {
             store, INODE, null, otherState, uploads, null, null, inode -> {});
     uploads.add(commits, staged(101));
     List<PendingBlock> local = List.of(journaled(102));
-    adopt(otherState, local);
+    adopt(other, local);
     uploads.add(other, local.get(0));
     uploads.prioritizeBriefly(commits);
     uploads.prioritize(other);
@@ -527,7 +527,7 @@ class StagedUploadsTest {
     for (long slice = 201; slice <= 216; slice++) {
       awaited.add(journaled(slice));
     }
-    adopt(otherState, awaited);
+    adopt(other, awaited);
     awaited.forEach(block -> uploads.add(other, block));
     uploads.prioritizeBriefly(other);
 
@@ -648,7 +648,7 @@ class StagedUploadsTest {
   @Test
   void what_is_uploaded_while_a_commit_is_in_doubt_is_committed_afterwards() throws Exception {
     PendingBlock block = journaled(1);
-    state.recover(List.of(block));
+    commits.journaled.recover(List.of(block));
     commits.uploadedFromJournal(block, true);
     assertThat(background).as("commits that were begun in doubt").isEmpty();
     commits.applyReconciliation(List.of(), Map.of());
@@ -669,12 +669,13 @@ class StagedUploadsTest {
     PendingBlock block = staged(1);
     long longAgo = System.nanoTime() - TimeUnit.HOURS.toNanos(1);
     assertThat(state.extendedDeadline(longAgo) - System.nanoTime()).isPositive();
-    assertThat(state.beginTruncation()).containsExactly(block);
+    var truncation = commits.journaled.beginTruncation();
+    assertThat(truncation.content()).containsExactly(block);
     assertThat(state.extendedDeadline(longAgo)).as("waits for a metaserver").isEqualTo(longAgo);
-    state.endRequest();
-    state.uploadFromJournalEnded(block, false);
+    truncation.close();
+    commits.journaled.uploadFromJournalEnded(block, false);
     assertThat(state.extendedDeadline(longAgo)).as("has had its turn").isEqualTo(longAgo);
-    state.uploadFromJournalEnded(block, true);
+    commits.journaled.uploadFromJournalEnded(block, true);
     assertThat(state.extendedDeadline(longAgo)).as("uploaded").isEqualTo(longAgo);
   }
 }

@@ -1,0 +1,192 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.proto.PendingWrite;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Orders the requests that change one file's data. One is in flight at a time, and none starts
+ * while a commit of journaled blocks is in doubt. Marks have an order of their own, because commits
+ * may wait for the bucket: the metaserver ignores the mark of a committed block. Guarded by the
+ * file's lock, which only {@link Ticket#close} takes itself.
+ */
+public final class CommitOrder {
+  enum Request {
+    COMMIT,
+    MERGE,
+    SET_ATTRIBUTES,
+    TRUNCATE,
+    MARK
+  }
+
+  /** What is known of the last commit. */
+  private enum Outcome {
+    KNOWN,
+    /** A write-through commit got no response, and is retried before any other. */
+    UNANSWERED,
+    /** Journaled blocks may be committed already. */
+    IN_DOUBT,
+    /** So may those of an earlier mount, and truncated since. Nothing of the file is served. */
+    RECOVERING
+  }
+
+  /**
+   * The right to send one request. Nothing else ends the request, and closing it again is harmless.
+   */
+  public final class Ticket implements AutoCloseable {
+    private Request request;
+
+    private Ticket(Request request) {
+      this.request = request;
+    }
+
+    /** Ends a commit, but keeps its turn for a merge of the file's tail. */
+    void continueWithMerge() {
+      check(inFlight == this && request == Request.COMMIT, Request.MERGE);
+      request = Request.MERGE;
+    }
+
+    /** Ends a write-through commit that may have been applied. */
+    void endUnanswered(PendingCommit commit) {
+      end(Outcome.UNANSWERED);
+      unanswered = commit;
+    }
+
+    /** Ends a commit of journaled blocks that may have been applied. */
+    void endInDoubt() {
+      end(Outcome.IN_DOUBT);
+    }
+
+    private void end(Outcome next) {
+      check(inFlight == this && request == Request.COMMIT && outcome == Outcome.KNOWN, next);
+      outcome = next;
+      close();
+    }
+
+    @Override
+    public void close() {
+      synchronized (lock) {
+        inFlight = inFlight == this ? null : inFlight;
+        marking = marking == this ? null : marking;
+        lock.notifyAll();
+      }
+    }
+  }
+
+  /** What the holder of a ticket must send. */
+  public record Turn<T>(Ticket ticket, T content) implements AutoCloseable {
+    @Override
+    public void close() {
+      ticket.close();
+    }
+  }
+
+  private final FileWriteLock lock;
+  private @Nullable Ticket inFlight;
+  private @Nullable Ticket marking;
+  private Outcome outcome = Outcome.KNOWN;
+
+  /** Null unless that is the outcome. */
+  private @Nullable PendingCommit unanswered;
+
+  /** The marks that later appends must follow, and the last ones that are known to be over. */
+  private List<PendingWrite> predecessors = List.of();
+
+  private List<PendingWrite> endedPredecessors = List.of();
+
+  CommitOrder(FileWriteLock lock) {
+    this.lock = lock;
+  }
+
+  Ticket begin(Request request) {
+    Ticket ticket = new Ticket(request);
+    if (request == Request.MARK) {
+      check(mayMark(), request);
+      marking = ticket;
+    } else {
+      check(
+          request == Request.COMMIT ? inFlight == null && outcome == Outcome.KNOWN : isIdle(),
+          request);
+      inFlight = ticket;
+    }
+    return ticket;
+  }
+
+  /** Returns the commit that must be repeated first, if any. */
+  @Nullable PendingCommit takeUnanswered() {
+    check(mayCommit(), Request.COMMIT);
+    PendingCommit again = unanswered;
+    unanswered = null;
+    outcome = Outcome.KNOWN;
+    return again == null || again.isDropped() ? null : again;
+  }
+
+  void beginRecovery() {
+    boolean isCommitting = inFlight != null && inFlight.request == Request.COMMIT;
+    check(outcome == Outcome.KNOWN && !isCommitting, Outcome.RECOVERING);
+    outcome = Outcome.RECOVERING;
+  }
+
+  void endDoubt() {
+    outcome = isInDoubt() ? Outcome.KNOWN : outcome;
+  }
+
+  private void check(boolean isLegal, Enum<?> next) {
+    if (!isLegal) {
+      throw new IllegalStateException(
+          "%s with outcome %s and request %s"
+              .formatted(next, outcome, inFlight == null ? "none" : inFlight.request));
+    }
+  }
+
+  /** A commit whose retry was declined is repeated as a whole, after all its uploads. */
+  boolean mayCommit() {
+    return inFlight == null && !isInDoubt() && (unanswered == null || !unanswered.awaitsUploads());
+  }
+
+  boolean mayMark() {
+    return marking == null && !isRecovering();
+  }
+
+  /** Whether a request other than a mark is in flight. */
+  boolean isBusy() {
+    return inFlight != null;
+  }
+
+  boolean isIdle() {
+    return inFlight == null && marking == null && !isInDoubt();
+  }
+
+  /** Whether a request may have changed the data version without this mount's knowledge. */
+  boolean hasOpenRequest() {
+    return !isIdle() || outcome == Outcome.UNANSWERED;
+  }
+
+  boolean isInDoubt() {
+    return outcome == Outcome.IN_DOUBT || isRecovering();
+  }
+
+  boolean isRecovering() {
+    return outcome == Outcome.RECOVERING;
+  }
+
+  // ---- the order with other mounts' appends ----
+
+  List<PendingWrite> predecessors() {
+    return predecessors;
+  }
+
+  void appendAfter(List<PendingWrite> foreign) {
+    predecessors = foreign;
+  }
+
+  /** Returns the marks that a block's commit must still wait for. */
+  List<PendingWrite> awaitedBy(PendingBlock block) {
+    return block.predecessors().equals(endedPredecessors) ? List.of() : block.predecessors();
+  }
+
+  void predecessorsEnded(List<PendingWrite> foreign) {
+    endedPredecessors = foreign;
+    predecessors = predecessors.equals(foreign) ? List.of() : predecessors;
+  }
+}

@@ -1,0 +1,393 @@
+package io.curvefs.client.file.object;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.file.DirtyDataRetryPolicy;
+import io.curvefs.client.file.PageChanges;
+import io.curvefs.client.file.object.CommitOrder.Request;
+import io.curvefs.client.file.object.CommitOrder.Turn;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.PendingWrite;
+import io.curvefs.slice.AppendPlacement;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Decides what {@link BlockUploader} uploads and commits next for one file, and records the
+ * outcomes. Each method is atomic under the file's lock, and none does I/O.
+ */
+final class CommitPlanner {
+  private static final Logger log = LoggerFactory.getLogger(CommitPlanner.class);
+
+  /**
+   * How long a flush waits for its other uploads, to commit them together with the finished ones.
+   */
+  private static final Duration FLUSH_BATCH_DELAY = Duration.ofSeconds(2);
+
+  private final UncommittedFileWrites file;
+  private final ObjectIoContext store;
+  private final FileExtentCache chunks;
+  private final FileWriteLock lock;
+  private final WriteOverlay overlay;
+  private final SealedBlockQueue pending;
+  private final CommitOrder order;
+  private final InodeId inode;
+
+  @GuardedBy("lock")
+  private final DirtyDataRetryPolicy retry;
+
+  @GuardedBy("lock")
+  private boolean commitQueued;
+
+  /** One caller's wait for the commit of the blocks up to {@code last}. */
+  static final class Flush {
+    private long last;
+    private long failuresBefore;
+    private long attemptsBefore;
+    private long batchDeadline;
+    private long deadline;
+  }
+
+  enum FlushStep {
+    RETRY_UPLOADS,
+    COMMIT,
+    DONE
+  }
+
+  CommitPlanner(
+      ObjectIoContext store, InodeId inode, FileExtentCache chunks, UncommittedFileWrites file) {
+    this.file = file;
+    this.store = store;
+    this.chunks = chunks;
+    this.lock = file.lock;
+    this.overlay = file.overlay();
+    this.pending = overlay.pending;
+    this.order = file.order;
+    this.inode = inode;
+    this.retry = file.retry;
+  }
+
+  // ---- uploading from memory ----
+
+  /** Returns the data to upload; null if the block is journaled, dropped or being uploaded. */
+  @Nullable List<ByteBuffer> beginUpload(PendingBlock block) {
+    synchronized (lock) {
+      return block.is(BlockState.SEALED) ? block.beginUpload(store.buffer()) : null;
+    }
+  }
+
+  /** Returns the blocks whose uploads the caller must repeat, with their data. */
+  Map<PendingBlock, List<ByteBuffer>> beginRetries() {
+    synchronized (lock) {
+      Map<PendingBlock, List<ByteBuffer>> contents = new LinkedHashMap<>();
+      for (PendingBlock block : pending.inState(BlockState.AWAITING_RETRY)) {
+        contents.put(block, block.beginUpload(store.buffer()));
+      }
+      return contents;
+    }
+  }
+
+  /** An inline block is in the shared cache, so a commit may take it. */
+  void shared(PendingBlock block) {
+    synchronized (lock) {
+      block.shared(store.buffer());
+      lock.notifyAll();
+    }
+  }
+
+  /** Returns the block's data, whose pages the caller then owns. */
+  DirtyBlock uploaded(PendingBlock block) {
+    synchronized (lock) {
+      return overlay.uploaded(block);
+    }
+  }
+
+  /** Keeps the block for the next flush. */
+  void uploadFailed(PendingBlock block, Throwable failure) {
+    synchronized (lock) {
+      if (!block.isPending()) {
+        store.buffer().release(block.endSending(store.buffer()).pages());
+        return;
+      }
+      if (!block.wasRetried() && !retry.isPaused()) {
+        log.warn(
+            "inode {}: an upload failed and is retried while the file is open: {}",
+            inode,
+            failure.getMessage());
+      }
+      retry.failed();
+      boolean predatesFlush =
+          block.uploadFailed(store.buffer(), DirtyDataRetryPolicy.errorCodeOf(failure));
+      if (predatesFlush && DirtyDataRetryPolicy.isRejection(failure)) {
+        lock.notifyAll(); // space may have been freed before the flush, which retries the upload
+      } else {
+        lock.attemptFailed(block, failure);
+      }
+    }
+  }
+
+  // ---- committing ----
+
+  /** See {@link SealedBlockQueue#isCommitDue}. */
+  boolean isCommitDue(int blocksMin) {
+    synchronized (lock) {
+      return order.mayCommit() && pending.isCommitDue(blocksMin);
+    }
+  }
+
+  /**
+   * Returns whether the caller must queue a background commit. At most one is queued, because all
+   * threads may be waiting for a metaserver.
+   */
+  boolean tryQueueCommit(int blocksMin) {
+    synchronized (lock) {
+      boolean queues = !commitQueued && isCommitDue(blocksMin) && !retry.isPaused();
+      commitQueued |= queues;
+      return queues;
+    }
+  }
+
+  /** Starts the queued background commit, and returns whether it has anything to do. */
+  boolean dequeueCommit() {
+    synchronized (lock) {
+      commitQueued = false;
+      return isCommitDue(1);
+    }
+  }
+
+  boolean isNextCommitWriteThrough() {
+    synchronized (lock) {
+      PendingBlock first = pending.first();
+      return first != null && first.isWriteThrough();
+    }
+  }
+
+  /** Pauses background work after a failure. */
+  void backOff() {
+    synchronized (lock) {
+      retry.failed();
+    }
+  }
+
+  /** Returns the marks that the next commit must wait for, if it is otherwise ready. */
+  List<PendingWrite> awaitedPredecessors() {
+    synchronized (lock) {
+      PendingBlock first = pending.first();
+      return first == null || !first.is(BlockState.READY) ? List.of() : order.awaitedBy(first);
+    }
+  }
+
+  void predecessorsEnded(List<PendingWrite> foreign) {
+    synchronized (lock) {
+      order.predecessorsEnded(foreign);
+    }
+  }
+
+  /** Returns the commit that the caller must send and then report; null if there is none. */
+  @Nullable Turn<PendingCommit> beginCommit() {
+    synchronized (lock) {
+      if (!order.mayCommit() || !awaitedPredecessors().isEmpty()) {
+        return null;
+      }
+      PendingCommit again = order.takeUnanswered();
+      PendingCommit commit = again != null ? again.repeated(overlay.attributes.get()) : newCommit();
+      return commit == null ? null : new Turn<>(order.begin(Request.COMMIT), commit);
+    }
+  }
+
+  @GuardedBy("lock")
+  private @Nullable PendingCommit newCommit() {
+    overlay.omitUnchanged();
+    List<PendingBlock> blocks = pending.committable();
+    if (blocks.isEmpty()) {
+      return null;
+    }
+    blocks.forEach(PendingBlock::commitSent);
+    PendingCommit commit =
+        PendingCommit.of(inode, blocks, overlay.attributes.get(), overlay.changes().changed());
+    chunks.passGenerationTo(commit.request()::setGeneration);
+    return commit;
+  }
+
+  /**
+   * Returns the data of the commit's inline blocks that were in memory; the caller owns its pages.
+   *
+   * @param sendsMore whether the caller keeps its turn for a merge, and then closes it
+   */
+  Map<PendingBlock, DirtyBlock> committed(
+      Turn<PendingCommit> turn, Attributes after, boolean sendsMore) {
+    PendingCommit commit = turn.content();
+    synchronized (lock) {
+      if (sendsMore) {
+        turn.ticket().continueWithMerge();
+      } else {
+        turn.close();
+      }
+      boolean hasMoved = AppendPlacement.hasMoved(commit.request(), after.length());
+
+      if (hasMoved) {
+        chunks.requireVersion(after.dataVersion());
+        chunks.lost();
+      } else {
+        chunks.committed(after, commit.request().getChunksList());
+      }
+      file.onCommitted(after);
+      if (commit.request().getRepeated()) {
+        chunks.invalidate(); // newer extents may hide those of the first attempt
+      }
+      Map<PendingBlock, DirtyBlock> carried = new LinkedHashMap<>();
+      if (commit.isWriteThrough()) {
+        commit.inlineBlocks().forEach(block -> carried.put(block, block.takeWindow()));
+      }
+      overlay.committed(commit, after.length(), hasMoved);
+      file.onBlocksRemoved();
+      return carried;
+    }
+  }
+
+  /** Another mount has changed the file, so the next commit omits unchanged bytes. */
+  void commitOutdated(Turn<PendingCommit> turn, PageChanges.Origin condition) {
+    synchronized (lock) {
+      condition.markShared();
+      turn.close();
+    }
+  }
+
+  /** Turns the commit's inline blocks into blocks to upload, and returns the journaled ones. */
+  List<PendingBlock> commitDeclined(Turn<PendingCommit> turn) {
+    PendingCommit commit = turn.content();
+    synchronized (lock) {
+      List<PendingBlock> declined = commit.inlineBlocks();
+      for (PendingBlock block : declined) {
+        block.declined(store.buffer());
+      }
+      if (commit.request().getRepeated()) { // the first attempt is still in doubt
+        commit.request().clearInlineBlocks();
+        turn.ticket().endUnanswered(commit);
+      }
+      turn.close();
+      return commit.isWriteThrough() ? List.of() : declined;
+    }
+  }
+
+  /** The metaserver has rejected an append for want of a copy, and none could be made. */
+  void commitPostponed(Turn<PendingCommit> turn, Throwable cause) {
+    PendingCommit commit = turn.content();
+    synchronized (lock) {
+      if (commit.request().getRepeated() && commit.isWriteThrough()) {
+        turn.ticket().endUnanswered(commit); // the first attempt is still in doubt
+      }
+      turn.close();
+      retry.failed();
+      lock.attemptFailed(commit.blocks().get(0), cause);
+    }
+  }
+
+  /**
+   * Returns whether the blocks are journaled, and so must be {@link JournaledWrites#reconciled}.
+   * Others are kept for a retry, or dropped.
+   *
+   * @param refused null after an internal error
+   */
+  boolean commitFailed(Turn<PendingCommit> turn, @Nullable ErrorCodeException refused) {
+    PendingCommit commit = turn.content();
+    synchronized (lock) {
+      if (!commit.isWriteThrough()) {
+        turn.ticket().endInDoubt();
+        if (refused != null && refused.errorCode() == ErrorCode.ENOENT) {
+          // Certain, because a retry of an applied commit gets the first reply.
+          commit.blocks().forEach(PendingBlock::commitRejected);
+        }
+        return true;
+      }
+      if (commit.isDropped()) {
+        turn.close();
+      } else if (refused == null || DirtyDataRetryPolicy.isPermanent(refused)) {
+        log.error(
+            "inode {}: a commit failed; uncommitted data is lost: {}",
+            inode,
+            refused == null ? "internal error" : refused.getMessage());
+        turn.close();
+        file.dropUndurable();
+      } else {
+        turn.ticket().endUnanswered(commit);
+        retry.failed();
+        lock.attemptFailed(commit.blocks().get(0), refused);
+      }
+      return false;
+    }
+  }
+
+  /** Makes a commit of late data fail if another mount has changed the file, or may be about to. */
+  void setCondition(CommitExtents.Builder request, PendingCommit commit, boolean isLate) {
+    synchronized (lock) {
+      request.clearIfVersion();
+      if (isLate && commit.blocks().stream().anyMatch(file::isUnacknowledged)) {
+        boolean hasExpired = commit.blocks().stream().anyMatch(file::hasExpired);
+        request.setIfVersion(
+            hasExpired ? -1 : file.conflicts.ownVersion()); // no file has version -1
+      }
+    }
+  }
+
+  // ---- flushing ----
+
+  /** Starts to wait for the commit of all blocks that are sealed now. */
+  Flush beginFlush() {
+    synchronized (lock) {
+      pending.undurable().forEach(PendingBlock::flushStarted);
+      Flush flush = new Flush();
+      flush.last = pending.lastSequence();
+      flush.failuresBefore = lock.failures();
+      flush.attemptsBefore = lock.attemptsFailed();
+      flush.batchDeadline = store.scheduler().nanoTime() + FLUSH_BATCH_DELAY.toNanos();
+      flush.deadline = lock.stallDeadline();
+      return flush;
+    }
+  }
+
+  /**
+   * Waits until the flush is complete or its caller has work to do.
+   *
+   * @param progressed whether the last step committed blocks, which restarts the timeout
+   */
+  FlushStep awaitFlushStep(Flush flush, boolean progressed) throws ErrorCodeException {
+    synchronized (lock) {
+      if (progressed) {
+        flush.deadline = lock.stallDeadline();
+      }
+      while (true) {
+        lock.requireNoFailureSince(flush.failuresBefore);
+        if (!pending.hasUpTo(flush.last)) {
+          return FlushStep.DONE;
+        }
+        lock.requireNoFailedAttemptSince(flush.attemptsBefore, pending, flush.last);
+        if (pending.hasUpTo(flush.last, BlockState.AWAITING_RETRY)) {
+          return FlushStep.RETRY_UPLOADS;
+        }
+        if (!awaitedPredecessors().isEmpty()
+            && flush.deadline - store.scheduler().nanoTime() <= 0) {
+          throw new ErrorCodeException(
+              ErrorCode.EIO,
+              "inode " + inode + " waits for earlier appends that another host has not uploaded");
+        }
+        if (!order.mayCommit() || pending.readyPrefix() == 0) {
+          flush.deadline = file.extendedDeadline(flush.deadline);
+          lock.awaitChange(flush.deadline);
+        } else if (!pending.isPrefixAboutToGrow(flush.last)
+            || !lock.tryAwaitChange(flush.batchDeadline)) {
+          return FlushStep.COMMIT;
+        }
+      }
+    }
+  }
+}

@@ -1,0 +1,375 @@
+package io.curvefs.client.file.object;
+
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.page.BufferPage;
+import io.curvefs.client.file.AttributesToCommit;
+import io.curvefs.client.file.PageChanges;
+import io.curvefs.id.SliceId;
+import io.curvefs.proto.Extent;
+import io.curvefs.proto.SetAttributes;
+import io.curvefs.proto.Timestamp;
+import java.nio.ByteBuffer;
+import java.util.Deque;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What readers lay over one file's committed state: its dirty data, its sealed blocks, and their
+ * effect on the attributes. Only this class adds or removes data, and so keeps the derived state.
+ * The methods for readers take the file's lock, and the callers of the others hold it.
+ */
+public final class WriteOverlay {
+  private final ObjectIoContext store;
+  private final FileWriteLock lock;
+  final DirtyBlocks active = new DirtyBlocks();
+  final SealedBlockQueue pending = new SealedBlockQueue();
+
+  /** Non-empty only while there are uncommitted writes. */
+  final AttributesToCommit attributes = new AttributesToCommit();
+
+  /** The end offset of the data written since the last commit; 0 if there is none. */
+  private long writtenEnd;
+
+  /** Incremented whenever the pending blocks change in a way that readers can see. */
+  private long generation;
+
+  /** The time of the last write, or of the last attribute change attached to it. */
+  private Timestamp changed = Timestamp.getDefaultInstance();
+
+  /**
+   * The modification time to commit: that of the last write, unless it was set explicitly since.
+   */
+  private Timestamp mtime = Timestamp.getDefaultInstance();
+
+  /** Set before any data is accepted or recovered. Until then, readers need not take the lock. */
+  private volatile boolean hasHadData;
+
+  /** Whether appended data was ever accepted or recovered. Other files' reads skip its checks. */
+  private volatile boolean hasAppended;
+
+  /** Whether a commit has moved an append, which shows that another mount writes the file too. */
+  private boolean hasMovedAppends;
+
+  /** Whether the last write ended with a newline. */
+  private boolean endsLine;
+
+  /**
+   * The effect of uncommitted writes on the attributes.
+   *
+   * @param end the file offset where they end
+   * @param mtime the modification time to commit
+   * @param changed the time of the last write or attribute change
+   * @param attributes the attributes that were set
+   */
+  public record UncommittedChanges(
+      long end, Timestamp mtime, Timestamp changed, SetAttributes attributes) {}
+
+  /** The extents that the pending blocks added to a chunk at one moment. */
+  record PendingExtents(List<Extent> extents, long generation) {}
+
+  WriteOverlay(ObjectIoContext store, FileWriteLock lock) {
+    this.store = store;
+    this.lock = lock;
+  }
+
+  // ---- changes ----
+
+  /** Returns the starts of the dirty blocks to seal now, in order. */
+  List<Long> write(
+      long offset,
+      ByteBuffer src,
+      int length,
+      @Nullable PageChanges changes,
+      boolean isAppend,
+      Deque<BufferPage> pages) {
+    beforeData(isAppend);
+    List<Long> due =
+        isAppend
+            ? active.append(offset, src, length, pages)
+            : active.put(offset, src, length, changes, pages);
+    endsLine = isAppend && src.get(src.position() - 1) == '\n';
+    writtenEnd = Math.max(writtenEnd, offset + length);
+    changed = store.clock().now();
+    mtime = changed;
+    return due;
+  }
+
+  void recover(List<PendingBlock> blocks) {
+    for (PendingBlock block : blocks) {
+      beforeData(block.isAppend());
+      pending.add(block);
+      changed = block.changed();
+      mtime = block.mtime();
+    }
+    publish(pending.end());
+  }
+
+  private void beforeData(boolean isAppend) {
+    if (isAppend) {
+      hasAppended = true;
+    }
+    hasHadData = true;
+  }
+
+  /** Moves a dirty block to the queue, once it is prepared. Returns null if it no longer exists. */
+  @Nullable PendingBlock seal(
+      long start, SliceId fresh, boolean mayInline, Consumer<PendingBlock> prepare) {
+    PendingBlock block = active.seal(start, fresh, mayInline && fitsInCommit(), changed);
+    if (block == null) {
+      return null;
+    }
+    if (active.isEmpty()) { // an explicitly set mtime applies to all data written so far
+      block.setMtime(mtime);
+    }
+    prepare.accept(block);
+    if (block.inline() != null || block.fileEnd() == writtenEnd) {
+      store.tails().remember(store, block);
+    }
+    pending.add(block);
+    publish(writtenEnd);
+    return block;
+  }
+
+  /** Attaches attribute changes to the dirty data, or else to the last block. */
+  void attach(SetAttributes set) {
+    changed = store.clock().now();
+    mtime = set.hasMtime() ? set.getMtime() : mtime;
+    if (active.isEmpty()) {
+      Objects.requireNonNull(pending.last()).setMtime(mtime);
+    }
+    attributes.add(set);
+  }
+
+  void setMtimeOfSealed(Timestamp time) {
+    pending.all().forEach(block -> block.setMtime(time));
+    mtime = time;
+  }
+
+  /** Returns the block's data, whose pages the caller then owns. */
+  DirtyBlock uploaded(PendingBlock block) {
+    block.uploaded();
+    publish(writtenEnd);
+    return block.endSending(store.buffer());
+  }
+
+  /** Like {@link #uploaded}, for an append to the journal. */
+  DirtyBlock appended(PendingBlock block) {
+    publish(writtenEnd);
+    return block.appended(store.buffer());
+  }
+
+  /** Cuts unchanged bytes out of the mapped pages of a file that another mount writes too. */
+  void omitUnchanged() {
+    for (PendingBlock block : pending.undurable().toList()) {
+      PageChanges.Origin origin = block.origin();
+      if (origin != null && origin.isShared()) {
+        block.omitUnchanged();
+        publish(writtenEnd);
+      }
+    }
+  }
+
+  /**
+   * @param hasMoved whether the metaserver has put appends at another offset than assumed
+   */
+  void committed(PendingCommit commit, long length, boolean hasMoved) {
+    attributes.committed(commit.attributes());
+    hasMovedAppends |= hasMoved;
+    pending.remove(commit.blocks(), BlockState.COMMITTED, store.buffer());
+    publish(
+        hasMoved && endWithoutAppends() == 0
+            ? length + pending.appendedBytes() + active.bytes()
+            : writtenEnd);
+  }
+
+  /** Removes blocks other than through the response to their commit. */
+  void remove(List<PendingBlock> blocks, BlockState last) {
+    pending.remove(blocks, last, store.buffer());
+    onCut();
+  }
+
+  /** See {@link SealedBlockQueue#replace}. */
+  List<PendingBlock> replace(Map<PendingBlock, PendingBlock> replacements) {
+    publish(writtenEnd);
+    return pending.replace(replacements, store.buffer());
+  }
+
+  /** Sealed data has been given up, so later blocks must not continue its slice. */
+  void onCut() {
+    active.closeSlice();
+    publish(Math.max(pending.end(), active.end()));
+  }
+
+  void dropUndurable() {
+    pending.remove(pending.writeThroughSuffix(), BlockState.DROPPED, store.buffer());
+    active.release(store.buffer());
+    attributes.clear();
+    publish(pending.end());
+  }
+
+  /** Follows every change of the sealed blocks. */
+  private void publish(long end) {
+    writtenEnd = hasPending() ? end : 0;
+    generation++;
+    lock.notifyAll();
+  }
+
+  // ---- for the holder of the lock ----
+
+  /** Returns whether there is dirty or write-through data, which a failure would lose. */
+  boolean hasUndurable() {
+    return !active.isEmpty() || pending.hasWriteThrough();
+  }
+
+  UncommittedChanges changes() {
+    return new UncommittedChanges(writtenEnd, mtime, changed, attributes.get());
+  }
+
+  boolean endsLine() {
+    return endsLine;
+  }
+
+  boolean hasMovedAppends() {
+    return hasMovedAppends;
+  }
+
+  // ---- for readers ----
+
+  boolean hasHadData() {
+    return hasHadData;
+  }
+
+  boolean hasAppended() {
+    return hasAppended;
+  }
+
+  boolean hasUncommittedAppends() {
+    if (!hasAppended) {
+      return false;
+    }
+    synchronized (lock) {
+      return active.areAppends() || pending.hasAppends();
+    }
+  }
+
+  /** Returns the committed length that the appends assume; 0 if there are other writes. */
+  long appendsStart(long kernelLength) {
+    synchronized (lock) {
+      long bytes = pending.appendedBytes() + active.bytes();
+      return endWithoutAppends() > 0 ? 0 : Math.max(kernelLength, writtenEnd) - bytes;
+    }
+  }
+
+  boolean hasSealed() {
+    synchronized (lock) {
+      return !pending.isEmpty();
+    }
+  }
+
+  /** Returns where the uncommitted data other than appends ends; 0 if there is none. */
+  long endWithoutAppends() {
+    synchronized (lock) {
+      return Math.max(pending.endWithoutAppends(), active.areAppends() ? 0 : active.end());
+    }
+  }
+
+  List<DirtyBlocks.DirtyDataCopy> copyDirty(long offset, int length) {
+    if (!hasHadData) {
+      return List.of();
+    }
+    synchronized (lock) {
+      return active.copy(offset, length);
+    }
+  }
+
+  void overlayDirty(long offset, ByteBuffer dst, int dstFrom, int length) {
+    if (!hasHadData) {
+      return;
+    }
+    synchronized (lock) {
+      active.overlay(offset, dst, dstFrom, length);
+    }
+  }
+
+  PendingExtents pendingExtents(int chunk, boolean withAppends) {
+    if (!hasHadData) {
+      return new PendingExtents(List.of(), 0);
+    }
+    synchronized (lock) {
+      return new PendingExtents(pending.extents(chunk, withAppends), generation);
+    }
+  }
+
+  boolean isCurrent(PendingExtents extents) {
+    if (!hasHadData) {
+      return true;
+    }
+    synchronized (lock) {
+      return extents.generation == generation;
+    }
+  }
+
+  /** Returns whether a block with this id still needs to be committed. */
+  boolean isPending(SliceBlockId id) {
+    synchronized (lock) {
+      return pending.find(id) != null;
+    }
+  }
+
+  /** Fills dst from a pending block. Returns false if the block is not in memory. */
+  boolean readPending(SliceBlockId id, int offset, ByteBuffer dst) {
+    if (!hasHadData) {
+      return false;
+    }
+    synchronized (lock) {
+      PendingBlock block = pending.find(id);
+      return block != null && block.read(offset, dst);
+    }
+  }
+
+  /** Returns whether there is dirty data or a sealed but uncommitted block. */
+  public boolean hasPending() {
+    synchronized (lock) {
+      return !active.isEmpty() || !pending.isEmpty();
+    }
+  }
+
+  /**
+   * Returns the end offset and times of the writes since the last commit; null if nothing is
+   * uncommitted.
+   */
+  public @Nullable UncommittedChanges uncommitted() {
+    if (!hasHadData) {
+      return null;
+    }
+    synchronized (lock) {
+      return writtenEnd == 0 ? null : changes();
+    }
+  }
+
+  /**
+   * Returns whether attribute changes are waiting for a commit. Later changes must not overtake
+   * them.
+   */
+  boolean hasAttributes() {
+    synchronized (lock) {
+      return !attributes.isEmpty();
+    }
+  }
+
+  List<Long> dirtyBlockStarts() {
+    synchronized (lock) {
+      return active.starts();
+    }
+  }
+
+  /** Returns whether there is dirty data, and one commit can carry it with all pending blocks. */
+  boolean fitsInCommit() {
+    synchronized (lock) {
+      return !active.isEmpty() && pending.fitsInCommit(active);
+    }
+  }
+}
