@@ -183,7 +183,10 @@ final class WholeFileCopyRegistry {
               ? null
               : new FileContentVersionId(
                   Long.parseLong(parts[0]), Long.parseLong(parts[1]), Long.parseLong(parts[2]));
-      return file != null && file.toString().equals(name) ? file : null; // no leading zeros
+      if (file == null || file.length() / SliceBlockId.BYTES_MAX >= Integer.MAX_VALUE) {
+        return null; // the index counts its blocks in an int
+      }
+      return file.toString().equals(name) ? file : null; // no leading zeros
     } catch (IllegalArgumentException e) {
       return null;
     }

@@ -56,6 +56,9 @@ record MemcachedOccupancy(
     long ssd = number(stats, "extstore_limit_maxbytes");
     List<SizeClass> classes = new ArrayList<>();
     for (int chunkBytes : chunkSizes(settings)) {
+      if (chunkBytes < 1 || chunkBytes > PAGE_BYTES) {
+        throw new NumberFormatException("its settings give chunks of " + chunkBytes + " bytes");
+      }
       int id = classes.size() + 1;
       long free = number(stats, id + ":free_chunks");
       long idle = ssd == 0 && free * chunkBytes >= margin ? UNUSED : age(stats, id);

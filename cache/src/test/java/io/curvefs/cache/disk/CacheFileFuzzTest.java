@@ -15,6 +15,7 @@ import java.nio.file.Files;
 import java.util.Arrays;
 import java.util.List;
 import java.util.UUID;
+import org.junit.jupiter.api.Test;
 
 /** Reads the input as a name in a cache directory, as a block's file, and as its attribute. */
 class CacheFileFuzzTest extends FuzzTarget {
@@ -82,6 +83,13 @@ class CacheFileFuzzTest extends FuzzTarget {
       return true;
     } catch (CorruptBlockException e) {
       return false;
+    }
+  }
+
+  @Test
+  void a_name_whose_size_would_overflow_the_accounting_is_not_a_copy() throws Exception {
+    for (long length : new long[] {1L << 53, Long.MAX_VALUE}) {
+      assertThat(accepts(("1_2_" + length).getBytes(ISO_8859_1))).isFalse();
     }
   }
 }

@@ -13,6 +13,7 @@ import java.util.UUID;
 import java.util.concurrent.CountDownLatch;
 import net.rubyeye.xmemcached.command.Command;
 import net.rubyeye.xmemcached.exception.MemcachedDecodeException;
+import org.junit.jupiter.api.Test;
 
 /** Reads the input as the reply to {@code get} and to {@code stats}. */
 class MemcachedReplyFuzzTest extends FuzzTarget {
@@ -74,6 +75,15 @@ class MemcachedReplyFuzzTest extends FuzzTarget {
       return true;
     } catch (NumberFormatException e) {
       return false;
+    }
+  }
+
+  @Test
+  void an_impossible_chunk_size_is_malformed() throws Exception {
+    for (String setting :
+        List.of(
+            "growth_factor 0", "slab_chunk_max 0", "slab_chunk_max 5242880", "chunk_size -48")) {
+      assertThat(accepts(stats(MEMORY + "," + setting))).as(setting).isFalse();
     }
   }
 }

@@ -61,13 +61,22 @@ public record CheckedDump(
     EntrySource source = entries -> new TreeDumper(rows, entries).write();
     Survey survey = new Survey();
     DumpTotals.TotalsAccumulator totals = new DumpTotals.TotalsAccumulator();
-    source.read(
-        counting(
-            entry -> {
-              survey.accept(entry);
-              totals.add(entry);
-            },
-            progress));
+    try {
+      source.read(
+          counting(
+              entry -> {
+                survey.accept(entry);
+                totals.add(entry);
+              },
+              progress));
+    } catch (IllegalArgumentException
+        | IllegalStateException
+        | IndexOutOfBoundsException
+        | ArithmeticException e) {
+      throw new IOException(
+          "the metadata of '%s' is damaged (%s): use another backup".formatted(header.name(), e),
+          e);
+    }
     return survey.end(header, totals.totals(), source);
   }
 

@@ -48,6 +48,7 @@ final class TreeDumper {
   private final HeldTrash trash;
   private final CheckedDump.EntryConsumer entries;
   private final Deque<DirectoryCursor> directoryStack = new ArrayDeque<>();
+  private final Set<InodeId> stackedDirectories = new HashSet<>();
 
   /** Hard-linked inodes whose remaining links have not been visited yet. */
   private final Map<Long, PendingLinks> linked = new HashMap<>();
@@ -73,7 +74,7 @@ final class TreeDumper {
       if (removed != null) {
         write(DumpEntry.childPath(directory.path, removed.getTrashed().getName()), removed);
       } else if (entry == null) {
-        directoryStack.pop();
+        stackedDirectories.remove(directoryStack.pop().id);
       } else {
         ByteString path = DumpEntry.childPath(directory.path, entry.getName());
         write(
@@ -107,6 +108,12 @@ final class TreeDumper {
       return;
     }
     InodeId id = new InodeId(inode.getId());
+    if (inode.getType() == FileType.DIRECTORY
+        ? !stackedDirectories.add(id)
+        : directoryStack.isEmpty()) {
+      throw new IOException(
+          "the metadata is damaged: it is not a tree at " + FileNameCodec.of(path));
+    }
     entries.accept(new DumpEntry.InodeEntry(path, inode));
     if (inode.getType() == FileType.REGULAR) {
       writeExtents(path, inode);

@@ -18,6 +18,7 @@ import io.curvefs.proto.Inode;
 import io.curvefs.testing.FuzzTarget;
 import java.io.IOException;
 import java.util.List;
+import org.junit.jupiter.api.Test;
 
 /** The input is the rows of a backup, whose tree is walked as a recovery does. */
 class BackupTreeFuzzTest extends FuzzTarget {
@@ -89,6 +90,25 @@ class BackupTreeFuzzTest extends FuzzTarget {
       return true;
     } catch (IOException e) {
       return false;
+    }
+  }
+
+  @Test
+  void a_directory_that_contains_itself_is_an_error() throws Exception {
+    assertThat(accepts(tree(dentry(2, "up", 1)))).isFalse();
+  }
+
+  @Test
+  void an_impossible_row_is_an_error() throws Exception {
+    for (BackupRow row :
+        List.of(
+            row(RowKeys.inode(ID, 1), ByteString.fromHex("ff")),
+            dentry(2, "f", 0),
+            row(RowKeys.pendingWrites(ID), ByteString.EMPTY),
+            inode(1, FileType.REGULAR, 1),
+            inode(3, FileType.REGULAR, 1L << 62),
+            chunk(3, Extent.newBuilder().setLength(-1).build()))) {
+      assertThat(accepts(tree(row))).as("%s", row).isFalse();
     }
   }
 }

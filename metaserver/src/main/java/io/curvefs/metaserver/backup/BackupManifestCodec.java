@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.backup;
 
+import com.google.protobuf.InvalidProtocolBufferException;
 import io.curvefs.proto.BackupManifest;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -52,7 +53,11 @@ final class BackupManifestCodec {
     if (length != message.length || checksum != BackupFormat.checksum(message)) {
       throw damaged(key);
     }
-    return BackupManifest.parseFrom(message);
+    try {
+      return BackupManifest.parseFrom(message);
+    } catch (InvalidProtocolBufferException e) {
+      throw damaged(key);
+    }
   }
 
   private static IOException damaged(String key) {

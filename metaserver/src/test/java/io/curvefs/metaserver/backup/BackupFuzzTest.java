@@ -9,7 +9,9 @@ import io.curvefs.testing.FuzzTarget;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.Arrays;
 import java.util.List;
+import org.junit.jupiter.api.Test;
 
 /** Reads the input as a manifest and as a backup, with repaired checksums. */
 class BackupFuzzTest extends FuzzTarget {
@@ -54,5 +56,12 @@ class BackupFuzzTest extends FuzzTarget {
       }
       file.putInt(Checksums.crc32c(file.slice(start, length))).position(start + length);
     }
+  }
+
+  @Test
+  void an_unreadable_manifest_is_named() throws Exception {
+    byte[] manifest = Arrays.copyOf(seeds().get(1), 21);
+    ByteBuffer.wrap(manifest).putInt(BackupFormat.FILE_HEADER_BYTES, 1);
+    assertThat(accepts(manifest)).isFalse();
   }
 }

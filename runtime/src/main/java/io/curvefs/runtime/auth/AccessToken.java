@@ -32,7 +32,11 @@ public record AccessToken(TokenContent content) {
       byte[] bytes = Base64.getUrlDecoder().decode(text.substring(PREFIX.length()));
       int length = bytes.length - Integer.BYTES;
       if (length > 0 && ByteBuffer.wrap(bytes).getInt(length) == checksum(bytes, length)) {
-        return new AccessToken(TokenContent.parser().parseFrom(bytes, 0, length));
+        TokenContent content = TokenContent.parser().parseFrom(bytes, 0, length);
+        if (content.hasSigned()) {
+          Grant unused = grant(content.getSigned()); // so that grant() cannot fail
+          return new AccessToken(content);
+        }
       }
     } catch (IllegalArgumentException | InvalidProtocolBufferException e) {
       // reported below, like any other corruption

@@ -7,6 +7,7 @@ import io.netty.channel.ChannelDuplexHandler;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelOption;
 import io.netty.channel.ChannelPromise;
+import io.netty.handler.codec.CorruptedFrameException;
 import io.netty.handler.codec.LengthFieldBasedFrameDecoder;
 import io.netty.handler.flush.FlushConsolidationHandler;
 import java.util.function.LongPredicate;
@@ -52,6 +53,9 @@ final class FrameCodec extends ChannelDuplexHandler {
   public void channelRead(ChannelHandlerContext context, Object message) throws Exception {
     ByteBuf in = (ByteBuf) message;
     try {
+      if (in.readableBytes() < RpcFrame.HEADER_BYTES) {
+        throw new CorruptedFrameException("a frame is shorter than its header");
+      }
       if (isAwaited.test(in.getLong(in.readerIndex()))) {
         context.fireChannelRead(RpcFrame.decode(in, authorizer));
       }

@@ -44,7 +44,7 @@ record RpcFrame(long id, Kind kind, RpcMethod method, int timeoutMillis, Message
   /** Longer frames are rejected. No legitimate message comes close to this size. */
   static final int BYTES_MAX = 32 << 20;
 
-  private static final int HEADER_BYTES = 8 + 1 + 1 + 4;
+  static final int HEADER_BYTES = 8 + 1 + 1 + 4;
 
   /** Encodes the frame into a buffer that the allocator returns for its size. */
   ByteBuf encode(IntFunction<ByteBuf> allocator) {

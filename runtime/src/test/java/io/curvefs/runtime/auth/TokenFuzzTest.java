@@ -6,11 +6,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.curvefs.proto.Grant;
 import io.curvefs.proto.KeyMaterial;
+import io.curvefs.proto.TokenContent;
 import io.curvefs.runtime.io.Checksums;
 import io.curvefs.testing.FuzzTarget;
 import java.nio.ByteBuffer;
 import java.util.Base64;
 import java.util.List;
+import org.junit.jupiter.api.Test;
 
 /** Reads the input as a token file, and as the content of a token with a correct checksum. */
 class TokenFuzzTest extends FuzzTarget {
@@ -45,5 +47,13 @@ class TokenFuzzTest extends FuzzTarget {
       assertThat(AccessToken.parse(token.text()).grant()).isEqualTo(token.grant());
     }
     return !tokens.isEmpty();
+  }
+
+  @Test
+  void a_token_without_a_readable_grant_is_malformed() throws Exception {
+    TokenContent.Builder content = TOKEN.content().toBuilder();
+    content.getSignedBuilder().setGrant(ByteString.fromHex("ff"));
+    assertThat(accepts(content.build().toByteArray())).isFalse();
+    assertThat(accepts(new byte[] {0x0a, 0})).isFalse();
   }
 }

@@ -15,6 +15,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Test;
 
 /** The input is what a connection receives. */
 class RpcFrameFuzzTest extends FuzzTarget {
@@ -90,5 +91,13 @@ class RpcFrameFuzzTest extends FuzzTarget {
       assertThat(encode(again)).isEqualTo(encode(frame));
     }
     return received && errors.isEmpty();
+  }
+
+  @Test
+  void a_frame_shorter_than_its_header_is_malformed() throws Exception {
+    for (int length = 0; length < RpcFrame.HEADER_BYTES; length++) {
+      assertThat(accepts(ByteBuffer.allocate(Integer.BYTES + length).putInt(length).array()))
+          .isFalse();
+    }
   }
 }

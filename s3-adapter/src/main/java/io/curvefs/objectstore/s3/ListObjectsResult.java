@@ -81,6 +81,9 @@ final class ListObjectsResult {
 
   private void endObject(boolean exists) {
     if (exists) {
+      if (bytes < 0) {
+        throw new IllegalArgumentException("negative size");
+      }
       objects.add(new SourceObject(key, bytes, etag, versionId, modified, archived, false));
     }
     bytes = 0;

@@ -15,6 +15,7 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import org.junit.jupiter.api.Test;
 import software.amazon.awssdk.core.exception.SdkException;
 
 /** Reads the input as the response to a listing, and to GETs of an object and of a range. */
@@ -129,5 +130,13 @@ class HttpResponseFuzzTest extends FuzzTarget {
 
     @Override
     public void close() {}
+  }
+
+  @Test
+  void a_listing_with_a_negative_size_is_rejected() throws Exception {
+    assertThat(
+            accepts(
+                ok("<ListBucketResult><Contents><Size>-1</Size></Contents></ListBucketResult>")))
+        .isFalse();
   }
 }

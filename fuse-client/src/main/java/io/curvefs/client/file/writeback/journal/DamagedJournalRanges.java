@@ -86,8 +86,8 @@ final class DamagedJournalRanges {
    */
   void setAside(JournalState.StoredBlock stored) throws IOException {
     StagedBlock block = stored.block();
-    long from =
-        (long) block.chunk() * ChunkLayout.CHUNK_BYTES + block.extents().get(0).getChunkOffset();
+    int inChunk = block.extents().isEmpty() ? 0 : block.extents().get(0).getChunkOffset();
+    long from = (long) block.chunk() * ChunkLayout.CHUNK_BYTES + inChunk;
     String kept = store.setAside(stored.segment());
     String source =
         String.format(

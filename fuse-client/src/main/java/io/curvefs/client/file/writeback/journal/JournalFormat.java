@@ -2,9 +2,11 @@ package io.curvefs.client.file.writeback.journal;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.WireFormat;
+import io.curvefs.proto.JournalBlock;
 import io.curvefs.proto.JournalRecord;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.time.Instant;
 import java.util.List;
 import java.util.UUID;
 import java.util.zip.CRC32C;
@@ -238,17 +240,43 @@ final class JournalFormat {
       return null;
     }
     try {
+      JournalRecord parsed = JournalRecord.parseFrom(record);
+      if (!isValid(parsed, contentBytes)) {
+        return null;
+      }
       return new Frame(
           at,
           sequence,
           durable,
-          JournalRecord.parseFrom(record),
+          parsed,
           contentAt,
           contentBytes,
           contentChecksum,
           contentAt + contentBytes);
     } catch (InvalidProtocolBufferException e) {
       return null;
+    }
+  }
+
+  /** A record that no build writes is damaged, whatever its checksum. */
+  private static boolean isValid(JournalRecord record, int contentBytes) {
+    return switch (record.getKindCase()) {
+      case BLOCK -> isValid(record.getBlock(), contentBytes);
+      case TIMES -> record.getTimes().getInode() > 0;
+      case DONE -> record.getDone().getInode() > 0;
+      case BATCH ->
+          record.getBatch().getBlocksList().stream()
+              .allMatch(copy -> isValid(copy.getBlock(), copy.getContentBytes()));
+      case KIND_NOT_SET -> true; // from a newer version
+    };
+  }
+
+  private static boolean isValid(JournalBlock block, int contentBytes) {
+    try {
+      long seconds = StagedBlock.of(block, 1, contentBytes).staged().getSeconds();
+      return seconds >= Instant.MIN.getEpochSecond() && seconds <= Instant.MAX.getEpochSecond();
+    } catch (IllegalArgumentException e) {
+      return false;
     }
   }
 
@@ -306,7 +334,7 @@ final class JournalFormat {
       forced = Math.max(forced, frame.durable);
       frame = next(segment, frame.end, size);
     }
-    return forced;
+    return Math.min(forced, size);
   }
 
   static int checksum(List<ByteBuffer> buffers) {

@@ -296,6 +296,11 @@ final class JournalRecovery {
   }
 
   private void add(long segment, JournalCopy copy) {
+    if (state.hasBlock(copy.getSequence())) {
+      long at = copy.getContentAt();
+      damaged.setAside(segment, at, at + copy.getContentBytes(), lastStaged);
+      return;
+    }
     StagedBlock block = StagedBlock.of(copy.getBlock(), copy.getSequence(), copy.getContentBytes());
     state.add(
         new JournalState.StoredBlock(

@@ -134,6 +134,10 @@ final class JournalState {
     return liveByWriter.keySet();
   }
 
+  boolean hasBlock(long sequence) {
+    return live.containsKey(sequence);
+  }
+
   boolean hasBlocksIn(long segment) {
     return liveBySegment.containsKey(segment);
   }

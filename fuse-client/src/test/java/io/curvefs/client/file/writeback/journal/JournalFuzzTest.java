@@ -5,10 +5,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.JournalRecord;
 import io.curvefs.testing.FuzzTarget;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.Arrays;
 import java.util.List;
+import java.util.function.Consumer;
+import org.junit.jupiter.api.Test;
 
 /** Recovers the input as a segment, as it is and with the framing of its records repaired. */
 class JournalFuzzTest extends FuzzTarget {
@@ -84,5 +88,62 @@ class JournalFuzzTest extends FuzzTarget {
     } catch (Journal.IncompatibleException e) {
       return false;
     }
+  }
+
+  private static JournalRecord.Builder block() {
+    JournalRecord.Builder record = JournalRecord.newBuilder();
+    record.getBlockBuilder().setInode(2).setSlice(1);
+    return record;
+  }
+
+  /** Returns a segment whose frames all have the sequence number 1 and one byte of content. */
+  private static byte[] segment(long durable, JournalRecord.Builder... records) {
+    ByteBuffer segment = ByteBuffer.allocate(1024).put(FORMAT.header());
+    int checksum = JournalFormat.checksum(List.of(ByteBuffer.allocate(1)));
+    for (JournalRecord.Builder record : records) {
+      segment
+          .put(FORMAT.frame(segment.position(), 1, durable, record.build(), 1, checksum))
+          .put((byte) 0);
+    }
+    return Arrays.copyOf(segment.array(), segment.position());
+  }
+
+  @Test
+  void recovery_stops_at_the_end_of_a_segment_whatever_its_frames_claim() throws Exception {
+    assertThat(accepts(segment(1 << 20, block()))).isTrue();
+  }
+
+  @Test
+  void a_repeated_sequence_number_is_damage() throws Exception {
+    assertThat(accepts(segment(0, block(), block()))).isFalse();
+  }
+
+  @Test
+  void an_impossible_record_is_set_aside_and_the_others_are_recovered() throws IOException {
+    List<Consumer<JournalRecord.Builder>> changes =
+        List.of(
+            record -> record.getBlockBuilder().setInode(0),
+            record -> record.getBlockBuilder().setIndex(-1),
+            record -> record.getBlockBuilder().setStaged(JournalFixture.at(Long.MAX_VALUE)),
+            record -> record.getTimesBuilder().setInode(0),
+            record -> record.getDoneBuilder().setInode(-1),
+            record -> record.getBatchBuilder().addBlocksBuilder().setBlock(block().getBlock()));
+    for (Consumer<JournalRecord.Builder> change : changes) {
+      JournalRecord.Builder record = block();
+      change.accept(record);
+      LossySegments store = new LossySegments();
+      store.put(1, segment(segment(0, record).length, record, block()));
+      try (Journal journal = fixture.open(store)) {
+        assertThat(journal.recovered()).as("%s", record).hasSize(1);
+        assertThat(store.notes()).as("%s", record).hasSize(1);
+      }
+    }
+  }
+
+  @Test
+  void a_damaged_block_without_extents_is_set_aside() throws Exception {
+    byte[] segment = segment(segment(0, block()).length, block());
+    segment[segment.length - 1] ^= 1;
+    assertThat(accepts(segment)).isFalse();
   }
 }
