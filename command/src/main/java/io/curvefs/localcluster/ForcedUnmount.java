@@ -1,9 +1,9 @@
 package io.curvefs.localcluster;
 
-import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.MountTable;
 import io.curvefs.client.mount.MountPointOperations;
 import io.curvefs.client.mount.MountSupervisor;
-import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.process.ProcessExitWaiter;
 import java.io.IOException;
 import java.nio.file.Path;

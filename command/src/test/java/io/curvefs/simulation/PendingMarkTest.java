@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.writeback.RestoreAfterLossJob;

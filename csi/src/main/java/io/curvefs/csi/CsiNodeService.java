@@ -1,6 +1,6 @@
 package io.curvefs.csi;
 
-import io.curvefs.client.mount.MountTable.MountEntry;
+import io.curvefs.client.control.MountTable.MountEntry;
 import io.curvefs.csi.proto.Csi.NodeGetCapabilitiesResponse;
 import io.curvefs.csi.proto.Csi.NodeGetInfoResponse;
 import io.curvefs.csi.proto.Csi.NodeGetVolumeStatsRequest;

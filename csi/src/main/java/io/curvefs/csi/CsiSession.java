@@ -1,7 +1,7 @@
 package io.curvefs.csi;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.namespace.NamespaceClient;

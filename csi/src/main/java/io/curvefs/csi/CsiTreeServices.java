@@ -1,9 +1,9 @@
 package io.curvefs.csi;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.file.RangeCloner;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;

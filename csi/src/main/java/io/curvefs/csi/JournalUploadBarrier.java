@@ -1,8 +1,8 @@
 package io.curvefs.csi;
 
-import io.curvefs.client.mount.MountControlClient;
-import io.curvefs.client.mount.MountControlClient.BacklogStatus;
-import io.curvefs.client.mount.MountTable.MountEntry;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.MountControlClient.BacklogStatus;
+import io.curvefs.client.control.MountTable.MountEntry;
 import io.curvefs.client.text.ByteSize;
 import io.grpc.Status;
 import java.io.IOException;

@@ -1,11 +1,11 @@
 package io.curvefs.csi;
 
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.MountSourceAddress;
+import io.curvefs.client.control.MountTable;
+import io.curvefs.client.control.MountTable.MountEntry;
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
-import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountProcess;
-import io.curvefs.client.mount.MountSourceAddress;
-import io.curvefs.client.mount.MountTable;
-import io.curvefs.client.mount.MountTable.MountEntry;
 import io.curvefs.csi.proto.Csi.NodeStageVolumeRequest;
 import io.curvefs.csi.proto.Csi.NodeUnstageVolumeRequest;
 import io.curvefs.runtime.auth.TokenSource;

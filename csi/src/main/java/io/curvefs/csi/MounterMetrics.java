@@ -1,7 +1,7 @@
 package io.curvefs.csi;
 
 import io.curvefs.cache.queue.AbandonableCallRunner;
-import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.control.MountControlClient;
 import io.curvefs.csi.proto.Csi.NodeStageVolumeRequest;
 import io.curvefs.runtime.metrics.MetricsEndpoint;
 import io.curvefs.runtime.metrics.PrometheusPageDecorator;

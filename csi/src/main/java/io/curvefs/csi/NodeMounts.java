@@ -1,9 +1,9 @@
 package io.curvefs.csi;
 
-import io.curvefs.client.mount.DeadMountException;
-import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.control.DeadMountException;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.MountTable;
 import io.curvefs.client.mount.MountSupervisor;
-import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.process.CurvefsHome;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.csi.proto.Csi.NodeStageVolumeRequest;

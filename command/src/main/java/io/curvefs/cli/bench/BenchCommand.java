@@ -1,8 +1,8 @@
 package io.curvefs.cli.bench;
 
 import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.client.mount.MountControlClient;
-import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;

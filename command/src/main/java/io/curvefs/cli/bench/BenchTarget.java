@@ -1,8 +1,8 @@
 package io.curvefs.cli.bench;
 
 import io.curvefs.cli.bench.MountResourceSampler.MountUsageSample;
-import io.curvefs.client.mount.MountControlClient;
-import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.MountTable;
 import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.runtime.io.DirectoryTrees;
 import java.io.IOException;

@@ -1,6 +1,6 @@
 package io.curvefs.cli.bench;
 
-import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.control.MountControlClient;
 import io.curvefs.localcluster.ChildProcesses;
 import io.curvefs.runtime.libc.LibC;
 import java.io.IOException;

@@ -1,12 +1,12 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.client.mount.MountControlClient;
-import io.curvefs.client.mount.WarmupControlClient;
-import io.curvefs.client.warmup.WarmupJobKind;
-import io.curvefs.client.warmup.WarmupJobRequest;
-import io.curvefs.client.warmup.WarmupJobState;
-import io.curvefs.client.warmup.WarmupJobStatus;
-import io.curvefs.client.warmup.WarmupTierSelection;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.WarmupControlClient;
+import io.curvefs.client.control.warmup.WarmupJobKind;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
+import io.curvefs.client.control.warmup.WarmupJobState;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
+import io.curvefs.client.control.warmup.WarmupTierSelection;
 import java.io.IOException;
 import java.util.List;
 import org.jspecify.annotations.Nullable;

@@ -1,8 +1,8 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.client.mount.WarmupControlClient;
-import io.curvefs.client.warmup.WarmupJobState;
-import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.client.control.WarmupControlClient;
+import io.curvefs.client.control.warmup.WarmupJobState;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
 import java.io.IOException;
 import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;

@@ -1,6 +1,6 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.client.warmup.WarmupJobStatus;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
 import java.util.ArrayDeque;
 import java.util.Deque;
 

@@ -1,10 +1,10 @@
 package io.curvefs.cli.cache;
 
 import io.curvefs.cache.queue.AbandonableCallRunner;
-import io.curvefs.client.mount.MountControlClient;
-import io.curvefs.client.mount.WarmupControlClient;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.WarmupControlClient;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.client.warmup.WarmupJobStatus;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;

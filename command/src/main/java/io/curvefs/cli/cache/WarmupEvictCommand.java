@@ -1,11 +1,11 @@
 package io.curvefs.cli.cache;
 
 import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.client.control.warmup.WarmupJobKind;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
+import io.curvefs.client.control.warmup.WarmupTierSelection;
+import io.curvefs.client.control.warmup.WarmupTierUsage;
 import io.curvefs.client.text.ByteSize;
-import io.curvefs.client.warmup.WarmupJobKind;
-import io.curvefs.client.warmup.WarmupJobStatus;
-import io.curvefs.client.warmup.WarmupTierSelection;
-import io.curvefs.client.warmup.WarmupTierUsage;
 import java.io.IOException;
 import java.util.Locale;
 import java.util.concurrent.Callable;

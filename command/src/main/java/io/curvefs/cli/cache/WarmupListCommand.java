@@ -1,11 +1,11 @@
 package io.curvefs.cli.cache;
 
 import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.client.mount.MountControlClient;
-import io.curvefs.client.mount.WarmupControlClient;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.WarmupControlClient;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.client.warmup.WarmupJobStatus;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;

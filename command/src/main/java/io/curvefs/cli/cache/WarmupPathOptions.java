@@ -1,7 +1,7 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.client.warmup.WarmupJobKind;
-import io.curvefs.client.warmup.WarmupTierSelection;
+import io.curvefs.client.control.warmup.WarmupJobKind;
+import io.curvefs.client.control.warmup.WarmupTierSelection;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;

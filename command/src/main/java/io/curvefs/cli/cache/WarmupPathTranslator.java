@@ -1,12 +1,12 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.client.mount.MountControlClient;
-import io.curvefs.client.mount.MountTable;
-import io.curvefs.client.mount.WarmupControlClient.JobSubmission;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.MountTable;
+import io.curvefs.client.control.WarmupControlClient.JobSubmission;
+import io.curvefs.client.control.warmup.WarmupPathListReader;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.warmup.WarmupListParser;
-import io.curvefs.client.warmup.WarmupPathListReader;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.Charset;

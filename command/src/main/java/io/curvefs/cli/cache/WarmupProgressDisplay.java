@@ -1,11 +1,11 @@
 package io.curvefs.cli.cache;
 
 import io.curvefs.cli.terminal.TerminalProgressBar;
-import io.curvefs.client.mount.WarmupControlClient;
+import io.curvefs.client.control.WarmupControlClient;
+import io.curvefs.client.control.warmup.WarmupJobState;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.client.warmup.WarmupJobState;
-import io.curvefs.client.warmup.WarmupJobStatus;
 import java.io.IOException;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;

@@ -1,7 +1,7 @@
 package io.curvefs.cli.clone;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.client.mount.ImportedDataXattrs;
+import io.curvefs.client.control.ImportedDataXattrs;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.libc.LibC;

@@ -1,7 +1,7 @@
 package io.curvefs.cli.clone;
 
 import io.curvefs.cli.local.FileStatus;
-import io.curvefs.client.mount.ImportedDataXattrs;
+import io.curvefs.client.control.ImportedDataXattrs;
 import io.curvefs.client.tree.clone.CloneCounts;
 import io.curvefs.client.tree.copy.CopyPermissions;
 import io.curvefs.proto.Inode;

@@ -2,7 +2,7 @@ package io.curvefs.cli.cluster;
 
 import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.terminal.TextTable;
-import io.curvefs.client.activity.JobKey;
+import io.curvefs.client.control.activity.JobKey;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.JobRanking;
 import io.curvefs.proto.JobRates;

@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.cli.tree.ProcessStatus;
 import io.curvefs.cli.tree.TreeDestination;
 import io.curvefs.cli.tree.TreeJobRunner;
-import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.proto.CopyTree;

@@ -1,6 +1,6 @@
 package io.curvefs.cli.copy;
 
-import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.tree.copy.CopyPermissions;
 import io.curvefs.client.tree.copy.CopyStreamWriter;
 import io.curvefs.proto.CopyEntry;

@@ -3,7 +3,7 @@ package io.curvefs.cli.copy;
 import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.cli.parallel.WorkerPool.InterruptPolicy;
 import io.curvefs.cli.support.NioExceptionMessages;
-import io.curvefs.client.mount.ImportedDataXattrs;
+import io.curvefs.client.control.ImportedDataXattrs;
 import io.curvefs.client.tree.copy.CopyPermissions;
 import io.curvefs.client.tree.copy.CopyRules;
 import io.curvefs.client.tree.copy.CopyStreamWriter;

@@ -1,7 +1,7 @@
 package io.curvefs.cli.doctor;
 
 import io.curvefs.cli.doctor.DoctorReport.Verdict;
-import io.curvefs.client.activity.JobKey;
+import io.curvefs.client.control.activity.JobKey;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.runtime.metrics.ServiceTier;
 import java.time.Instant;

@@ -3,7 +3,7 @@ package io.curvefs.cli.doctor;
 import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.writeback.LostCheckpointSearch;
-import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;

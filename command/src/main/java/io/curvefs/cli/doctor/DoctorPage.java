@@ -4,8 +4,8 @@ import static java.util.stream.Collectors.joining;
 
 import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.TimeFormat;
-import io.curvefs.client.activity.JobKey;
-import io.curvefs.client.activity.TierUsage;
+import io.curvefs.client.control.activity.JobKey;
+import io.curvefs.client.control.activity.TierUsage;
 import io.curvefs.client.text.ByteSize;
 import java.io.IOException;
 import java.io.InputStream;

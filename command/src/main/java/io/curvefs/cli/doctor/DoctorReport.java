@@ -1,7 +1,7 @@
 package io.curvefs.cli.doctor;
 
-import io.curvefs.client.activity.JobKey;
-import io.curvefs.client.activity.TierUsage;
+import io.curvefs.client.control.activity.JobKey;
+import io.curvefs.client.control.activity.TierUsage;
 import io.curvefs.runtime.metrics.ServiceTier;
 import java.time.Instant;
 import java.util.List;

@@ -1,11 +1,11 @@
 package io.curvefs.cli.doctor;
 
-import io.curvefs.client.activity.CpuLimit;
-import io.curvefs.client.activity.JobActivity;
-import io.curvefs.client.activity.JobKey;
-import io.curvefs.client.activity.MountActivity;
-import io.curvefs.client.activity.ThreadTimes;
-import io.curvefs.client.activity.TierUsage;
+import io.curvefs.client.control.activity.CpuLimit;
+import io.curvefs.client.control.activity.JobActivity;
+import io.curvefs.client.control.activity.JobKey;
+import io.curvefs.client.control.activity.MountActivity;
+import io.curvefs.client.control.activity.ThreadTimes;
+import io.curvefs.client.control.activity.TierUsage;
 import io.curvefs.runtime.metrics.ServiceTier;
 import java.util.List;
 import java.util.Map;

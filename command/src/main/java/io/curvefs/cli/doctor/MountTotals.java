@@ -1,7 +1,7 @@
 package io.curvefs.cli.doctor;
 
-import io.curvefs.client.activity.CpuLimit;
-import io.curvefs.client.activity.TierUsage;
+import io.curvefs.client.control.activity.CpuLimit;
+import io.curvefs.client.control.activity.TierUsage;
 import java.util.HashMap;
 import java.util.Map;
 

@@ -1,7 +1,7 @@
 package io.curvefs.cli.doctor;
 
-import io.curvefs.client.activity.MountActivity;
-import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.activity.MountActivity;
 import java.io.IOException;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;

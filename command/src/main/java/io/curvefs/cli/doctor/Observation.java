@@ -2,10 +2,10 @@ package io.curvefs.cli.doctor;
 
 import io.curvefs.cli.doctor.DoctorReport.Interval;
 import io.curvefs.cli.doctor.DoctorReport.Verdict;
-import io.curvefs.client.activity.JobActivity;
-import io.curvefs.client.activity.JobKey;
-import io.curvefs.client.activity.MountActivity;
-import io.curvefs.client.activity.TierUsage;
+import io.curvefs.client.control.activity.JobActivity;
+import io.curvefs.client.control.activity.JobKey;
+import io.curvefs.client.control.activity.MountActivity;
+import io.curvefs.client.control.activity.TierUsage;
 import io.curvefs.runtime.metrics.ServiceTier;
 import java.util.Comparator;
 import java.util.HashMap;

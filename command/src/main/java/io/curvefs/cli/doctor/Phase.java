@@ -1,7 +1,7 @@
 package io.curvefs.cli.doctor;
 
 import io.curvefs.cli.doctor.DoctorReport.Verdict;
-import io.curvefs.client.activity.CpuLimit;
+import io.curvefs.client.control.activity.CpuLimit;
 
 /** One job and the mount over the same intervals, which need not be consecutive. */
 record Phase(MountTotals mount, JobTotals job) {

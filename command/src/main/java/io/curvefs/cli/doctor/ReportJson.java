@@ -3,8 +3,8 @@ package io.curvefs.cli.doctor;
 import io.curvefs.cli.doctor.DoctorReport.Finding;
 import io.curvefs.cli.doctor.DoctorReport.Interval;
 import io.curvefs.cli.support.JsonObject;
-import io.curvefs.client.activity.JobKey;
-import io.curvefs.client.activity.TierUsage;
+import io.curvefs.client.control.activity.JobKey;
+import io.curvefs.client.control.activity.TierUsage;
 import io.curvefs.runtime.metrics.ServiceTier;
 import java.util.Map;
 

@@ -5,8 +5,8 @@ import static io.curvefs.cli.doctor.ReportText.percent;
 
 import io.curvefs.cli.doctor.DoctorReport.Finding;
 import io.curvefs.cli.doctor.DoctorReport.Verdict;
-import io.curvefs.client.activity.CpuLimit;
-import io.curvefs.client.activity.TierUsage;
+import io.curvefs.client.control.activity.CpuLimit;
+import io.curvefs.client.control.activity.TierUsage;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.ShellQuoter;
 import io.curvefs.runtime.metrics.ServiceTier;

@@ -1,7 +1,7 @@
 package io.curvefs.cli.doctor;
 
 import io.curvefs.cli.doctor.DoctorReport.Interval;
-import io.curvefs.client.activity.TierUsage;
+import io.curvefs.client.control.activity.TierUsage;
 import java.util.ArrayList;
 import java.util.List;
 

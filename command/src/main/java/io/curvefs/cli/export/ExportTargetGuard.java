@@ -1,7 +1,7 @@
 package io.curvefs.cli.export;
 
-import io.curvefs.client.mount.TreeJobHandle;
-import io.curvefs.client.tree.VisibleSources;
+import io.curvefs.client.control.TreeJobHandle;
+import io.curvefs.client.control.VisibleSources;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Prefix;

@@ -1,6 +1,6 @@
 package io.curvefs.cli.importing;
 
-import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.tree.importing.ImportListing;
 import java.io.IOException;
 

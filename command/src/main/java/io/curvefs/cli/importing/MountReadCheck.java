@@ -3,7 +3,7 @@ package io.curvefs.cli.importing;
 import io.curvefs.cli.source.SourceRegistryClient;
 import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.tree.TreeJobRunner;
-import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.objectstore.SourceObject;
 import io.curvefs.proto.CheckSource;

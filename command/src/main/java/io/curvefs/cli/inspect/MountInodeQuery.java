@@ -1,8 +1,8 @@
 package io.curvefs.cli.inspect;
 
 import io.curvefs.cli.tree.JobResults;
-import io.curvefs.client.mount.MountTable;
-import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.control.MountTable;
+import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.proto.DescribeInode;
 import io.curvefs.proto.InodeFacts;

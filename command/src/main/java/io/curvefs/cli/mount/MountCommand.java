@@ -1,7 +1,7 @@
 package io.curvefs.cli.mount;
 
+import io.curvefs.client.control.MountSourceAddress;
 import io.curvefs.client.mount.MountProcess;
-import io.curvefs.client.mount.MountSourceAddress;
 import io.curvefs.client.mount.MountStartup;
 import io.curvefs.client.mount.SupervisorLink;
 import io.curvefs.client.mount.WorkerSuccession;

@@ -1,7 +1,7 @@
 package io.curvefs.cli.mount;
 
+import io.curvefs.client.control.MountTable;
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
-import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.process.CurvefsHome;
 import io.curvefs.client.text.FileNameCodec;
 import java.io.IOException;

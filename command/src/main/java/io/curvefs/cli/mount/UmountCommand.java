@@ -1,13 +1,13 @@
 package io.curvefs.cli.mount;
 
 import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.client.control.DeadMountException;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.MountTable;
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.file.writeback.journal.JournalSet;
-import io.curvefs.client.mount.DeadMountException;
-import io.curvefs.client.mount.MountControlClient;
 import io.curvefs.client.mount.MountPointOperations;
 import io.curvefs.client.mount.MountSupervisor;
-import io.curvefs.client.mount.MountTable;
 import io.curvefs.client.process.ProcessExitWaiter;
 import io.curvefs.client.text.TerminalEscaper;
 import java.io.IOException;

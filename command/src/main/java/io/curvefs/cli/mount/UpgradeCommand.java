@@ -1,6 +1,6 @@
 package io.curvefs.cli.mount;
 
-import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.mount.MountSupervisor;
 import io.curvefs.client.process.CurvefsHome;
 import io.curvefs.client.text.TerminalEscaper;

@@ -5,7 +5,7 @@ import io.curvefs.cli.bench.MountRequestCounts;
 import io.curvefs.cli.bench.MountResourceSampler;
 import io.curvefs.cli.bench.MountResourceSampler.MountUsageSample;
 import io.curvefs.cli.terminal.TextTable;
-import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.control.MountControlClient;
 import java.io.IOException;
 import java.nio.file.Path;
 

@@ -1,6 +1,6 @@
 package io.curvefs.cli.quickstart;
 
-import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.control.MountTable;
 import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;

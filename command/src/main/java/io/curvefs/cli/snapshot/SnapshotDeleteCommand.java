@@ -5,7 +5,7 @@ import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.TreeJobRunner;
-import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.tree.snapshot.SnapshotDirectory;
 import io.curvefs.error.ErrorCode;

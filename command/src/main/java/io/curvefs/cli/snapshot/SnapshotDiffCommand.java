@@ -3,7 +3,7 @@ package io.curvefs.cli.snapshot;
 import io.curvefs.cli.support.JobOptions;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.TreeJobRunner;
-import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.proto.TreeRequest;
 import java.io.IOException;
 import java.nio.file.Path;

@@ -2,7 +2,7 @@ package io.curvefs.cli.snapshot;
 
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.TreeJobRunner;
-import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.snapshot.SnapshotSearchJob;

@@ -2,8 +2,8 @@ package io.curvefs.cli.snapshot;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.tree.ProcessStatus;
-import io.curvefs.client.mount.MountTable;
-import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.control.MountTable;
+import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.snapshot.SnapshotDirectory;
 import io.curvefs.client.tree.snapshot.SnapshotLayout;

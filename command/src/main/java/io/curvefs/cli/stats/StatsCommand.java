@@ -5,7 +5,7 @@ import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.RaftStatsClient;
 import io.curvefs.cli.terminal.TerminalDetector;
-import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.control.MountControlClient;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RpcClient;
 import java.io.IOException;

@@ -1,11 +1,11 @@
 package io.curvefs.cli.support;
 
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.MountSourceAddress;
+import io.curvefs.client.control.MountTable;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.mount.KnownClusters;
-import io.curvefs.client.mount.MountControlClient;
-import io.curvefs.client.mount.MountSourceAddress;
-import io.curvefs.client.mount.MountTable;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CoordinateReply;

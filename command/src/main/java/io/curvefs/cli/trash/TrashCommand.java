@@ -11,7 +11,7 @@ import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.MountedTrash;
 import io.curvefs.cli.tree.TreeJobRunner;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;

@@ -3,7 +3,7 @@ package io.curvefs.cli.tree;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Parser;
-import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;

@@ -2,9 +2,9 @@ package io.curvefs.cli.tree;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedOutputStream;
-import io.curvefs.client.mount.MountTable;
-import io.curvefs.client.mount.MountTable.MountEntry;
-import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.control.MountTable;
+import io.curvefs.client.control.MountTable.MountEntry;
+import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.proto.ListTrashTree;
 import io.curvefs.proto.TrashSelection;

@@ -1,11 +1,11 @@
 package io.curvefs.cli.tree;
 
 import io.curvefs.cli.support.InterruptibleRunner;
+import io.curvefs.client.control.TreeJobHandle;
+import io.curvefs.client.control.TreeProtocol;
 import io.curvefs.client.job.JobReservation;
-import io.curvefs.client.mount.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.client.tree.control.TreeJobs;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
@@ -55,9 +55,9 @@ public final class TreeJobRunner {
   }
 
   public static void requireThreads(int threads) {
-    if (threads < 1 || threads > TreeJobs.THREADS_MAX) {
+    if (threads < 1 || threads > TreeProtocol.THREADS_MAX) {
       throw new IllegalArgumentException(
-          "option --threads must be from 1 to " + TreeJobs.THREADS_MAX);
+          "option --threads must be from 1 to " + TreeProtocol.THREADS_MAX);
     }
   }
 

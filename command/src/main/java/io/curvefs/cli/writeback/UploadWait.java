@@ -2,7 +2,7 @@ package io.curvefs.cli.writeback;
 
 import io.curvefs.cli.support.DurationFormat;
 import io.curvefs.cli.support.InterruptibleRunner;
-import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.tree.writeback.UploadsJob;
 import io.curvefs.proto.PendingFile;

@@ -1,6 +1,6 @@
 package io.curvefs.cli.writeback;
 
-import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.control.MountTable;
 import io.curvefs.client.text.FileNameCodec;
 import java.io.IOException;
 import java.nio.file.Path;

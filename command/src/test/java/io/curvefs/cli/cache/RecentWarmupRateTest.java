@@ -2,11 +2,11 @@ package io.curvefs.cli.cache;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.warmup.WarmupJobKind;
-import io.curvefs.client.warmup.WarmupJobRequest;
-import io.curvefs.client.warmup.WarmupJobState;
-import io.curvefs.client.warmup.WarmupJobStatus;
-import io.curvefs.client.warmup.WarmupTierSelection;
+import io.curvefs.client.control.warmup.WarmupJobKind;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
+import io.curvefs.client.control.warmup.WarmupJobState;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
+import io.curvefs.client.control.warmup.WarmupTierSelection;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 

@@ -4,11 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.cli.Curvefs;
-import io.curvefs.client.warmup.WarmupJobKind;
-import io.curvefs.client.warmup.WarmupJobRequest;
-import io.curvefs.client.warmup.WarmupJobState;
-import io.curvefs.client.warmup.WarmupJobStatus;
-import io.curvefs.client.warmup.WarmupTierSelection;
+import io.curvefs.client.control.warmup.WarmupJobKind;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
+import io.curvefs.client.control.warmup.WarmupJobState;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
+import io.curvefs.client.control.warmup.WarmupTierSelection;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;

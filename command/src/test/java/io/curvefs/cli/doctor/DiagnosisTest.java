@@ -4,12 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cli.doctor.DoctorReport.Finding;
 import io.curvefs.cli.doctor.DoctorReport.Verdict;
-import io.curvefs.client.activity.CpuLimit;
-import io.curvefs.client.activity.JobActivity;
-import io.curvefs.client.activity.JobKey;
-import io.curvefs.client.activity.MountActivity;
-import io.curvefs.client.activity.ThreadTimes;
-import io.curvefs.client.activity.TierUsage;
+import io.curvefs.client.control.activity.CpuLimit;
+import io.curvefs.client.control.activity.JobActivity;
+import io.curvefs.client.control.activity.JobKey;
+import io.curvefs.client.control.activity.MountActivity;
+import io.curvefs.client.control.activity.ThreadTimes;
+import io.curvefs.client.control.activity.TierUsage;
 import io.curvefs.runtime.metrics.ServiceTier;
 import java.time.Instant;
 import java.util.HashMap;

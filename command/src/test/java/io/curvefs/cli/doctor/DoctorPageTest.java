@@ -3,8 +3,8 @@ package io.curvefs.cli.doctor;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cli.doctor.DoctorReport.Interval;
-import io.curvefs.client.activity.JobKey;
-import io.curvefs.client.activity.TierUsage;
+import io.curvefs.client.control.activity.JobKey;
+import io.curvefs.client.control.activity.TierUsage;
 import io.curvefs.runtime.metrics.ServiceTier;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;

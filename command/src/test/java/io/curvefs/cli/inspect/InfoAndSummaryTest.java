@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.tuple;
 
 import com.google.protobuf.Parser;
 import io.curvefs.cli.tree.JobResults;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.testing.LocalVolumeMount;
 import io.curvefs.client.tree.TreeJob;

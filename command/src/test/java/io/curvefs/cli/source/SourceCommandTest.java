@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.inspect.InspectionFixture;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.bulk.BatchRemover;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.testing.LocalCluster;

@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;

@@ -2,7 +2,7 @@ package io.curvefs.e2e.command;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.mount.TreeJobHandle;
+import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;

@@ -2,7 +2,7 @@ package io.curvefs.e2e.consistency;
 
 import static io.curvefs.localcluster.LocalClusterArguments.line;
 
-import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.process.CurvefsHome;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.KubeNode;

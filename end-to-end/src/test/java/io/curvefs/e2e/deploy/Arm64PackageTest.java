@@ -3,7 +3,7 @@ package io.curvefs.e2e.deploy;
 import static io.curvefs.localcluster.LocalClusterArguments.line;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.control.MountControlClient;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;

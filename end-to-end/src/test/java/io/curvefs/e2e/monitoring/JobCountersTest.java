@@ -2,9 +2,9 @@ package io.curvefs.e2e.monitoring;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.activity.JobActivity;
-import io.curvefs.client.activity.MountActivity;
-import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.activity.JobActivity;
+import io.curvefs.client.control.activity.MountActivity;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.InProcessCommand;

@@ -2,8 +2,8 @@ package io.curvefs.e2e.mount;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.mount.MountControlClient;
-import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.MountTable;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;

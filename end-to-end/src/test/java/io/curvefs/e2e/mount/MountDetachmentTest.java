@@ -2,7 +2,7 @@ package io.curvefs.e2e.mount;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.mount.MountSupervisor;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cli.support.SubcommandRunner;
 import io.curvefs.client.cli.Curvefs;
-import io.curvefs.client.mount.MountSourceAddress;
+import io.curvefs.client.control.MountSourceAddress;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.e2e.fixture.Manual;
 import java.nio.file.Path;

@@ -2,7 +2,7 @@ package io.curvefs.e2e.smoke;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.control.MountTable;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Covers;

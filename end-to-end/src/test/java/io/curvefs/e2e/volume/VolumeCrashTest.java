@@ -2,7 +2,7 @@ package io.curvefs.e2e.volume;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.mount.MountTable;
+import io.curvefs.client.control.MountTable;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.volume.crash.CrashTestCommand;

@@ -1,5 +1,11 @@
 package io.curvefs.client.activity;
 
+import io.curvefs.client.control.activity.CpuLimit;
+import io.curvefs.client.control.activity.JobActivity;
+import io.curvefs.client.control.activity.JobKey;
+import io.curvefs.client.control.activity.MountActivity;
+import io.curvefs.client.control.activity.ThreadTimes;
+import io.curvefs.client.control.activity.TierUsage;
 import io.curvefs.client.text.ProcFiles;
 import java.time.Duration;
 import java.util.ArrayList;

@@ -1,5 +1,6 @@
 package io.curvefs.client.activity;
 
+import io.curvefs.client.control.activity.ThreadTimes;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /** A thread of a program that uses the mount. Thread-safe. */

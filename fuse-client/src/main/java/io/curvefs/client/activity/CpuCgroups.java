@@ -1,5 +1,6 @@
 package io.curvefs.client.activity;
 
+import io.curvefs.client.control.activity.CpuLimit;
 import io.curvefs.client.text.ProcFiles;
 import java.nio.file.InvalidPathException;
 import java.nio.file.Path;

@@ -1,6 +1,7 @@
 package io.curvefs.client.activity;
 
 import io.curvefs.client.activity.CallerThread.Assignment;
+import io.curvefs.client.control.activity.JobKey;
 import io.curvefs.runtime.metrics.ServiceTier;
 import io.curvefs.runtime.metrics.TierTrace;
 import java.nio.file.Path;

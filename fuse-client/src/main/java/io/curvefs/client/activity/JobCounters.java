@@ -1,5 +1,8 @@
 package io.curvefs.client.activity;
 
+import io.curvefs.client.control.activity.JobKey;
+import io.curvefs.client.control.activity.ThreadTimes;
+import io.curvefs.client.control.activity.TierUsage;
 import io.curvefs.runtime.metrics.ServiceTier;
 import io.curvefs.runtime.metrics.TierTrace;
 import java.util.EnumMap;
@@ -8,7 +11,7 @@ import java.util.Objects;
 import java.util.concurrent.atomic.LongAdder;
 import org.jspecify.annotations.Nullable;
 
-/** The live counters behind a {@link JobActivity}. Thread-safe and lock-free. */
+/** The live counters behind a {@code JobActivity}. Thread-safe and lock-free. */
 final class JobCounters {
   private static final ServiceTier[] TIERS = ServiceTier.values();
 

@@ -1,6 +1,8 @@
 package io.curvefs.client.activity;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.control.activity.JobKey;
+import io.curvefs.client.control.activity.TierUsage;
 import io.curvefs.proto.JobLoad;
 import io.curvefs.proto.JobLoadReport;
 import io.curvefs.proto.JobMeasure;

@@ -1,5 +1,8 @@
 package io.curvefs.client.activity;
 
+import io.curvefs.client.control.activity.CpuLimit;
+import io.curvefs.client.control.activity.JobKey;
+import io.curvefs.client.control.activity.ThreadTimes;
 import io.curvefs.client.text.ProcFiles;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,9 +1,9 @@
 package io.curvefs.client.inspect;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.job.JobReservation;
-import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportRecord;

@@ -1,6 +1,8 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.MountProtocol;
 import io.curvefs.client.mount.HandoverSocket.HandoverMessage;
 import io.curvefs.client.state.MountState;
 import io.curvefs.runtime.libc.Errno;
@@ -71,12 +73,12 @@ final class HandoverReceiver {
   private static byte[] authenticate(MountControlClient mount, String token, String secret)
       throws IOException {
     try {
-      return mount.channel.get(MountControlHandler.HANDOVER + token);
+      return mount.channel.get(MountProtocol.HANDOVER + token);
     } catch (MountControlClient.AttributeException e) {
       if (e.errno != Errno.EACCES) {
         throw e;
       }
-      return mount.channel.get(MountControlHandler.HANDOVER + token + "." + secret);
+      return mount.channel.get(MountProtocol.HANDOVER + token + "." + secret);
     }
   }
 

@@ -1,10 +1,12 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.control.MountProtocol;
+import io.curvefs.client.control.TreeProtocol;
+import io.curvefs.client.control.warmup.WarmupProtocol;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.tree.control.TreeJobs;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
-import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.client.warmup.WarmupXattrs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -18,9 +20,7 @@ import java.util.Set;
  * Decides who may use each control attribute of a mount, beyond the kernel's check of the inode.
  * {@link WorkerSuccession} authorizes a handover itself.
  */
-final class MountControlAuthorizer {
-  /** The error of a tree request whose caller is unknown. No such request has it otherwise. */
-  static final ErrorCode UNKNOWN_CALLER = ErrorCode.ENXIO;
+public final class MountControlAuthorizer {
 
   private static final int ALL_WRITE = 0222;
 
@@ -56,8 +56,8 @@ final class MountControlAuthorizer {
       throws ErrorCodeException {
     if (TreeJobs.serves(name, sets)) {
       // A tree job acts with its caller's permissions, and belongs to that user.
-      if (!caller.isKnown() && (sets || !name.startsWith(TreeJobs.LOCATIONS))) {
-        throw new ErrorCodeException(UNKNOWN_CALLER);
+      if (!caller.isKnown() && (sets || !name.startsWith(TreeProtocol.LOCATIONS))) {
+        throw new ErrorCodeException(TreeProtocol.UNKNOWN_CALLER);
       }
     } else if (name.startsWith(WarmupProtocol.PREFIX)) {
       // So does a warmup. Unknown callers share their jobs, and need write access to the directory.
@@ -66,7 +66,7 @@ final class MountControlAuthorizer {
           && (name.equals(WarmupXattrs.OP) || !manages(caller, inode))) {
         require(caller);
       }
-    } else if (sets || name.startsWith(MountControlHandler.DROP_CACHES_VIA_GET)) {
+    } else if (sets || name.startsWith(MountProtocol.DROP_CACHES_VIA_GET)) {
       require(caller);
     }
   }

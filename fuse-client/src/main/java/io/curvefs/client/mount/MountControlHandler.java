@@ -2,10 +2,12 @@ package io.curvefs.client.mount;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.activity.ActivitySampler;
+import io.curvefs.client.control.BacklogStatusFormat;
+import io.curvefs.client.control.MountProtocol;
+import io.curvefs.client.control.warmup.WarmupProtocol;
 import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.tree.control.TreeJobs;
 import io.curvefs.client.vfs.ControlXattrs;
-import io.curvefs.client.warmup.WarmupProtocol;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.metrics.MeterValues;
 import io.curvefs.runtime.metrics.MetricsEndpoint;
@@ -20,29 +22,7 @@ import org.jspecify.annotations.Nullable;
  * Serves the control interface of a mount: extended attributes through which commands query and
  * control it. Thread-safe.
  */
-final class MountControlHandler implements ControlXattrs {
-  static final String PID = PREFIX + "pid";
-  static final String STATS = PREFIX + "stats";
-  static final String BUCKET = PREFIX + "bucket";
-  static final String ACCESS_LOG = PREFIX + "access_log";
-  static final String DROP_CACHES = PREFIX + "drop_caches";
-
-  /**
-   * The getxattr variant of {@link #DROP_CACHES}, for read-only mounts. The rest of the attribute
-   * name selects what to drop.
-   */
-  static final String DROP_CACHES_VIA_GET = DROP_CACHES + ".";
-
-  /**
-   * Reports the write-back backlog. Setting it to {@link #LEAVE} leaves the backlog in the journal
-   * at unmount.
-   */
-  static final String WRITEBACK = PREFIX + "writeback";
-
-  static final String LEAVE = "leave";
-
-  /** Asks for a handover to a new worker. The rest of the name identifies that worker's socket. */
-  static final String HANDOVER = PREFIX + "handover.";
+public final class MountControlHandler implements ControlXattrs {
 
   private final String bucket;
   private final String accessLog;
@@ -58,12 +38,6 @@ final class MountControlHandler implements ControlXattrs {
   private final CacheDropper dropper;
   private final Runnable leaveBacklog;
   private final WorkerSuccession succession;
-
-  /**
-   * The value of {@link #DROP_CACHES} that drops only the memory tier. Any other value drops all
-   * caches.
-   */
-  static final String MEMORY_ONLY = "memory";
 
   /**
    * Drops the mount's caches. With {@code memoryOnly}, only the memory tier is dropped; the
@@ -115,29 +89,30 @@ final class MountControlHandler implements ControlXattrs {
       throws IOException {
     String name = WarmupProtocol.canonicalName(given);
     authorizer.check(caller, inode, name, false);
-    if (name.startsWith(MountJobs.PREFIX)) {
+    if (name.startsWith(MountProtocol.JOBS)) {
       return jobs.get(caller, inode, name);
     }
     if (TreeJobs.serves(name, false)) {
       return trees.get(caller, inode, name);
     }
-    if (name.startsWith(HANDOVER)) {
-      succession.beginHandover(caller.uid(), name.substring(HANDOVER.length()));
+    if (name.startsWith(MountProtocol.HANDOVER)) {
+      succession.beginHandover(caller.uid(), name.substring(MountProtocol.HANDOVER.length()));
       return ByteString.EMPTY;
     }
-    if (name.startsWith(DROP_CACHES_VIA_GET)) {
-      drop(name.substring(DROP_CACHES_VIA_GET.length()));
+    if (name.startsWith(MountProtocol.DROP_CACHES_VIA_GET)) {
+      drop(name.substring(MountProtocol.DROP_CACHES_VIA_GET.length()));
       return ByteString.EMPTY;
     }
     if (name.startsWith(WarmupProtocol.PREFIX)) {
       return warmup.get(caller, inode, name);
     }
     return switch (name) {
-      case PID -> ByteString.copyFromUtf8(Long.toString(ProcessHandle.current().pid()));
-      case BUCKET -> ByteString.copyFromUtf8(bucket);
-      case ACCESS_LOG -> ByteString.copyFromUtf8(accessLog);
+      case MountProtocol.PID ->
+          ByteString.copyFromUtf8(Long.toString(ProcessHandle.current().pid()));
+      case MountProtocol.BUCKET -> ByteString.copyFromUtf8(bucket);
+      case MountProtocol.ACCESS_LOG -> ByteString.copyFromUtf8(accessLog);
       case AUTHENTICATED -> isAuthenticated.getAsBoolean() ? ByteString.EMPTY : null;
-      case STATS -> {
+      case MountProtocol.STATS -> {
         StringBuilder text = new StringBuilder();
         MeterValues.of(registry)
             .forEach((key, value) -> text.append(key).append(' ').append(value).append('\n'));
@@ -155,7 +130,7 @@ final class MountControlHandler implements ControlXattrs {
         }
         yield page.toByteString();
       }
-      case WRITEBACK ->
+      case MountProtocol.WRITEBACK ->
           ByteString.copyFromUtf8(backlog.staged().map(BacklogStatusFormat::of).orElse(""));
       default -> null;
     };
@@ -172,15 +147,15 @@ final class MountControlHandler implements ControlXattrs {
     if (name.startsWith(WarmupProtocol.PREFIX)) {
       return warmup.set(caller, inode, name, value);
     }
-    if (name.equals(WRITEBACK) && value.toStringUtf8().equals(LEAVE)) {
+    if (name.equals(MountProtocol.WRITEBACK) && value.toStringUtf8().equals(MountProtocol.LEAVE)) {
       leaveBacklog.run();
       return true;
     }
-    return name.equals(DROP_CACHES) && drop(value.toStringUtf8());
+    return name.equals(MountProtocol.DROP_CACHES) && drop(value.toStringUtf8());
   }
 
   private boolean drop(String what) throws IOException {
-    dropper.drop(what.equals(MEMORY_ONLY));
+    dropper.drop(what.equals(MountProtocol.MEMORY_ONLY));
     return true;
   }
 }

@@ -1,5 +1,6 @@
 package io.curvefs.client.mount;
 
+import io.curvefs.client.control.MountTable;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.id.InodeId;

@@ -1,11 +1,11 @@
 package io.curvefs.client.mount;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.control.MountProtocol;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.paths.DirectoryPathResolver;
 import io.curvefs.client.tree.control.TreeJobDescription;
 import io.curvefs.client.tree.control.TreeJobs;
-import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -29,13 +29,6 @@ record MountJobs(
     MountControlAuthorizer authorizer,
     TreeJobs trees,
     MountWarmupController warmups) {
-  static final String PREFIX = ControlXattrs.TREE_PREFIX + "jobs.";
-
-  /** Followed by the last id of the previous page, if any. Returns a {@code MountJobPage}. */
-  static final String LIST = PREFIX + "list.";
-
-  /** Followed by the id of a tree job. Reading it cancels the job, or fails with ENOENT. */
-  static final String CANCEL = PREFIX + "cancel.";
 
   /** With one more job, a page still fits in the 64 KiB of an extended attribute. */
   private static final int PAGE_BYTES = 32 << 10;
@@ -47,18 +40,18 @@ record MountJobs(
       throws ErrorCodeException {
     boolean reachesAll = inode.equals(root) && authorizer.isAdmin(caller);
     IntPredicate users = uid -> reachesAll || uid == caller.uid();
-    if (name.startsWith(CANCEL)) {
-      if (!trees.cancel(name.substring(CANCEL.length()), users, caller.uid())) {
+    if (name.startsWith(MountProtocol.CANCEL_JOB)) {
+      if (!trees.cancel(name.substring(MountProtocol.CANCEL_JOB.length()), users, caller.uid())) {
         throw new ErrorCodeException(ErrorCode.ENOENT);
       }
       return ByteString.EMPTY;
     }
-    if (!name.startsWith(LIST)) {
+    if (!name.startsWith(MountProtocol.LIST_JOBS)) {
       return null;
     }
     List<MountJob> jobs = treeJobs(inode, users);
     warmups.list(caller, inode).stream().filter(job -> users.test(job.getUid())).forEach(jobs::add);
-    return page(jobs, name.substring(LIST.length())).toByteString();
+    return page(jobs, name.substring(MountProtocol.LIST_JOBS.length())).toByteString();
   }
 
   /** Reveals no path outside the directory that was asked. */

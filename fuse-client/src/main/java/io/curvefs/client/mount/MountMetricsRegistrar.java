@@ -7,6 +7,7 @@ import io.curvefs.cache.memcached.MemcachedServerCapacity;
 import io.curvefs.cache.memcached.MemcachedTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.client.accesslog.AccessLog;
+import io.curvefs.client.control.MountProtocol;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.file.WriteBackBacklogStats;
@@ -38,9 +39,7 @@ import org.jspecify.annotations.Nullable;
  * exports the counters that components keep themselves; FUSE and metaserver requests are metered
  * where they are handled. Thread-safe.
  */
-final class MountMetricsRegistrar {
-  /** The number of dirty files. An unmount also waits for this to reach 0. */
-  static final String DIRTY_FILES = "curvefs.write.files.dirty";
+public final class MountMetricsRegistrar {
 
   private final MeterRegistry registry;
 
@@ -57,7 +56,7 @@ final class MountMetricsRegistrar {
     gauge("curvefs.write.buffer.bytes.used", writeBuffer::bytesUsed);
     gauge("curvefs.handles.open", vfs::openHandles);
     gauge("curvefs.writeback.readers.waiting", vfs.pending()::waiting);
-    gauge(DIRTY_FILES, vfs::dirtyFiles);
+    gauge(MountProtocol.DIRTY_FILES, vfs::dirtyFiles);
     counter("curvefs.access.log.lines", () -> accessLog == null ? 0 : accessLog.lines());
     counter("curvefs.access.log.dropped", () -> accessLog == null ? 0 : accessLog.dropped());
     counter("curvefs.restarts", vfs.state()::crashes, "cause", "crash");

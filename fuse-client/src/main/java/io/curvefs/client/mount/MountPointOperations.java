@@ -1,5 +1,8 @@
 package io.curvefs.client.mount;
 
+import io.curvefs.client.control.DeadMountException;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.MountTable;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.io.LocalFiles;

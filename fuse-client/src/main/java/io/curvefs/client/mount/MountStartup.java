@@ -5,6 +5,8 @@ import io.curvefs.client.accesslog.AccessLog;
 import io.curvefs.client.activity.ActivitySampler;
 import io.curvefs.client.activity.JobAccounting;
 import io.curvefs.client.activity.JobLoadReporter;
+import io.curvefs.client.control.MountSourceAddress;
+import io.curvefs.client.control.MountTable;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.UploadBacklog;

@@ -1,5 +1,6 @@
 package io.curvefs.client.mount;
 
+import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.ProcFiles;
 import java.io.IOException;

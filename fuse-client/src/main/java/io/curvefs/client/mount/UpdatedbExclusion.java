@@ -2,6 +2,7 @@ package io.curvefs.client.mount;
 
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
+import io.curvefs.client.control.MountTable;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

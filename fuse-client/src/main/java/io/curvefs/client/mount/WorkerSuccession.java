@@ -1,9 +1,12 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.cache.queue.AbandonableCallRunner;
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.client.control.MountControlClient.BacklogStatus;
+import io.curvefs.client.control.MountSourceAddress;
+import io.curvefs.client.control.MountTable;
 import io.curvefs.client.fuse.jnr.FuseConnection;
 import io.curvefs.client.fuse.jnr.JnrFuseMount;
-import io.curvefs.client.mount.MountControlClient.BacklogStatus;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;

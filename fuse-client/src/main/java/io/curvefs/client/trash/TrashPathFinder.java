@@ -2,7 +2,7 @@ package io.curvefs.client.trash;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.meta.trash.TrashEntryIterator;

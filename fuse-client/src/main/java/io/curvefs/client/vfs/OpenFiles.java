@@ -547,7 +547,7 @@ final class OpenFiles {
     }
   }
 
-  /** See {@link io.curvefs.client.job.TreeServices#drainAll}. */
+  /** See {@link io.curvefs.client.caller.TreeServices#drainAll}. */
   Map<InodeId, String> drainAll() throws IOException {
     Map<InodeId, String> failed = data.flushAll();
     data.awaitVisible();

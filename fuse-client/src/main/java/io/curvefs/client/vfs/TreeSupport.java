@@ -1,11 +1,11 @@
 package io.curvefs.client.vfs;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.JournaledData;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.SliceUploader;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.JournaledData;
-import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.namespace.ListingFilter;

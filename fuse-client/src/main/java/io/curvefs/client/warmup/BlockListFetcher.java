@@ -3,6 +3,7 @@ package io.curvefs.client.warmup;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.client.control.warmup.WarmupShare;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.job.JobReservation;
 import io.curvefs.error.ErrorCode;

@@ -4,6 +4,7 @@ import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupCacheAccess;
+import io.curvefs.client.control.warmup.WarmupShare;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.job.InodeBitmap;
 import io.curvefs.client.warmup.BlockListFetcher.FileBlockHandler;

@@ -2,6 +2,7 @@ package io.curvefs.client.warmup;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.control.warmup.HostEntry;
 import io.curvefs.client.warmup.WarmupPathResolver.UnresolvablePathException;
 import java.io.IOException;
 import java.nio.file.Path;

@@ -1,5 +1,6 @@
 package io.curvefs.client.warmup;
 
+import io.curvefs.client.control.warmup.WarmupJobStatus;
 import org.jspecify.annotations.Nullable;
 
 /**

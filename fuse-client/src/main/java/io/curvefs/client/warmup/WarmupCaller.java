@@ -1,6 +1,8 @@
 package io.curvefs.client.warmup;
 
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
 import io.curvefs.error.ErrorCodeException;
 import java.util.List;
 import java.util.Optional;

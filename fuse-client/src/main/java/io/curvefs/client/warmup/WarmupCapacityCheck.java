@@ -2,6 +2,7 @@ package io.curvefs.client.warmup;
 
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.WarmupCacheAccess;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
 import io.curvefs.client.job.InodeBitmap;
 import io.curvefs.client.meta.Attributes;
 import java.io.IOException;

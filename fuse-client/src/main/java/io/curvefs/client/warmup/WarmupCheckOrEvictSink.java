@@ -3,6 +3,7 @@ package io.curvefs.client.warmup;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupCacheAccess;
+import io.curvefs.client.control.warmup.WarmupTierUsage;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.warmup.BlockListFetcher.FileBlockHandler;
 import io.curvefs.client.warmup.BlockListFetcher.TargetFile;

@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
  * A path encountered by a warmup job, as stored on disk between the job's passes and for result
  * queries.
  *
- * @param path the path in the format of {@link WarmupPathListReader}
+ * @param path the path in the format of {@code WarmupPathListReader}
  * @param after for {@link Kind#UNLISTED}, the name after which the listing failed
  * @param reason why the path was not cached; empty if there is no known problem
  * @param inode the inode id, or 0 if unknown

@@ -1,7 +1,7 @@
 package io.curvefs.client.warmup;
 
+import io.curvefs.client.caller.MountPoints;
 import io.curvefs.client.file.object.ImportedReadException;
-import io.curvefs.client.job.MountPoints;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.FileType;
 import java.io.IOException;

@@ -7,6 +7,7 @@ import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.cache.WarmupHold;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.time.Duration;

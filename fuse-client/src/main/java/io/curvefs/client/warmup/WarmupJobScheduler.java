@@ -4,8 +4,13 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.WarmupCacheAccess;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.control.warmup.WarmupJobKind;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
+import io.curvefs.client.control.warmup.WarmupProtocol.ResultPage;
+import io.curvefs.client.control.warmup.WarmupTierSelection;
 import io.curvefs.client.job.JobBudget;
-import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.job.JobScheduler;
 import io.curvefs.client.job.JobScheduler.JobQueue;
 import io.curvefs.client.warmup.WarmupJobStore.JobFileKind;
@@ -180,7 +185,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
 
   // ---- commands ----
 
-  /** Appends to a path list that is being uploaded; see {@link WarmupPathListReader}. */
+  /** Appends to a path list that is being uploaded; see {@code WarmupPathListReader}. */
   synchronized void upload(Upload upload, ByteString bytes) throws IOException {
     requireToken(upload.token());
     long now = context.nanoTime().getAsLong();
@@ -385,7 +390,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
     return job == null ? null : job.hostLookups();
   }
 
-  /** Whether a user finds a file at a path in the format of {@link WarmupPathListReader}. */
+  /** Whether a user finds a file at a path in the format of {@code WarmupPathListReader}. */
   boolean exists(WarmupOwner user, ByteString path) {
     try {
       context.paths().forUser(user).resolve(path);
@@ -401,14 +406,6 @@ public final class WarmupJobScheduler implements AutoCloseable {
       throw new ErrorCodeException(ErrorCode.EACCES);
     }
   }
-
-  /**
-   * A page of a job's failed or skipped paths, with reasons.
-   *
-   * @param paths the paths in the format of {@link WarmupPathListReader}
-   * @param next the offset of the next page, or 0 if this is the last
-   */
-  public record ResultPage(List<ByteString> paths, List<String> reasons, long next) {}
 
   /** Reads pages of a job's failed or skipped files. */
   @FunctionalInterface

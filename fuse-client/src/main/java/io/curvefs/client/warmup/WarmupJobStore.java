@@ -1,5 +1,6 @@
 package io.curvefs.client.warmup;
 
+import io.curvefs.client.control.warmup.WarmupJobState;
 import io.curvefs.runtime.io.Checksums;
 import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;

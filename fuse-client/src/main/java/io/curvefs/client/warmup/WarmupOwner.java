@@ -1,8 +1,8 @@
 package io.curvefs.client.warmup;
 
 import com.fasterxml.jackson.annotation.JsonInclude;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.MountPoints;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.MountPoints;
 import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;

@@ -1,9 +1,12 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.MountPoints;
-import io.curvefs.client.job.MountPoints.Access;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.MountPoints;
+import io.curvefs.client.caller.MountPoints.Access;
+import io.curvefs.client.control.warmup.HostEntry;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
+import io.curvefs.client.control.warmup.WarmupSubtree;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;

@@ -1,9 +1,10 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.caller.MountPoints;
+import io.curvefs.client.control.warmup.WarmupShare;
 import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.job.MemoryAllowance;
-import io.curvefs.client.job.MountPoints;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.PagedTreeWalker;
 import io.curvefs.client.meta.bulk.PagedTreeWalker.Cursor;

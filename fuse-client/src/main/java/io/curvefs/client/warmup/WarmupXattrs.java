@@ -1,6 +1,11 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.control.warmup.WarmupJobKind;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
+import io.curvefs.client.control.warmup.WarmupPathListReader;
+import io.curvefs.client.control.warmup.WarmupTierSelection;
 import io.curvefs.client.warmup.WarmupJobScheduler.Upload;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;

@@ -3,6 +3,11 @@ package io.curvefs.client.activity;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
+import io.curvefs.client.control.activity.CpuLimit;
+import io.curvefs.client.control.activity.JobActivity;
+import io.curvefs.client.control.activity.JobKey;
+import io.curvefs.client.control.activity.MountActivity;
+import io.curvefs.client.control.activity.TierUsage;
 import io.curvefs.proto.JobLoad;
 import io.curvefs.proto.JobLoadReport;
 import io.curvefs.proto.JobRates;

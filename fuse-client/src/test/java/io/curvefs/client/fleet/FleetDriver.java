@@ -1,9 +1,9 @@
 package io.curvefs.client.fleet;
 
+import io.curvefs.client.control.MountSourceAddress;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
-import io.curvefs.client.mount.MountSourceAddress;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;

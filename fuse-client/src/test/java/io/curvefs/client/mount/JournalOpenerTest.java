@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.client.control.MountControlClient.BacklogStatus;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.file.writeback.journal.JournalSet;
-import io.curvefs.client.mount.MountControlClient.BacklogStatus;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.BlockPlacement;

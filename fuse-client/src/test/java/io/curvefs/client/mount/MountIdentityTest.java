@@ -3,6 +3,7 @@ package io.curvefs.client.mount;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.client.control.MountTable;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.id.InodeId;
 import java.io.IOException;

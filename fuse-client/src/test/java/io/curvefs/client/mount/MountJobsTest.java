@@ -3,6 +3,7 @@ package io.curvefs.client.mount;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.control.ControlChannel;
 import io.curvefs.proto.MountJob;
 import io.curvefs.proto.MountJobPage;
 import java.util.ArrayList;

@@ -3,7 +3,7 @@ package io.curvefs.client.trash;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.testing.Crowd;

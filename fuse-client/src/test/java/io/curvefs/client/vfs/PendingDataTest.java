@@ -4,7 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.control.warmup.WarmupShare;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.ManualJournal;
@@ -13,7 +14,6 @@ import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.clone.CloneJob;
 import io.curvefs.client.tree.snapshot.SnapshotCreateJob;
 import io.curvefs.client.warmup.MountWarmupNamespace;
-import io.curvefs.client.warmup.WarmupShare;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.control.TreeProtocol;
 import io.curvefs.client.job.JobBudget;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.session.MetadataReader;
@@ -167,7 +168,7 @@ class RestartedNamesTest extends OnLocalMount {
             .toByteString();
     try (TreeJobs jobs = new TreeJobs(false, false, JobBudget.forHost(4L << 30, 128))) {
       jobs.serve(vfs, SourcePolicy.DEFAULT);
-      assertThat(refusal(() -> jobs.set(caller, root, TreeJobs.START + "admin-1", copy)))
+      assertThat(refusal(() -> jobs.set(caller, root, TreeProtocol.START + "admin-1", copy)))
           .isEqualTo(ErrorCode.EBADF);
     }
   }
@@ -183,18 +184,18 @@ class RestartedNamesTest extends OnLocalMount {
             .toByteString();
     try (TreeJobs jobs = new TreeJobs(false, false, JobBudget.forHost(4L << 30, 128))) {
       jobs.serve(vfs, SourcePolicy.DEFAULT);
-      jobs.set(caller, root, TreeJobs.START + "a", copy);
+      jobs.set(caller, root, TreeProtocol.START + "a", copy);
       assertThatThrownBy(vfs.state()::prepare).hasMessageContaining("is running in the mount");
       vfs.state().resume();
 
-      jobs.set(caller, root, TreeJobs.CANCEL + "a", ByteString.EMPTY);
+      jobs.set(caller, root, TreeProtocol.CANCEL + "a", ByteString.EMPTY);
       WritebackFixture.awaitThat(
           "the job's end",
-          () -> TreeStatus.parseFrom(jobs.get(caller, root, TreeJobs.STATUS + "a")).getDone());
+          () -> TreeStatus.parseFrom(jobs.get(caller, root, TreeProtocol.STATUS + "a")).getDone());
       vfs.state().prepare();
 
       vfs.state().beginRequest(2, true);
-      assertThat(refusal(() -> jobs.set(caller, root, TreeJobs.START + "b", copy)))
+      assertThat(refusal(() -> jobs.set(caller, root, TreeProtocol.START + "b", copy)))
           .isEqualTo(ErrorCode.EBADF);
     }
   }

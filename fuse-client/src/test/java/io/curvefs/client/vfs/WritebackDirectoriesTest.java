@@ -3,7 +3,7 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.pagecache.Kernel;

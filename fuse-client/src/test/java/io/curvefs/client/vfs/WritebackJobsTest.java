@@ -2,8 +2,8 @@ package io.curvefs.client.vfs;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.MountPoints;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.MountPoints;
 import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LossySegments;

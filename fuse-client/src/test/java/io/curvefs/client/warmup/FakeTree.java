@@ -2,6 +2,7 @@ package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.client.control.warmup.WarmupShare;
 import io.curvefs.client.file.object.FileBlockLister.FilePart;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient.EntryWithAttributes;

@@ -3,6 +3,8 @@ package io.curvefs.client.warmup;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
+import io.curvefs.client.control.warmup.WarmupSubtree;
 import io.curvefs.client.warmup.WarmupControlHandler.Scope;
 import io.curvefs.id.InodeId;
 import java.io.IOException;

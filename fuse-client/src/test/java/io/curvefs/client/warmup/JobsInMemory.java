@@ -1,8 +1,14 @@
 package io.curvefs.client.warmup;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.control.warmup.WarmupJobKind;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
+import io.curvefs.client.control.warmup.WarmupProtocol;
+import io.curvefs.client.control.warmup.WarmupShare;
+import io.curvefs.client.control.warmup.WarmupTierSelection;
 import io.curvefs.client.job.JobBudget;
-import io.curvefs.client.job.JobCaller;
 import io.curvefs.id.InodeId;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -118,7 +124,7 @@ abstract class JobsInMemory {
     return named(opened.get(0).skipped(id, 0));
   }
 
-  static Map<String, String> named(WarmupJobScheduler.ResultPage records) {
+  static Map<String, String> named(WarmupProtocol.ResultPage records) {
     Map<String, String> names = new TreeMap<>();
     for (int i = 0; i < records.paths().size(); i++) {
       names.put(records.paths().get(i).toStringUtf8(), records.reasons().get(i));

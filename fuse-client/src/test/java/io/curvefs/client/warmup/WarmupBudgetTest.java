@@ -2,6 +2,11 @@ package io.curvefs.client.warmup;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.client.control.warmup.WarmupJobKind;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
+import io.curvefs.client.control.warmup.WarmupProtocol;
+import io.curvefs.client.control.warmup.WarmupShare;
+import io.curvefs.client.control.warmup.WarmupTierSelection;
 import io.curvefs.client.job.JobBudget;
 import io.curvefs.client.job.JobReservation;
 import io.curvefs.id.InodeId;

@@ -4,9 +4,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.control.warmup.WarmupJobKind;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
+import io.curvefs.client.control.warmup.WarmupProtocol;
+import io.curvefs.client.control.warmup.WarmupProtocol.AddResponse;
+import io.curvefs.client.control.warmup.WarmupShare;
+import io.curvefs.client.control.warmup.WarmupSubtree;
+import io.curvefs.client.control.warmup.WarmupTierSelection;
 import io.curvefs.client.warmup.WarmupControlHandler.Scope;
-import io.curvefs.client.warmup.WarmupProtocol.AddResponse;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
@@ -81,7 +88,7 @@ class WarmupControlHandlerTest extends JobsInMemory {
                   WarmupJobStatus.class))
           .isEqualTo(job);
       assertThat(listed(attributes)).contains(job);
-      WarmupJobScheduler.ResultPage failed =
+      WarmupProtocol.ResultPage failed =
           WarmupProtocol.parseRecords(
               attributes.get(WHOLE_MOUNT, "failed." + job.id() + ".0").toByteArray());
       assertThat(named(failed)).containsOnlyKeys("/none");

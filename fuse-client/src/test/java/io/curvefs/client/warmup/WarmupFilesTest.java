@@ -3,6 +3,12 @@ package io.curvefs.client.warmup;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.control.warmup.WarmupJobKind;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
+import io.curvefs.client.control.warmup.WarmupJobState;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
+import io.curvefs.client.control.warmup.WarmupShare;
+import io.curvefs.client.control.warmup.WarmupTierSelection;
 import io.curvefs.client.throttle.ByteRateLimiter;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.FilterOutputStream;

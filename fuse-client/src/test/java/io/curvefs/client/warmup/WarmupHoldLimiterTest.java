@@ -3,7 +3,13 @@ package io.curvefs.client.warmup;
 import static io.curvefs.cache.PersistentCacheTier.DISK;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.control.warmup.WarmupJobKind;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
+import io.curvefs.client.control.warmup.WarmupJobState;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
+import io.curvefs.client.control.warmup.WarmupShare;
+import io.curvefs.client.control.warmup.WarmupTierSelection;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.util.Set;

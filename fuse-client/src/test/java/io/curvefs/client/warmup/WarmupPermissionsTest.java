@@ -4,8 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.MountPoints;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.MountPoints;
+import io.curvefs.client.control.warmup.WarmupJobKind;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
+import io.curvefs.client.control.warmup.WarmupJobState;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
+import io.curvefs.client.control.warmup.WarmupTierSelection;
 import io.curvefs.client.warmup.WarmupControlHandler.Scope;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;

@@ -5,6 +5,10 @@ import static io.curvefs.cache.PersistentCacheTier.MEMCACHED;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.control.warmup.WarmupJobState;
+import io.curvefs.client.control.warmup.WarmupJobStatus;
+import io.curvefs.client.control.warmup.WarmupShare;
+import io.curvefs.client.control.warmup.WarmupTierUsage;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.util.List;

@@ -1,6 +1,6 @@
 package io.curvefs.e2e.volume.crash;
 
-import io.curvefs.client.mount.MountControlClient;
+import io.curvefs.client.control.MountControlClient;
 import io.curvefs.localcluster.ChildProcesses;
 import io.curvefs.localcluster.ForcedUnmount;
 import io.curvefs.runtime.fault.CrashPointFile;

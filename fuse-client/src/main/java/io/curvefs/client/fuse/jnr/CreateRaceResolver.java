@@ -5,7 +5,7 @@ import static io.curvefs.client.vfs.OpenFlags.READ_ONLY;
 import static io.curvefs.client.vfs.OpenFlags.WRITE_ONLY;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.client.tree.control.CallerProcess;

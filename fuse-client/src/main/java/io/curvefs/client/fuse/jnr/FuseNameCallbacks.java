@@ -1,9 +1,9 @@
 package io.curvefs.client.fuse.jnr;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.file.IoAction;
 import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
-import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.client.tree.control.CallerProcess;

@@ -1,7 +1,7 @@
 package io.curvefs.client.tree.clone;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.bulk.BatchWriter;
 import io.curvefs.client.meta.bulk.ImportedDataReader;
 import io.curvefs.client.meta.namespace.NamespaceClient;

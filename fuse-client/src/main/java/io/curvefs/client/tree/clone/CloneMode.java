@@ -1,7 +1,7 @@
 package io.curvefs.client.tree.clone;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.meta.bulk.TreeReader;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCodeException;

@@ -1,8 +1,8 @@
 package io.curvefs.client.tree.clone;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.MountPoints;
-import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.caller.MountPoints;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.meta.bulk.ImportedDataReader;
 import io.curvefs.client.meta.bulk.InlineBlockDrain;
 import io.curvefs.client.meta.bulk.TreeReader;

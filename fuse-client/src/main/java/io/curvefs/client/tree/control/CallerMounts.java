@@ -1,9 +1,9 @@
 package io.curvefs.client.tree.control;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.MountPoints;
-import io.curvefs.client.job.MountPoints.Access;
-import io.curvefs.client.job.MountPoints.Entry;
+import io.curvefs.client.caller.MountPoints;
+import io.curvefs.client.caller.MountPoints.Access;
+import io.curvefs.client.caller.MountPoints.Entry;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.MountInfoLine;

@@ -1,7 +1,7 @@
 package io.curvefs.client.tree.control;
 
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.MountPoints;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.MountPoints;
 import io.curvefs.client.text.MountInfoLine;
 import io.curvefs.client.text.ProcFiles;
 import io.curvefs.client.vfs.ControlXattrs;

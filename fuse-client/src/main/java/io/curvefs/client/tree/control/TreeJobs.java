@@ -5,19 +5,20 @@ import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.DiscardUnknownFieldsParser;
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.curvefs.client.caller.TreeServices;
+import io.curvefs.client.control.TreeProtocol;
+import io.curvefs.client.control.VisibleSources;
 import io.curvefs.client.job.JobBudget;
 import io.curvefs.client.job.JobMessages;
 import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.job.JobScheduler;
 import io.curvefs.client.job.JobScheduler.JobQueue;
-import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.client.state.HandoverParticipant;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
-import io.curvefs.client.tree.VisibleSources;
 import io.curvefs.client.tree.clone.CloneJob;
 import io.curvefs.client.tree.copy.CopyJob;
 import io.curvefs.client.tree.diff.SnapshotDiffJob;
@@ -70,52 +71,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs the tree jobs of a mount, which commands control through extended attributes. The command
- * chooses a random job id and appends it to each attribute's name. Thread-safe.
+ * Runs the tree jobs of a mount, which commands control through {@link TreeProtocol}. Thread-safe.
  */
 public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoCloseable {
-  /** Set on a directory, to a {@code TreeRequest}. */
-  public static final String START = TREE_PREFIX + "start.";
-
-  /**
-   * Like {@link #START}, for a job that changes nothing on a read-only mount, where attributes can
-   * only be read. The id is followed by a dot and the request in Base64.
-   */
-  public static final String START_READING = TREE_PREFIX + "read.";
-
-  /**
-   * Set to the job's next input, or to nothing at its end. Fails with EBUSY while it is full. For a
-   * job that changes nothing it is read instead, with a dot and the input in Base64 after the id.
-   */
-  public static final String INPUT = TREE_PREFIX + "input.";
-
-  /** Set to anything, or read on a read-only mount. */
-  public static final String CANCEL = TREE_PREFIX + "cancel.";
-
-  /** Returns a {@code TreeStatus}. The job is forgotten once that says it is done. */
-  public static final String STATUS = TREE_PREFIX + "status.";
-
-  /**
-   * Returns a ticket for the inode, with which a request can name it. An inode number would not
-   * prove that the caller may search the directories above it.
-   *
-   * <p>A ticket from {@link #TREE_ADMIN_TICKET} can also be used as a job id. It then proves the
-   * privileges of a caller whose process the mount cannot see.
-   */
-  public static final String TICKET = TREE_PREFIX + "ticket";
-
-  /** Like {@link #TICKET}, but also for a caller whose groups and capabilities are unknown. */
-  public static final String BASIC_TICKET = TICKET + ".basic";
-
-  /** Followed by a query for {@link VisibleSources#overlapping}, whose result it returns. */
-  public static final String LOCATIONS = TREE_PREFIX + "locations.";
-
-  /**
-   * Returns the inode's {@code SnapshotInfo}, which is empty unless it is the top of a snapshot.
-   */
-  public static final String SNAPSHOT = TREE_PREFIX + "snapshot";
-
-  public static final int THREADS_MAX = 256;
 
   private static final Logger log = LoggerFactory.getLogger(TreeJobs.class);
   private static final String ADMIN_TICKET_PREFIX = "admin-";
@@ -419,9 +377,9 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
       throws ErrorCodeException {
     boolean isAdmin = name.equals(TREE_ADMIN_TICKET);
-    if (isAdmin || name.equals(TICKET) || name.equals(BASIC_TICKET)) {
+    if (isAdmin || name.equals(TreeProtocol.TICKET) || name.equals(TreeProtocol.BASIC_TICKET)) {
       ServedMount mount = served;
-      boolean rightsUnknown = caller.thread() == 0 && name.equals(TICKET);
+      boolean rightsUnknown = caller.thread() == 0 && name.equals(TreeProtocol.TICKET);
       if (mount == null || !mount.namespace().meta().supportsBatches() || rightsUnknown) {
         throw new ErrorCodeException(ErrorCode.EOPNOTSUPP); // the command clones file by file
       }
@@ -429,35 +387,36 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       tickets.put(ticket, inode);
       return ByteString.copyFromUtf8(ticket);
     }
-    if (name.equals(SNAPSHOT)) {
+    if (name.equals(TreeProtocol.SNAPSHOT)) {
       Inode top = mount().namespace().remover().inodes(List.of(inode)).get(inode.value());
       return top == null ? ByteString.EMPTY : SnapshotLayout.infoOf(top).toByteString();
     }
-    if (name.startsWith(LOCATIONS)) {
+    if (name.startsWith(TreeProtocol.LOCATIONS)) {
       return new VisibleSources(caller.uid(), caller::isInGroup)
           .overlapping(
-              mount().namespace().meta().latestFileSystem(), name.substring(LOCATIONS.length()))
+              mount().namespace().meta().latestFileSystem(),
+              name.substring(TreeProtocol.LOCATIONS.length()))
           .toByteString();
     }
-    if (name.startsWith(START_READING)) {
-      NamedValue request = NamedValue.parse(name.substring(START_READING.length()));
+    if (name.startsWith(TreeProtocol.START_READING)) {
+      NamedValue request = NamedValue.parse(name.substring(TreeProtocol.START_READING.length()));
       // The caller may have come through a read-only bind mount of a writable mount.
       start(caller, inode, request.id(), request.value(), false);
       return ByteString.EMPTY;
     }
-    if (name.startsWith(INPUT)) {
-      NamedValue input = NamedValue.parse(name.substring(INPUT.length()));
+    if (name.startsWith(TreeProtocol.INPUT)) {
+      NamedValue input = NamedValue.parse(name.substring(TreeProtocol.INPUT.length()));
       offerInput(caller, input.id(), input.value());
       return ByteString.EMPTY;
     }
-    if (name.startsWith(CANCEL)) {
-      find(caller, name.substring(CANCEL.length())).context.cancel();
+    if (name.startsWith(TreeProtocol.CANCEL)) {
+      find(caller, name.substring(TreeProtocol.CANCEL.length())).context.cancel();
       return ByteString.EMPTY;
     }
-    if (!name.startsWith(STATUS)) {
+    if (!name.startsWith(TreeProtocol.STATUS)) {
       return null;
     }
-    RunningJob job = find(caller, name.substring(STATUS.length()));
+    RunningJob job = find(caller, name.substring(TreeProtocol.STATUS.length()));
     endIfCancelledInQueue(job);
     TreeStatus status = job.context.status();
     if (status.getDone()) {
@@ -484,12 +443,12 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   @Override
   public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
       throws ErrorCodeException {
-    if (name.startsWith(START)) {
-      start(caller, inode, name.substring(START.length()), value, !readOnly);
-    } else if (name.startsWith(CANCEL)) {
-      find(caller, name.substring(CANCEL.length())).context.cancel();
-    } else if (name.startsWith(INPUT)) {
-      offerInput(caller, name.substring(INPUT.length()), value);
+    if (name.startsWith(TreeProtocol.START)) {
+      start(caller, inode, name.substring(TreeProtocol.START.length()), value, !readOnly);
+    } else if (name.startsWith(TreeProtocol.CANCEL)) {
+      find(caller, name.substring(TreeProtocol.CANCEL.length())).context.cancel();
+    } else if (name.startsWith(TreeProtocol.INPUT)) {
+      offerInput(caller, name.substring(TreeProtocol.INPUT.length()), value);
     } else {
       return false;
     }
@@ -514,19 +473,6 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     }
     job.lastPoll = clock.nanos();
     return job;
-  }
-
-  /** Whether a job changes nothing. Its request must be shorter than 128 bytes. */
-  public static boolean isReadOnly(TreeRequest request) {
-    return request.hasDiffSnapshot()
-        || request.hasSearchSnapshots()
-        || request.hasListTrash()
-        || request.hasSummarize()
-        || request.hasDescribeInode()
-        || request.hasFindUploads()
-        || request.hasFindOwnLosses()
-        || request.hasPreviewResume()
-        || request.hasFindQuota();
   }
 
   /** A job's id and a value, both from the name of an attribute that is read. */
@@ -554,10 +500,10 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     } catch (InvalidProtocolBufferException e) {
       throw new ErrorCodeException(ErrorCode.EINVAL);
     }
-    if (!mayWrite && !isReadOnly(request)) {
+    if (!mayWrite && !TreeProtocol.isReadOnly(request)) {
       throw new ErrorCodeException(ErrorCode.EROFS);
     }
-    if (request.getThreads() < 1 || request.getThreads() > THREADS_MAX) {
+    if (request.getThreads() < 1 || request.getThreads() > TreeProtocol.THREADS_MAX) {
       throw new ErrorCodeException(ErrorCode.EINVAL);
     }
     jobs.all().stream()
@@ -590,7 +536,8 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       created = job -> job.fail(e); // an errno alone would not tell the user what to do
     }
     TreeJob work = created;
-    Deleter deleter = isReadOnly(request) ? Deleter.getDefaultInstance() : caller.asDeleter();
+    Deleter deleter =
+        TreeProtocol.isReadOnly(request) ? Deleter.getDefaultInstance() : caller.asDeleter();
     RunningJob job =
         new RunningJob(
             process,

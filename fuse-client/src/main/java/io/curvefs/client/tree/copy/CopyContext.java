@@ -2,10 +2,10 @@ package io.curvefs.client.tree.copy;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.MountPoints;
+import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.job.InodeBitmap;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.MountPoints;
-import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TaskGroup;

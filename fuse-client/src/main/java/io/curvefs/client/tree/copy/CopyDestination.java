@@ -1,7 +1,7 @@
 package io.curvefs.client.tree.copy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.vfs.CallerIdentity;

@@ -1,8 +1,8 @@
 package io.curvefs.client.tree.copy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.file.SliceUploader;
-import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.ImportedDataReader;
 import io.curvefs.client.tree.TaskGroup;

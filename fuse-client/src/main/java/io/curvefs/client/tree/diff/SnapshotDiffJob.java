@@ -1,6 +1,6 @@
 package io.curvefs.client.tree.diff;
 
-import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;

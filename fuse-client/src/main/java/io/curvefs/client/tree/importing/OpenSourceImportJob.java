@@ -1,7 +1,7 @@
 package io.curvefs.client.tree.importing;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.text.ShellQuoter;
 import io.curvefs.client.tree.InputParser.MemoryClaim;
 import io.curvefs.client.tree.TreeJob;

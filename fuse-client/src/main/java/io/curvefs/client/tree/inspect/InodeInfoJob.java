@@ -1,13 +1,13 @@
 package io.curvefs.client.tree.inspect;
 
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.control.VisibleSources;
 import io.curvefs.client.inspect.MetadataConnection;
 import io.curvefs.client.inspect.SourceObjectRange;
 import io.curvefs.client.inspect.UncachedInodeReader;
-import io.curvefs.client.job.JobCaller;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
-import io.curvefs.client.tree.VisibleSources;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.IndexedChunk;

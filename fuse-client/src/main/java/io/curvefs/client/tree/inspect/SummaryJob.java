@@ -1,10 +1,10 @@
 package io.curvefs.client.tree.inspect;
 
+import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.inspect.MetadataConnection;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.inspect.UsageScan;
-import io.curvefs.client.job.MountPoints.Access;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;

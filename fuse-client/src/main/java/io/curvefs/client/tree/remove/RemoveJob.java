@@ -2,8 +2,8 @@ package io.curvefs.client.tree.remove;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.MountPoints.Access;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.meta.bulk.BatchRemover;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.bulk.DirectoryPager;

@@ -1,7 +1,7 @@
 package io.curvefs.client.tree.restore;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.bulk.BatchWriter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -58,7 +58,7 @@ final class StagedRollback {
   /**
    * Clones all replacements into the job's directory.
    *
-   * @param defaultGroup see {@link io.curvefs.client.job.JobCaller#groupIn}
+   * @param defaultGroup see {@link io.curvefs.client.caller.JobCaller#groupIn}
    */
   void prepare(TreeJobContext job, int defaultGroup) throws IOException {
     TreeClone clone =

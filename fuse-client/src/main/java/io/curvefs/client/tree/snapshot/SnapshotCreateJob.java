@@ -1,10 +1,10 @@
 package io.curvefs.client.tree.snapshot;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.MountPoints;
-import io.curvefs.client.job.MountPoints.Access;
-import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.MountPoints;
+import io.curvefs.client.caller.MountPoints.Access;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.TreeView;
 import io.curvefs.client.meta.namespace.NamespaceClient;

@@ -1,6 +1,6 @@
 package io.curvefs.client.tree.snapshot;
 
-import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.error.ErrorCode;

@@ -2,9 +2,9 @@ package io.curvefs.client.tree.snapshot;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.MountPoints.Access;
-import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.MountPoints.Access;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;

@@ -1,8 +1,8 @@
 package io.curvefs.client.tree.snapshot;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.MountPoints.Access;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;

@@ -1,6 +1,6 @@
 package io.curvefs.client.tree.snapshot;
 
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.text.ByteSize;

@@ -1,8 +1,8 @@
 package io.curvefs.client.tree.trash;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.MountPoints;
-import io.curvefs.client.job.MountPoints.Access;
+import io.curvefs.client.caller.MountPoints;
+import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.trash.TrashScope;

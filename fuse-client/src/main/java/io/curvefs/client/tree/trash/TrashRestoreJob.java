@@ -1,8 +1,8 @@
 package io.curvefs.client.tree.trash;
 
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.MountPoints.Access;
-import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.MountPoints.Access;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.trash.TrashEntry;

@@ -1,7 +1,7 @@
 package io.curvefs.client.tree.writeback;
 
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.inspect.UncachedInodeReader;
-import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.WritebackInheritance;

@@ -1,7 +1,7 @@
 package io.curvefs.client.tree.writeback;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JournaledData;
+import io.curvefs.client.caller.JournaledData;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.JournalMark;

@@ -1,14 +1,14 @@
 package io.curvefs.client.tree.writeback;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.JournaledData;
+import io.curvefs.client.caller.MountPoints.Access;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.inspect.MetadataConnection;
 import io.curvefs.client.inspect.ParallelTreeLister;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.inspect.UncachedInodeReader;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.JournaledData;
-import io.curvefs.client.job.MountPoints.Access;
-import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.client.trash.TrashEntry;

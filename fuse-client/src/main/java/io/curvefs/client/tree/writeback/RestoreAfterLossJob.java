@@ -1,8 +1,8 @@
 package io.curvefs.client.tree.writeback;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.MountPoints.Access;
-import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.caller.MountPoints.Access;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.trash.TrashEntry;

@@ -1,9 +1,9 @@
 package io.curvefs.client.tree.writeback;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.MountPoints;
-import io.curvefs.client.job.TreeServices;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.MountPoints;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.meta.locks.DirectoryJobLock;
 import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.meta.trash.TrashEntryIterator;

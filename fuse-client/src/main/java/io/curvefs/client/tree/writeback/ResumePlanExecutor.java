@@ -1,7 +1,7 @@
 package io.curvefs.client.tree.writeback;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.locks.DirectoryJobLock;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.trash.TrashRestoreJob;

@@ -6,7 +6,7 @@ import static io.curvefs.client.text.CheckpointNames.isStep;
 import static io.curvefs.client.tree.writeback.DirectoryHistory.NEVER;
 import static java.util.stream.Collectors.groupingBy;
 
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.SaveNames;

@@ -1,10 +1,10 @@
 package io.curvefs.client.tree.writeback;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.caller.MountPoints.Access;
+import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.job.MemoryAllowance;
-import io.curvefs.client.job.MountPoints.Access;
-import io.curvefs.client.job.TreeServices;
 import io.curvefs.client.meta.WritebackInheritance;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.tree.TreeJobContext;

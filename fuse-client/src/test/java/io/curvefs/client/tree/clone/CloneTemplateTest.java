@@ -3,7 +3,7 @@ package io.curvefs.client.tree.clone;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.InodeContents;
 import java.util.Set;

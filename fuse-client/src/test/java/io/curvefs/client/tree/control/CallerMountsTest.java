@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.MountPoints;
-import io.curvefs.client.job.MountPoints.Access;
+import io.curvefs.client.caller.MountPoints;
+import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.text.MountInfoLine;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.control.TreeProtocol;
 import io.curvefs.client.job.JobBudget;
 import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.testing.LocalCluster;
@@ -89,11 +90,11 @@ class TreeJobsTest {
   private void startCopy(String id) throws IOException {
     TreeRequest copy =
         TreeRequest.newBuilder().setThreads(1).setCopy(CopyTree.getDefaultInstance()).build();
-    jobs.set(CALLER, ROOT, TreeJobs.START + id, copy.toByteString());
+    jobs.set(CALLER, ROOT, TreeProtocol.START + id, copy.toByteString());
   }
 
   private TreeStatus poll() throws IOException {
-    return TreeStatus.parseFrom(jobs.get(CALLER, ROOT, TreeJobs.STATUS + "running"));
+    return TreeStatus.parseFrom(jobs.get(CALLER, ROOT, TreeProtocol.STATUS + "running"));
   }
 
   @Test
@@ -110,25 +111,26 @@ class TreeJobsTest {
   void a_copy_prevents_an_upgrade_but_a_wait_for_uploads_does_not() throws Exception {
     FindUploads wait = FindUploads.newBuilder().setWait(true).build();
     TreeRequest request = TreeRequest.newBuilder().setThreads(1).setFindUploads(wait).build();
-    jobs.set(CALLER, ROOT, TreeJobs.START + "waiting", request.toByteString());
+    jobs.set(CALLER, ROOT, TreeProtocol.START + "waiting", request.toByteString());
     assertThatThrownBy(jobs::prepare).hasMessageContaining("try again");
 
-    jobs.get(CALLER, ROOT, TreeJobs.CANCEL + "running");
+    jobs.get(CALLER, ROOT, TreeProtocol.CANCEL + "running");
     while (!poll().getDone()) {
       Thread.sleep(20);
     }
     jobs.prepare(); // although the wait is running, or its result has not been fetched
     assertThat(
-            TreeStatus.parseFrom(jobs.get(CALLER, ROOT, TreeJobs.STATUS + "waiting")).hasFailure())
+            TreeStatus.parseFrom(jobs.get(CALLER, ROOT, TreeProtocol.STATUS + "waiting"))
+                .hasFailure())
         .isFalse();
   }
 
   private void start(Caller caller, String id, TreeRequest.Builder request) throws IOException {
-    jobs.set(caller, ROOT, TreeJobs.START + id, request.setThreads(256).build().toByteString());
+    jobs.set(caller, ROOT, TreeProtocol.START + id, request.setThreads(256).build().toByteString());
   }
 
   private TreeStatus status(Caller caller, String id) throws IOException {
-    return TreeStatus.parseFrom(jobs.get(caller, ROOT, TreeJobs.STATUS + id));
+    return TreeStatus.parseFrom(jobs.get(caller, ROOT, TreeProtocol.STATUS + id));
   }
 
   private TreeStatus awaitEnd(Caller caller, String id) throws Exception {
@@ -155,12 +157,12 @@ class TreeJobsTest {
     start(other, "info", TreeRequest.newBuilder().setFindQuota(FindQuota.getDefaultInstance()));
     assertThat(awaitEnd(other, "info").hasFailure()).isFalse();
 
-    jobs.get(CALLER, ROOT, TreeJobs.CANCEL + "import249");
+    jobs.get(CALLER, ROOT, TreeProtocol.CANCEL + "import249");
     assertThat(status(CALLER, "import249").getFailure().getErrno())
         .isEqualTo(ErrorCode.EINTR.code());
     ByteString lastPage = ByteString.fromHex("021001");
     for (int i = 248; i >= 0; i--) {
-      jobs.set(CALLER, ROOT, TreeJobs.INPUT + "import" + i, lastPage);
+      jobs.set(CALLER, ROOT, TreeProtocol.INPUT + "import" + i, lastPage);
     }
     for (int i = 0; i < 249; i++) {
       assertThat(awaitEnd(CALLER, "import" + i).hasFailure()).isFalse();
@@ -173,14 +175,15 @@ class TreeJobsTest {
     long before = budget.bytesUsed();
     ImportTree dryRun = ImportTree.newBuilder().setDryRun(true).build();
     start(CALLER, "long", TreeRequest.newBuilder().setImportObjects(dryRun));
-    jobs.set(CALLER, ROOT, TreeJobs.INPUT + "long", ByteString.fromHex("80808008"));
+    jobs.set(CALLER, ROOT, TreeProtocol.INPUT + "long", ByteString.fromHex("80808008"));
     assertThat(awaitEnd(CALLER, "long").getFailure().getDetail()).contains("more memory");
 
     // 256 KiB of empty entries, each of which takes hundreds of bytes.
     start(CALLER, "dense", TreeRequest.newBuilder().setImportObjects(dryRun));
-    jobs.set(CALLER, ROOT, TreeJobs.INPUT + "dense", ByteString.fromHex("808010"));
+    jobs.set(CALLER, ROOT, TreeProtocol.INPUT + "dense", ByteString.fromHex("808010"));
     for (int i = 0; i < 4; i++) {
-      jobs.set(CALLER, ROOT, TreeJobs.INPUT + "dense", ByteString.fromHex("0a00".repeat(32 << 10)));
+      jobs.set(
+          CALLER, ROOT, TreeProtocol.INPUT + "dense", ByteString.fromHex("0a00".repeat(32 << 10)));
     }
     assertThat(awaitEnd(CALLER, "dense").getFailure().getDetail()).contains("more memory");
     assertThat(poll().getDone()).isFalse();

@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
-import io.curvefs.client.job.MountPoints;
+import io.curvefs.client.caller.JobCaller;
+import io.curvefs.client.caller.MountPoints;
 import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.meta.usage.QuotaClient;

@@ -2,7 +2,7 @@ package io.curvefs.client.tree.writeback;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.id.InodeId;

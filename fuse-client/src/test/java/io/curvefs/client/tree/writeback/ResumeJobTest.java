@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.client.job.JobCaller;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.text.CheckpointNames;

@@ -1,0 +1,28 @@
+package io.curvefs.client.control;
+
+import io.curvefs.client.text.FileNameCodec;
+import io.curvefs.client.vfs.ControlXattrs;
+import io.curvefs.runtime.libc.LibC;
+import java.nio.file.Path;
+
+/** The control attributes for imported data. A mount of an earlier release has neither. */
+public final class ImportedDataXattrs {
+  private static final byte[] HAS = FileNameCodec.bytes(ControlXattrs.HAS_IMPORTED + "\0");
+  private static final byte[] SHARE = FileNameCodec.bytes(ControlXattrs.SHARE_IMPORTED + "\0");
+  private static final byte[] NO_VALUE = new byte[0];
+
+  private ImportedDataXattrs() {}
+
+  /** Whether the mount reports that a file reads any of its bytes from an import source. */
+  public static boolean hasImportedData(Path file) {
+    return LibC.INSTANCE.lgetxattr(FileNameCodec.cString(file), HAS, NO_VALUE, 0) >= 0;
+  }
+
+  /**
+   * Lets copy_file_range(2) share imported data with an open file. The result is ignored, because a
+   * mount that rejects the attribute shares that data anyway.
+   */
+  public static void allowSharing(Path copy) {
+    LibC.INSTANCE.lsetxattr(FileNameCodec.cString(copy), SHARE, NO_VALUE, 0, 0);
+  }
+}

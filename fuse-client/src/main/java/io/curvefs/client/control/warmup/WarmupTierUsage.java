@@ -1,0 +1,18 @@
+package io.curvefs.client.control.warmup;
+
+import io.curvefs.cache.PersistentCacheTier;
+import java.util.Objects;
+
+/**
+ * The amount of a job's data that a tier holds, or that was evicted from it.
+ *
+ * @param files the number of fully cached files; for an eviction, of files with any cached block
+ * @param bytes the total size of the blocks
+ * @param problem why the counts of a check are incomplete, or the warning of a warmup; else empty
+ */
+public record WarmupTierUsage(PersistentCacheTier tier, long files, long bytes, String problem) {
+  /** Defaults {@code problem} to empty, because a mount running an older version omits it. */
+  public WarmupTierUsage {
+    problem = Objects.requireNonNullElse(problem, "");
+  }
+}
