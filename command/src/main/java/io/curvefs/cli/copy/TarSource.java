@@ -257,6 +257,9 @@ final class TarSource implements CopySource {
 
   private void readGnuSparseMap(TarArchiveEntry header, PaxRecords pax) throws IOException {
     List<TarArchiveStructSparse> part = header.getSparseHeaders();
+    if (part == null) {
+      throw new IllegalArgumentException("a sparse file has no GNU header");
+    }
     for (boolean hasMore = header.isExtended(); ; ) {
       for (TarArchiveStructSparse range : part) {
         if (range.getNumbytes() > 0) {

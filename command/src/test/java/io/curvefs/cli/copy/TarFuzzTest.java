@@ -14,7 +14,9 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import org.apache.commons.compress.archivers.tar.TarArchiveEntry;
 import org.apache.commons.compress.archivers.tar.TarUtils;
+import org.junit.jupiter.api.Test;
 
 /** Reads the input as an archive, with the checksums of its headers repaired. */
 class TarFuzzTest extends FuzzTarget {
@@ -80,5 +82,12 @@ class TarFuzzTest extends FuzzTarget {
         TarUtils.formatCheckSumOctalBytes(sum, archive, at + CHECKSUM_AT, 8);
       }
     }
+  }
+
+  @Test
+  void a_sparse_entry_without_a_gnu_header_is_rejected() throws Exception {
+    byte[] archive = new byte[3 * RECORD_BYTES];
+    new TarArchiveEntry("s", (byte) 'S').writeEntryHeader(archive);
+    assertThat(accepts(archive)).isFalse();
   }
 }

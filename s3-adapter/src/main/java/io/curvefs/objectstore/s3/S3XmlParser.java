@@ -23,7 +23,11 @@ final class S3XmlParser {
     XMLStreamReader reader = factory.createXMLStreamReader(new ByteArrayInputStream(document));
     StringBuilder text = new StringBuilder();
     while (reader.hasNext()) {
-      reader.next();
+      try {
+        reader.next();
+      } catch (RuntimeException e) { // as from the JDK's parser for a bad character in a DTD
+        throw new XMLStreamException(e);
+      }
       if (reader.isCharacters()) {
         text.append(reader.getText());
       } else if (reader.isEndElement()) {

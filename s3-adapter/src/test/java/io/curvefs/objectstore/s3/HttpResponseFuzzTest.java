@@ -5,16 +5,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStoreMetrics;
-import io.curvefs.objectstore.testing.MemoryS3Server;
+import io.curvefs.objectstore.testing.MemoryBucket;
 import io.curvefs.testing.FuzzTarget;
 import java.io.IOException;
-import java.net.InetAddress;
-import java.net.Socket;
-import java.net.URI;
 import java.nio.ByteBuffer;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import software.amazon.awssdk.core.exception.SdkException;
 
@@ -24,45 +21,33 @@ class HttpResponseFuzzTest extends FuzzTarget {
   private final ObjectStoreMetrics metrics = new ObjectStoreMetrics();
 
   @Override
-  protected List<byte[]> seeds() throws IOException {
-    List<byte[]> seeds = new ArrayList<>();
-    try (MemoryS3Server server = MemoryS3Server.start()) {
-      server.bucket("data").enableVersioning();
-      List.of("a b", "c", "d").forEach(key -> server.bucket("data").put(key, CONTENT));
-      seeds.add(get(server, "/c", "Range: bytes=2-5\r\n").getBytes(ISO_8859_1));
-      for (String target :
-          List.of(
-              "/c",
-              "/missing",
-              "?list-type=2&max-keys=1",
-              "?versions&encoding-type=url&max-keys=2")) {
-        String response = get(server, target, "");
-        String status = response.substring(0, response.indexOf('\n') + 1);
-        String body = response.substring(response.indexOf("\r\n\r\n") + 4);
-        seeds.add(response.getBytes(ISO_8859_1));
-        seeds.add((status + "\r\n" + body).getBytes(ISO_8859_1));
-        seeds.add(
-            "%sTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n"
-                .formatted(status, body.length(), body)
-                .getBytes(ISO_8859_1));
-      }
-    }
-    seeds.add(
-        ok(
-            "<?xml version=\"1.0\" encoding=\"UTF-8\"?><!DOCTYPE a [<!ENTITY b \"c\">]><ListBucketResult/>"));
-    return seeds;
+  protected List<byte[]> seeds() {
+    MemoryBucket bucket = new MemoryBucket();
+    bucket.enableVersioning();
+    List.of("a b", "c").forEach(key -> bucket.put(key, CONTENT));
+    String checksum = BodyChecksum.of(List.of(ISO_8859_1.encode(CONTENT)));
+    return Stream.of(
+            framings("200 OK\r\n" + BodyChecksum.HEADER + ": " + checksum, CONTENT),
+            framings("206 Partial Content\r\nContent-Range: bytes 2-5/10", "2345"),
+            framings("404 Not Found", "<Error><Code>NoSuchKey</Code><Message>a</Message></Error>"),
+            framings(
+                "502 Bad Gateway",
+                "<?xml version=\"1.0\" encoding=\"UTF-8\"?><!DOCTYPE a [<!ENTITY b \"c\">]><a/>"),
+            framings("200 OK", bucket.listing(Map.of("max-keys", "1"))),
+            framings(
+                "200 OK",
+                bucket.listing(Map.of("max-keys", "1", "versions", "", "encoding-type", "url"))))
+        .flatMap(List::stream)
+        .map(response -> response.getBytes(ISO_8859_1))
+        .toList();
   }
 
-  private static String get(MemoryS3Server server, String target, String headers)
-      throws IOException {
-    URI endpoint = URI.create(server.endpoint());
-    try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), endpoint.getPort())) {
-      String request =
-          "GET /data%s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n%s\r\n"
-              .formatted(target, endpoint.getAuthority(), headers);
-      socket.getOutputStream().write(request.getBytes(ISO_8859_1));
-      return new String(socket.getInputStream().readAllBytes(), ISO_8859_1);
-    }
+  private static List<String> framings(String head, String body) {
+    return List.of(
+        "HTTP/1.1 %s\r\n\r\n%s".formatted(head, body),
+        "HTTP/1.1 %s\r\nContent-Length: %d\r\n\r\n%s".formatted(head, body.length(), body),
+        "HTTP/1.1 %s\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n"
+            .formatted(head, body.length(), body));
   }
 
   private static byte[] ok(String body) {
@@ -137,6 +122,19 @@ class HttpResponseFuzzTest extends FuzzTarget {
     assertThat(
             accepts(
                 ok("<ListBucketResult><Contents><Size>-1</Size></Contents></ListBucketResult>")))
+        .isFalse();
+  }
+
+  @Test
+  void xml_that_breaks_the_parser_of_the_jdk_is_rejected() throws Exception {
+    assertThat(accepts(ok("<!DOCTYPE a [\1]><ListBucketResult/>"))).isFalse();
+  }
+
+  @Test
+  void trailers_are_limited_like_headers() throws Exception {
+    String chunked = framings("200 OK", CONTENT).get(2).stripTrailing();
+    assertThat(accepts((chunked + "\r\na: b\r\n\r\n").getBytes(ISO_8859_1))).isTrue();
+    assertThat(accepts((chunked + "\r\na: b".repeat(300) + "\r\n\r\n").getBytes(ISO_8859_1)))
         .isFalse();
   }
 }

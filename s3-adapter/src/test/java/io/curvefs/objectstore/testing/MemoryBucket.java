@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 
 /** A bucket of a {@link MemoryS3Server}. Calls of its methods are not logged. Thread-safe. */
@@ -35,7 +36,12 @@ public final class MemoryBucket {
   private boolean versioned;
   private long lastId;
 
-  MemoryBucket() {}
+  public MemoryBucket() {}
+
+  /** Returns the body of the response to a list request. */
+  public synchronized String listing(Map<String, String> query) {
+    return new MemoryBucketListing(this, query, Set.of(), 1000).toXml();
+  }
 
   /** Compares keys as S3 does. */
   static int compareKeys(String a, String b) {
