@@ -1,9 +1,11 @@
 package io.curvefs.cli.copy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.tree.copy.CopyPermissions;
 import io.curvefs.proto.CopyEntry;
 import io.curvefs.proto.Inode;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /**
  * Decides whether a copy has the ACLs of its source, or inherits the default ACL of its destination
@@ -32,11 +34,15 @@ final class CopyAclPolicy {
    * destination's own.
    */
   void onEntry(CopyEntry entry) {
-    if (inherits
-        && isRoot(entry)
-        && entry.getInode().getExtras().getDefaultAcl().equals(defaultAcl)) {
+    if (inherits && isRoot(entry) && isCopiedFrom(entry.getInode())) {
       inherits = false;
     }
+  }
+
+  /** Whether the destination has the default ACL that a copy of this directory gets. */
+  private boolean isCopiedFrom(Inode root) {
+    return Stream.of(root, CopyPermissions.forAnotherGroup(root))
+        .anyMatch(copy -> copy.getExtras().getDefaultAcl().equals(defaultAcl));
   }
 
   boolean inherits() {

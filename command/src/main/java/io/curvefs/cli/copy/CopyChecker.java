@@ -56,6 +56,7 @@ final class CopyChecker {
   private final Path destination;
   private final boolean comparesOwners;
   private final CopyAclPolicy acls;
+  private final boolean supportsAcls;
   private final WorkerPool workers;
   private final OrderedTasks<Comparison> comparisons;
   private final byte[] buffer = new byte[CopyStreamWriter.SEGMENT_BYTES_MAX];
@@ -83,6 +84,7 @@ final class CopyChecker {
     this.directory = destination;
     this.comparesOwners = comparesOwners;
     this.acls = acls;
+    this.supportsAcls = new LocalXattrs(destination).supportsAcls();
     this.workers =
         new WorkerPool(Scheduler.SYSTEM, "copy-check", threads, InterruptPolicy.KEEP_WAITING);
     this.comparisons = new OrderedTasks<>(workers, PENDING_MAX, PENDING_BYTES_MAX, this::collect);
@@ -217,13 +219,14 @@ final class CopyChecker {
 
   /** Returns the permissions that a copy by this user has. */
   private Inode expected(Inode original, Inode found, Path copy) throws IOException {
-    Inode wanted = acls.inherits() ? CopyPermissions.withoutAcls(original) : original;
+    Inode wanted =
+        acls.inherits() || !supportsAcls ? CopyPermissions.withoutAcls(original) : original;
     if (comparesOwners || wanted.getGid() == found.getGid()) {
       return wanted;
     }
     boolean isSharedWithGroup =
         source instanceof TarSource
-            && wanted.getExtras().getAcl().isEmpty()
+            && acls.inherits()
             && (FileStatus.of(
                             found.getType() == FileType.DIRECTORY ? copy : copy.resolveSibling("."))
                         .permissions()

@@ -220,6 +220,9 @@ public final class CopyCommand implements Callable<Integer> {
         throw ofSource(e);
       }
       report.warnIfInherited(acls);
+      if (!new LocalXattrs(target).supportsAcls()) {
+        report.note("warning: ACLs were not compared: they need a mount without the option noacl");
+      }
       report.checked(result);
       return result.differences() == 0 ? 0 : 1;
     }

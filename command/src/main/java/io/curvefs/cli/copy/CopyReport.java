@@ -144,6 +144,11 @@ final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
           "curvefs: no permission to preserve the owner or group of %d entries%n",
           count(CopyJob.OWNERS_LOST));
     }
+    if (count(CopyJob.ACCESS_REDUCED) > 0) {
+      note(
+          count(CopyJob.ACCESS_REDUCED)
+              + " entries got another group, without the old group's access: grant it with chmod or setfacl");
+    }
     if (json) {
       JsonOutput.print(
           new JsonObject()

@@ -45,6 +45,12 @@ record LocalXattrs(Path path) implements XattrSource {
     return xattrs;
   }
 
+  boolean supportsAcls() {
+    byte[] name = FileNameCodec.bytes(ACL_PREFIX + "access\0");
+    return LibC.INSTANCE.lgetxattr(FileNameCodec.cString(path), name, new byte[0], 0) >= 0
+        || Errno.last() != Errno.EOPNOTSUPP;
+  }
+
   /** Returns null if the file has no such attribute. */
   @Nullable ByteString get(ByteString name) throws IOException {
     byte[] terminated = Arrays.copyOf(name.toByteArray(), name.size() + 1);

@@ -38,6 +38,7 @@ public final class CopyJob {
   public static final String OTHERS = "others";
   public static final String UNCHANGED = "unchanged";
   public static final String OWNERS_LOST = "owners_lost";
+  public static final String ACCESS_REDUCED = "access_reduced";
 
   /** The file data read so far, including that of files which are not complete yet. */
   public static final String BYTES_READ = "bytes_read";

@@ -12,7 +12,12 @@ record CopyOwnership(TreeJobContext job, boolean isArchive) {
   /** Returns the attributes of a new inode, and counts it if it loses its owner or group. */
   Inode ofNew(Inode source, Attributes parent) {
     countIfLost(source, parent);
-    return of(source, parent);
+    Inode inode = of(source, parent);
+    if (((inode.getMode() ^ source.getMode()) & 0777) != 0
+        || !CopyPermissions.hasSameAcls(source, inode)) {
+      job.count(CopyJob.ACCESS_REDUCED, 1);
+    }
+    return inode;
   }
 
   void countIfLost(Inode source, Attributes parent) {
@@ -38,7 +43,8 @@ record CopyOwnership(TreeJobContext job, boolean isArchive) {
     job.caller().restrict(inode, defaultGroup);
     boolean isSharedWithGroup = false;
     if ((directory.mode() & SETGID) != 0 && !job.caller().mayChangeOwners()) {
-      isSharedWithGroup = isArchive && source.getExtras().getAcl().isEmpty();
+      // A reduced mode would mask the default ACL that an entry without extras inherits.
+      isSharedWithGroup = isArchive && !source.hasExtras();
       if (isArchive && inode.getGid() != directory.gid()) {
         inode.setGid(directory.gid()).setMode(inode.getMode() & 01777);
       }

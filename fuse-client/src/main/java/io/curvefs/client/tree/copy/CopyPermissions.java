@@ -81,6 +81,10 @@ public final class CopyPermissions {
     } else {
       setAcl(result, new Acl(acl).forAnotherGroup());
     }
+    ByteString defaults = inode.getExtras().getDefaultAcl();
+    if (!defaults.isEmpty()) {
+      result.getExtrasBuilder().setDefaultAcl(new Acl(defaults).forAnotherGroup().bytes());
+    }
     return result.build();
   }
 
