@@ -96,11 +96,13 @@ public final class DataMount {
       @Nullable JournalSet journal) {
     this.disk = disk;
     SimulatedProcess process = mount.process();
-    BucketBlockLoader loader = new BucketBlockLoader(mount.namespace(), store, process);
+    BucketBlockLoader loader =
+        new BucketBlockLoader(mount.namespace(), mount.meta(), store, process);
     PageCache kernelCache = new PageCache(kernel, process, 10_000);
     data =
         new ObjectFileIoProvider(
             mount.namespace(),
+            mount.meta(),
             loader,
             new UncachedBlockReader(
                 journal == null ? loader : Writeback.source(journal, loader), shared),
@@ -128,6 +130,7 @@ public final class DataMount {
     Vfs vfs =
         new Vfs(
             mount.namespace(),
+            mount.meta(),
             data,
             kernelCache,
             new NoControlXattrs(),

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.HeldFileLocks;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -39,6 +40,7 @@ class DistantHostTest {
     final ScriptedCluster test;
     final SimulatedProcess host;
     final NamespaceClient far;
+    final MetaClient meta;
     final InodeId file;
     final InodeId locked;
     final HeldFileLocks claim;
@@ -50,8 +52,10 @@ class DistantHostTest {
       locked = test.create(InodeId.ROOT, "locked", FileType.REGULAR);
       host = test.simulation.newProcess("far", 0);
       test.cluster.network().setDistance(host.name(), Duration.ofMillis(roundTripMillis));
-      far = test.mount(host, true).namespace();
-      session = call(() -> far.meta().session());
+      SimulatedMount mount = test.mount(host, true);
+      far = mount.namespace();
+      meta = mount.meta();
+      session = call(() -> meta.session());
       claim = call(() -> far.locks().first(locked, LOCK).claim());
       lease(file);
     }
@@ -89,12 +93,12 @@ class DistantHostTest {
             test.pause(Duration.ofMillis(500));
             assertThat(site.isLeased(site.file)).isTrue();
           }
-          assertThat(site.call(() -> site.far.meta().session())).isEqualTo(site.session);
+          assertThat(site.call(() -> site.meta.session())).isEqualTo(site.session);
           assertThatThrownBy(() -> test.observer.namespace().locks().first(site.locked, LOCK))
               .isInstanceOfSatisfying(
                   ErrorCodeException.class,
                   e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EAGAIN));
-          assertThat(site.call(() -> site.far.meta().roundTripSeconds())).isBetween(0.1, 0.3);
+          assertThat(site.call(() -> site.meta.roundTripSeconds())).isBetween(0.1, 0.3);
         });
   }
 
@@ -105,8 +109,8 @@ class DistantHostTest {
         3,
         test -> {
           SimulatedProcess host = test.simulation.newProcess("near", 0);
-          NamespaceClient near = test.mount(host, true).namespace();
-          Callable<Double> roundTrip = () -> near.meta().roundTripSeconds();
+          SimulatedMount mount = test.mount(host, true);
+          Callable<Double> roundTrip = () -> mount.meta().roundTripSeconds();
           test.cluster.network().setDistance(host.name(), Duration.ofMillis(200));
           test.pause(Duration.ofSeconds(6));
           assertThat(test.await(test.start(host, roundTrip))).isZero();

@@ -86,7 +86,7 @@ class PendingMarkTest {
                       .setWriter(WRITER)
                       .setSequence(sequence)
                       .setLength(sequence));
-      assertThat(on(writer, () -> writer.namespace().markPending(mark))).isNotNull();
+      assertThat(on(writer, () -> writer.namespace().content().markPending(mark))).isNotNull();
     }
 
     void commit(long sequence) throws Exception {
@@ -95,7 +95,7 @@ class PendingMarkTest {
               .setInode(file.value())
               .setLength(sequence)
               .addStaged(StagedBlocks.newBuilder().setWriter(WRITER).setLast(sequence));
-      on(writer, () -> writer.namespace().commit(commit));
+      on(writer, () -> writer.namespace().content().commit(commit));
     }
 
     CompletableFuture<ReadReply> await(long sequence, Duration wait) {

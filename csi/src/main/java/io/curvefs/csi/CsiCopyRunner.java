@@ -53,7 +53,7 @@ final class CsiCopyRunner {
   }
 
   void run(CsiVolumeHandle target, CsiSession session, CopySteps steps) throws IOException {
-    if (session.namespace().meta().fileSystem().hasVolumeStorage()) {
+    if (session.meta().fileSystem().hasVolumeStorage()) {
       throw CsiException.invalid(
           "'"
               + target.fileSystem()
@@ -64,7 +64,7 @@ final class CsiCopyRunner {
       throw earlier;
     }
     acquireSlot();
-    try (CsiTreeServices services = new CsiTreeServices(session.namespace())) {
+    try (CsiTreeServices services = new CsiTreeServices(session.namespace(), session.meta())) {
       steps.run(new CopyJobs(target, services));
     } catch (IOException e) {
       if (Context.current().isCancelled()) {

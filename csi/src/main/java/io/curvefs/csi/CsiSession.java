@@ -5,6 +5,7 @@ import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.paths.DirectoryPathResolver;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.remove.RemoveJob;
@@ -42,13 +43,16 @@ final class CsiSession implements AutoCloseable {
   private static final int CACHED_FILES = 20_000;
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
 
   CsiSession(CsiSessionFactory sessions, String fileSystem, Map<String, String> secrets)
       throws IOException {
-    this.namespace =
-        new NamespaceClient(
-            sessions.open(fileSystem, CsiSessionFactory.token(secrets)),
-            MetaOptions.DEFAULTS.withKnownFiles(CACHED_FILES));
+    this.meta = sessions.open(fileSystem, CsiSessionFactory.token(secrets));
+    this.namespace = new NamespaceClient(meta, MetaOptions.DEFAULTS.withKnownFiles(CACHED_FILES));
+  }
+
+  MetaClient meta() {
+    return meta;
   }
 
   NamespaceClient namespace() {
@@ -158,7 +162,7 @@ final class CsiSession implements AutoCloseable {
     new TreeJobContext(JobCaller.ROOT, parent, JOB_THREADS)
         .run(
             new RemoveJob(namespace, tree, (from, removed) -> {})
-                .withSnapshots(SnapshotDirectory.deleter(namespace)));
+                .withSnapshots(SnapshotDirectory.deleter(namespace, meta)));
     if (find(path) != null) {
       throw new CsiException(
           Status.Code.FAILED_PRECONDITION,
@@ -177,6 +181,6 @@ final class CsiSession implements AutoCloseable {
 
   @Override
   public void close() {
-    namespace.meta().close();
+    meta.close();
   }
 }

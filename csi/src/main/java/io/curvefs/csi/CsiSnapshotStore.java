@@ -108,7 +108,12 @@ record CsiSnapshotStore(CsiSession session) {
       throws IOException {
     InodeId ofRoot =
         SnapshotDirectory.findOrCreate(
-                session.namespace(), null, JobCaller.ROOT, InodeId.ROOT, ByteString.EMPTY)
+                session.namespace(),
+                session.meta(),
+                null,
+                JobCaller.ROOT,
+                InodeId.ROOT,
+                ByteString.EMPTY)
             .id();
     InodeId all = session.ensurePrivateDirectory(ofRoot, DIRECTORY);
     InodeId directory = session.ensurePrivateDirectory(all, entry(id));
@@ -133,7 +138,7 @@ record CsiSnapshotStore(CsiSession session) {
    */
   List<Snapshot> list(@Nullable CsiVolumeHandle after, Predicate<Snapshot> filter, long max)
       throws IOException {
-    String fileSystem = session.namespace().meta().fileSystem().getName();
+    String fileSystem = session.meta().fileSystem().getName();
     List<Snapshot> found = new ArrayList<>();
     for (String entry :
         names("/" + SnapshotLayout.SUFFIX + "/" + DIRECTORY, after == null ? "" : entry(after))) {

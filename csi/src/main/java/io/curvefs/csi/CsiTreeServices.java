@@ -7,6 +7,7 @@ import io.curvefs.client.file.RangeCloner;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.mount.BucketLocationSupplier;
 import io.curvefs.client.quota.BatchQuotaEnforcer;
 import io.curvefs.client.quota.QuotaEnforcer;
@@ -36,6 +37,7 @@ final class CsiTreeServices implements TreeServices, AutoCloseable {
   private static final int UPLOADS_MAX = 256;
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final QuotaEnforcer quotas;
   private final BatchQuotaEnforcer batchQuotas;
   private final ListingFilter listingFilter;
@@ -43,19 +45,25 @@ final class CsiTreeServices implements TreeServices, AutoCloseable {
   private final Semaphore uploads = new Semaphore(UPLOADS_MAX);
 
   /** Uses a session, which the caller closes afterwards. */
-  CsiTreeServices(NamespaceClient namespace) throws IOException {
+  CsiTreeServices(NamespaceClient namespace, MetaClient meta) throws IOException {
     this.namespace = namespace;
-    this.quotas = new QuotaEnforcer(namespace, file -> null);
+    this.meta = meta;
+    this.quotas = new QuotaEnforcer(namespace, meta, file -> null);
     this.batchQuotas = new BatchQuotaEnforcer(namespace, quotas);
-    this.listingFilter = new ListingFilter(namespace, false);
+    this.listingFilter = new ListingFilter(namespace, meta, false);
     this.objects =
         S3ObjectStore.open(
-            new BucketLocationSupplier(namespace.meta()::fileSystem), S3ConnectionLimits.DEFAULTS);
+            new BucketLocationSupplier(meta::fileSystem), S3ConnectionLimits.DEFAULTS);
   }
 
   @Override
   public NamespaceClient namespace() {
     return namespace;
+  }
+
+  @Override
+  public MetaClient meta() {
+    return meta;
   }
 
   @Override
@@ -97,13 +105,13 @@ final class CsiTreeServices implements TreeServices, AutoCloseable {
             quotas.chargeGrowth(copy, length);
           }
         };
-    return new RangeCloner(namespace)
+    return new RangeCloner(namespace, meta)
         .copy(source, destination, offset, end - offset, chunks -> true);
   }
 
   @Override
   public CompletableFuture<Void> upload(InlineBlock block) {
-    String uuid = namespace.meta().fileSystem().getUuid();
+    String uuid = meta.fileSystem().getUuid();
     String key = ObjectKeys.block(uuid, block.getSlice(), 0, block.getData().size());
     uploads.acquireUninterruptibly(); // the store's timeout ends each upload
     return objects

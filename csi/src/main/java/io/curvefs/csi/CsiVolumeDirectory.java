@@ -3,6 +3,7 @@ package io.curvefs.csi;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.csi.proto.Csi.VolumeContentSource;
 import io.curvefs.error.ErrorCodeException;
@@ -26,6 +27,7 @@ final class CsiVolumeDirectory implements AutoCloseable {
   private final CsiVolumeHandle handle;
   private final CsiSession session;
   private final NamespaceClient namespace;
+  private final MetaClient meta;
 
   CsiVolumeDirectory(
       CsiSessionFactory sessions, CsiVolumeHandle handle, Map<String, String> secrets)
@@ -33,6 +35,7 @@ final class CsiVolumeDirectory implements AutoCloseable {
     this.handle = handle;
     this.session = new CsiSession(sessions, handle.fileSystem(), secrets);
     this.namespace = session.namespace();
+    this.meta = session.meta();
   }
 
   /**
@@ -89,7 +92,7 @@ final class CsiVolumeDirectory implements AutoCloseable {
   }
 
   private InodeId ensureParent() throws IOException {
-    if (!namespace.meta().supportsExtendedFeatures()) {
+    if (!meta.supportsExtendedFeatures()) {
       throw new CsiException(
           Status.Code.FAILED_PRECONDITION,
           "some metaservers run an older version without quotas: upgrade all of them");
@@ -102,7 +105,7 @@ final class CsiVolumeDirectory implements AutoCloseable {
   }
 
   private void mark(InodeId directory, Quota quota) throws IOException {
-    new QuotaClient(namespace.meta()).set(directory, quota);
+    new QuotaClient(meta).set(directory, quota);
     session.setAttribute(directory, MARK, handle.toString());
   }
 
@@ -126,8 +129,7 @@ final class CsiVolumeDirectory implements AutoCloseable {
     requireMark(directory, Status.Code.FAILED_PRECONDITION);
     Quota quota = quota(directory);
     if (quota.getBytesMax() != 0 && quota.getBytesMax() < bytesMax) {
-      new QuotaClient(namespace.meta())
-          .set(directory, quota.toBuilder().setBytesMax(bytesMax).build());
+      new QuotaClient(meta).set(directory, quota.toBuilder().setBytesMax(bytesMax).build());
     }
     return Math.max(bytesMax, quota.getBytesMax());
   }

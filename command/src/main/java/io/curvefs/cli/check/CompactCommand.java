@@ -82,6 +82,7 @@ public final class CompactCommand extends PathArgumentCommand {
                 store,
                 sources,
                 meta == null ? null : AbstractQuotaCommand.namespace(meta),
+                meta,
                 new TreeChunkCompactor.CompactionOptions(clones, materialize),
                 bars::showTask);
         work.run(find(reads, path));

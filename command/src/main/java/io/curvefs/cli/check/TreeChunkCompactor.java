@@ -10,6 +10,7 @@ import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.meta.bulk.InlineBlockDrain;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -39,6 +40,7 @@ import java.util.EnumMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicLong;
@@ -114,6 +116,7 @@ public final class TreeChunkCompactor {
   private final UncachedMetadataReader reads;
   private final ObjectStore store;
   private final @Nullable NamespaceClient namespace;
+  private final @Nullable MetaClient meta;
   private final CompactionOptions options;
   private final TaskProgressListener progress;
   private final String fsUuid;
@@ -143,11 +146,13 @@ public final class TreeChunkCompactor {
       ObjectStore store,
       SourceBuckets sources,
       @Nullable NamespaceClient namespace,
+      @Nullable MetaClient meta,
       CompactionOptions options,
       TaskProgressListener progress) {
     this.reads = reads;
     this.store = store;
     this.namespace = namespace;
+    this.meta = meta;
     this.options = options;
     this.copier = new SliceCopier(sources::read);
     this.progress = progress;
@@ -306,7 +311,7 @@ public final class TreeChunkCompactor {
       List<Extent> visible,
       ChunkCompactionResult expected)
       throws IOException {
-    SessionId session = changing.meta().session();
+    SessionId session = Objects.requireNonNull(meta).session();
     List<Extent> written = List.of();
     try {
       if (expected.copiedBytes > 0) {
@@ -317,7 +322,9 @@ public final class TreeChunkCompactor {
         written = SliceCopier.remap(visible, slice);
         copy(visible, slice);
       }
-      changing.compact(replace.addAllAfter(written.isEmpty() ? visible : written), session);
+      changing
+          .content()
+          .compact(replace.addAllAfter(written.isEmpty() ? visible : written), session);
       return expected;
     } catch (ObjectStoreException e) {
       if (!OBJECT_FAILURES.contains(e.kind())) {

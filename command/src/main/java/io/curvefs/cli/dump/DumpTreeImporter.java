@@ -88,6 +88,7 @@ public final class DumpTreeImporter {
   private static final CompletableFuture<?> NOTHING = CompletableFuture.completedFuture(null);
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final NamespaceClient snapshots;
   private final DumpObjectReferences objects;
   private final LoadSteps steps;
@@ -175,6 +176,7 @@ public final class DumpTreeImporter {
       LoadSteps steps,
       boolean batchesSetChangeTimes) {
     this.namespace = new NamespaceClient(meta, UNCACHED);
+    this.meta = meta;
     this.snapshots = namespace.forSnapshotJob();
     this.objects = objects;
     this.steps = steps;
@@ -262,7 +264,7 @@ public final class DumpTreeImporter {
     if (node.inode().getPendingCount() == 0) {
       return node;
     }
-    WallClock created = namespace.meta().fileSystem()::getCreated;
+    WallClock created = meta.fileSystem()::getCreated;
     Inode.Builder file = PendingWrites.withLostMark(node.inode()).toBuilder();
     file.getPendingBuilder(0).getAgeBuilder().setTime(created.millis() - MARK_AGE.toMillis());
     return new DumpEntry.InodeEntry(node.path(), file.build());
@@ -474,7 +476,7 @@ public final class DumpTreeImporter {
             .setUid(inode.getUid())
             .setGid(inode.getGid());
     if (inode.getExtras().getSnapshot().getInfo().getCharged()) {
-      namespace.meta().enableSnapshotLimits();
+      meta.enableSnapshotLimits();
     }
     if (inode.getExtras().hasSnapshot()) {
       create.setSnapshot(DumpedInodeEntry.snapshotMark(inode));
@@ -486,10 +488,10 @@ public final class DumpTreeImporter {
   private void created(PendingDirectory directory, InodeId id) throws ErrorCodeException {
     InodeExtras extras = directory.inode.getExtras();
     if (extras.hasQuota()) {
-      new QuotaClient(namespace.meta()).set(id, extras.getQuota());
+      new QuotaClient(meta).set(id, extras.getQuota());
     }
-    if (extras.hasWriteback() && namespace.meta().routing().getPendingWrites()) {
-      namespace.meta().pendingWrites().requireNoFormatHold("write-back directories can be loaded");
+    if (extras.hasWriteback() && meta.routing().getPendingWrites()) {
+      meta.pendingWrites().requireNoFormatHold("write-back directories can be loaded");
       clientFor(directory)
           .setAttributes(
               SetAttributes.newBuilder()
@@ -545,7 +547,7 @@ public final class DumpTreeImporter {
       }
       chunk.addExtents(piece.extent());
     }
-    clientFor(file).commit(commit);
+    clientFor(file).content().commit(commit);
   }
 
   /**
@@ -557,23 +559,27 @@ public final class DumpTreeImporter {
     long id = file.id().value();
     NamespaceClient client = clientFor(file);
     for (FileSpan span : inode.getExtras().getPreallocatedList()) {
-      client.preallocate(
-          Preallocate.newBuilder()
-              .setInode(id)
-              .setSpan(span)
-              .setKind(Preallocate.Kind.KEEP_LENGTH));
+      client
+          .content()
+          .preallocate(
+              Preallocate.newBuilder()
+                  .setInode(id)
+                  .setSpan(span)
+                  .setKind(Preallocate.Kind.KEEP_LENGTH));
     }
     ByteString capability = inode.getExtras().getCapability();
     if (!capability.isEmpty()) {
       client.setAcl(SetSecurityAttributes.newBuilder().setInode(id).setCapability(capability));
     }
-    client.setAttributes(
-        SetAttributes.newBuilder()
-            .setInode(id)
-            .setMode(inode.getMode())
-            .setAtime(inode.getAtime())
-            .setMtime(inode.getMtime())
-            .build(),
-        inode.getCtime());
+    client
+        .content()
+        .setAttributes(
+            SetAttributes.newBuilder()
+                .setInode(id)
+                .setMode(inode.getMode())
+                .setAtime(inode.getAtime())
+                .setMtime(inode.getMtime())
+                .build(),
+            inode.getCtime());
   }
 }

@@ -72,7 +72,8 @@ public final class TrashCommand {
   }
 
   private static TrashPathFinder tree(MetaClient meta) throws IOException {
-    return new TrashPathFinder(new NamespaceClient(meta, MetaOptions.DEFAULTS), TrashScope.ALL);
+    return new TrashPathFinder(
+        new NamespaceClient(meta, MetaOptions.DEFAULTS), meta, TrashScope.ALL);
   }
 
   private static String formatTotals(TrashTotals totals) {
@@ -312,8 +313,8 @@ public final class TrashCommand {
       TreeJobContext job = new TreeJobContext(JobCaller.ROOT, InodeId.ROOT, 1);
       try (MetaClient meta = TrashCommand.connect(this, name, "restore")) {
         NamespaceClient namespace = new NamespaceClient(meta, MetaOptions.DEFAULTS);
-        TrashPathFinder finder = new TrashPathFinder(namespace, TrashScope.ALL);
-        new TrashRestoreJob(namespace, null, selection.build())
+        TrashPathFinder finder = new TrashPathFinder(namespace, meta, TrashScope.ALL);
+        new TrashRestoreJob(namespace, meta, null, selection.build())
             .run(
                 job,
                 finder,

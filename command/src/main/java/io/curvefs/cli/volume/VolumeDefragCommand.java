@@ -67,7 +67,7 @@ final class VolumeDefragCommand extends FileSystemArgumentCommand {
     }
     try (MetaClient meta = connect(name, "curvefs volume defrag")) {
       NamespaceClient namespace = new NamespaceClient(meta, MetaOptions.DEFAULTS);
-      Defragmenter defragmenter = new Defragmenter(namespace);
+      Defragmenter defragmenter = new Defragmenter(namespace, meta);
       if (plan) {
         new DefragReport(name, defragmenter.survey()).print(json);
         return 0;
@@ -76,7 +76,8 @@ final class VolumeDefragCommand extends FileSystemArgumentCommand {
       try (ShutdownCloser closer = new ShutdownCloser()) { // or Ctrl-C would leave space held
         VolumeDefragmenter mover =
             closer.add(
-                VolumeDefragmenter.open(namespace, volumes.forWriting(), volumes.numbers(), limit));
+                VolumeDefragmenter.open(
+                    namespace, meta, volumes.forWriting(), volumes.numbers(), limit));
         DefragReport report = new DefragReport(name, defragmenter.survey());
         report.ended(defragment(defragmenter, mover, report));
         report.print(json);

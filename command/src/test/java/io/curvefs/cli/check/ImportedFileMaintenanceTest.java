@@ -286,7 +286,7 @@ class ImportedFileMaintenanceTest extends InspectionFixture {
     InodeId live = imported("f", content.clone());
     change(live, content, 10, 20);
     change(live, content, 500, 20);
-    mount.namespace.share(ShareChunks.newBuilder().setInode(live.value()).addIndexes(0));
+    mount.namespace.content().share(ShareChunks.newBuilder().setInode(live.value()).addIndexes(0));
     NamespaceClient job = mount.namespace.forSnapshotJob();
     SnapshotMark mark = SnapshotMark.getDefaultInstance();
     Create.Builder top =

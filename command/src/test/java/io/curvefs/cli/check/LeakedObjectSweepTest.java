@@ -119,11 +119,14 @@ class LeakedObjectSweepTest extends InspectionFixture {
     assertThat(delete(reads).count(ObjectDisposition.SESSION).objects()).isEqualTo(1);
 
     Extent extent = Extent.newBuilder().setLength(100).setSlice(slice).setSliceLength(100).build();
-    mount.namespace.commit(
-        CommitExtents.newBuilder()
-            .setInode(file.value())
-            .setLength(100)
-            .addChunks(ChunkExtents.newBuilder().addExtents(extent)));
+    mount
+        .namespace
+        .content()
+        .commit(
+            CommitExtents.newBuilder()
+                .setInode(file.value())
+                .setLength(100)
+                .addChunks(ChunkExtents.newBuilder().addExtents(extent)));
     assertThat(read(file)).isEqualTo(random(100, 100));
   }
 
@@ -142,6 +145,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
             (group, request) -> {
               if (group == 2 && scansChunks(request)) {
                 new NamespaceClient(other, MetaOptions.DEFAULTS)
+                    .content()
                     .commit(
                         CommitExtents.newBuilder()
                             .setInode(file.value())

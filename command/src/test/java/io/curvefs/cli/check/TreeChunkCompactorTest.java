@@ -71,6 +71,7 @@ class TreeChunkCompactorTest extends InspectionFixture {
               interrupted,
               sources,
               new NamespaceClient(meta, MetaOptions.DEFAULTS),
+              meta,
               new TreeChunkCompactor.CompactionOptions(false, false),
               TaskProgressListener.NONE);
       work.run(reads.inode(file));
@@ -253,7 +254,7 @@ class TreeChunkCompactorTest extends InspectionFixture {
               .setInode(file.value())
               .addAllBefore(extents)
               .addAllAfter(after);
-      assertThatThrownBy(() -> mount.namespace.compact(replace, mount.meta.session()))
+      assertThatThrownBy(() -> mount.namespace.content().compact(replace, mount.meta.session()))
           .hasMessageContaining("data and holes");
     }
     assertThat(read(file)).isEqualTo(content);

@@ -91,7 +91,8 @@ class TrashPathFinderTest {
     vfs = mount.vfs;
     root = vfs.root();
     meta = cluster.connect(fileSystem);
-    tree = new TrashPathFinder(new NamespaceClient(meta, MetaOptions.DEFAULTS), TrashScope.ALL);
+    tree =
+        new TrashPathFinder(new NamespaceClient(meta, MetaOptions.DEFAULTS), meta, TrashScope.ALL);
   }
 
   @AfterEach
@@ -111,7 +112,8 @@ class TrashPathFinderTest {
   private TrashRestorer restorer(Instant since) {
     TrashSelection selection =
         TrashSelection.newBuilder().setSinceMillis(since.toEpochMilli()).build();
-    return new TrashRestoreJob(new NamespaceClient(meta, MetaOptions.DEFAULTS), null, selection)
+    return new TrashRestoreJob(
+            new NamespaceClient(meta, MetaOptions.DEFAULTS), meta, null, selection)
         .restorer(
             new TreeJobContext(JobCaller.ROOT, root, 1),
             tree,

@@ -348,6 +348,8 @@ public final class CheckpointWorkload implements Workload {
                 scenario.observer().namespace(),
                 RemoveTree.newBuilder().setName(bytes(HOME)).build(),
                 (parent, batch) -> {})
-            .withSnapshots(SnapshotDirectory.deleter(scenario.observer().namespace())));
+            .withSnapshots(
+                SnapshotDirectory.deleter(
+                    scenario.observer().namespace(), scenario.observer().meta())));
   }
 }

@@ -124,7 +124,7 @@ public final class AttributeWorkload extends NamespaceWorkload {
     String reader = "getxattr on " + kernel;
     Operation get =
         () -> {
-          ByteString value = kernel.namespace().meta().reads().xattr(file.id, XATTR);
+          ByteString value = kernel.meta().reads().xattr(file.id, XATTR);
           read.end(Long.parseLong(value.toStringUtf8()), reader);
         };
     if (attempt("getxattr", file.id, get, ErrorCode.ENODATA) == Outcome.REFUSED) {

@@ -7,6 +7,7 @@ import io.curvefs.client.meta.DirectoryPage;
 import io.curvefs.client.meta.cache.ListingState;
 import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -34,6 +35,7 @@ final class Kernel {
 
   private final SimulatedProcess process;
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final Map<Entry, CachedName> names = new HashMap<>();
   private final Map<InodeId, Semaphore> directoryLocks = new HashMap<>();
 
@@ -53,10 +55,15 @@ final class Kernel {
   Kernel(SimulatedMount mount) {
     this.process = mount.process();
     this.namespace = mount.namespace();
+    this.meta = mount.meta();
   }
 
   SimulatedProcess process() {
     return process;
+  }
+
+  MetaClient meta() {
+    return meta;
   }
 
   NamespaceClient namespace() {

@@ -50,8 +50,7 @@ public final class LifecycleWorkload extends NamespaceWorkload {
 
   @Override
   void populate() throws ErrorCodeException {
-    new QuotaClient(observer.namespace().meta())
-        .set(root, Quota.newBuilder().setInodesMax(1000).build());
+    new QuotaClient(observer.meta()).set(root, Quota.newBuilder().setInodesMax(1000).build());
     directories = createDirectories(3);
   }
 
@@ -162,7 +161,7 @@ public final class LifecycleWorkload extends NamespaceWorkload {
 
   private void emptyTrash(Kernel kernel) {
     InodeId directory = pick(directories);
-    TrashClient trash = new TrashClient(kernel.namespace().meta());
+    TrashClient trash = new TrashClient(kernel.meta());
     attempt(
         "empty trash",
         directory,
@@ -179,7 +178,7 @@ public final class LifecycleWorkload extends NamespaceWorkload {
     AtomicReference<SessionId> session = new AtomicReference<>();
     Operation open =
         () -> {
-          session.set(namespace.meta().session());
+          session.set(kernel.meta().session());
           namespace.openCached(item.id);
           namespace.close(item.id);
           namespace.openCached(item.id); // from the cache, if the first open got a lease
@@ -197,7 +196,7 @@ public final class LifecycleWorkload extends NamespaceWorkload {
           "check session",
           item,
           () ->
-              assertThat(namespace.meta().session())
+              assertThat(kernel.meta().session())
                   .as("the session after the open file %s was deleted", item)
                   .isNotEqualTo(session.get()));
     }

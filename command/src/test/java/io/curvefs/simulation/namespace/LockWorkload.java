@@ -255,7 +255,7 @@ public final class LockWorkload extends NamespaceWorkload {
 
   private void increment(Kernel kernel, LockedFile file, HeldFileLocks claim, Runnable work) {
     AtomicLong count = new AtomicLong();
-    MetadataReader reads = kernel.namespace().meta().reads();
+    MetadataReader reads = kernel.meta().reads();
     Operation read = () -> count.set(Long.parseLong(reads.xattr(file.id, COUNTER).toStringUtf8()));
     if (attempt("read", file.id, read) != Outcome.ACKNOWLEDGED) {
       return;

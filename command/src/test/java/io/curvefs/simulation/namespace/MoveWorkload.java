@@ -85,10 +85,7 @@ public final class MoveWorkload extends NamespaceWorkload {
     if (simulation.chance(0.15)) {
       InodeId directory = pick(directories);
       Quota quota = simulation.chance(0.7) ? QUOTA : null;
-      attempt(
-          "quota",
-          directory,
-          () -> new QuotaClient(kernel.namespace().meta()).set(directory, quota));
+      attempt("quota", directory, () -> new QuotaClient(kernel.meta()).set(directory, quota));
       return;
     }
     Item item = pick(items);

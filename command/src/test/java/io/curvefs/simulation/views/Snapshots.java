@@ -82,7 +82,7 @@ public final class Snapshots {
       String name = kept.remove(scenario.simulation().random().nextInt(kept.size()));
       InodeId directory = Objects.requireNonNull(directory(StoredTree.live(scenario)));
       SnapshotDirectory snapshots =
-          new SnapshotDirectory(mount.namespace(), null, JobCaller.ROOT, directory);
+          new SnapshotDirectory(mount.namespace(), mount.meta(), null, JobCaller.ROOT, directory);
       run(home, job -> snapshots.delete(job, ByteString.copyFromUtf8(name)));
       scenario.simulation().count("views.snapshots.deleted");
     }

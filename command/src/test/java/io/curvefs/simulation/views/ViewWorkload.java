@@ -138,7 +138,9 @@ public final class ViewWorkload implements Workload {
     Snapshots.run(
         InodeId.ROOT,
         new RemoveJob(scenario.observer().namespace(), request, (parent, batch) -> {})
-            .withSnapshots(SnapshotDirectory.deleter(scenario.observer().namespace())));
+            .withSnapshots(
+                SnapshotDirectory.deleter(
+                    scenario.observer().namespace(), scenario.observer().meta())));
     holds.releaseBackups();
   }
 

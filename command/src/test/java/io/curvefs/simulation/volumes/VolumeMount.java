@@ -4,6 +4,7 @@ import io.curvefs.client.file.volume.HostIdentity;
 import io.curvefs.client.file.volume.VolumeFileIoProvider;
 import io.curvefs.client.file.volume.VolumeMeters;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.pagecache.Kernel;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.vfs.Vfs;
@@ -19,17 +20,20 @@ final class VolumeMount {
 
   final VolumeGateway gateway;
   final NamespaceClient namespace;
+  final MetaClient meta;
   final Vfs vfs;
   private final VolumeFileIoProvider data;
 
   VolumeMount(SimulatedMount mount, VolumeGateway gateway, int boot) throws IOException {
     this.gateway = gateway;
     namespace = mount.namespace();
+    meta = mount.meta();
     SimulatedProcess process = mount.process();
     PageCache kernelCache = new PageCache(Kernel.NONE, process, 10_000);
     data =
         new VolumeFileIoProvider(
             namespace,
+            meta,
             (number, timeout) -> gateway.open(process, timeout),
             new HostIdentity(process.name(), "boot" + boot),
             DataMount.newBuffer(process),
@@ -44,6 +48,6 @@ final class VolumeMount {
   void unmount() {
     data.flushAll();
     data.close();
-    namespace.meta().close();
+    meta.close();
   }
 }

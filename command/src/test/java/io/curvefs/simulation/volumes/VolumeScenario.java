@@ -206,7 +206,7 @@ public final class VolumeScenario {
   /** Returns false if it must be repeated, as when the host's session has not expired yet. */
   private boolean declareFenced(String host) {
     try {
-      new HeldSpaceClient(observer.namespace.meta()).fence(host);
+      new HeldSpaceClient(observer.meta).fence(host);
     } catch (ErrorCodeException e) {
       simulation.trace(() -> "cannot fence " + host + ": " + e);
       return false;

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.quota.BatchQuotaEnforcer;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -25,6 +26,8 @@ public interface TreeServices {
   int PRIVATE_DIRECTORY_MODE = 0700;
 
   NamespaceClient namespace();
+
+  MetaClient meta();
 
   BatchQuotaEnforcer quotas();
 

@@ -3,6 +3,7 @@ package io.curvefs.client.file;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.InlineBlockDrain;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -36,6 +37,7 @@ public final class RangeCloner {
   private static final int DRAIN_ROUNDS_MAX = 10;
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
 
   /** The file that receives a range. */
   public interface Destination {
@@ -48,8 +50,9 @@ public final class RangeCloner {
     default void changed(Attributes after) {}
   }
 
-  public RangeCloner(NamespaceClient namespace) {
+  public RangeCloner(NamespaceClient namespace, MetaClient meta) {
     this.namespace = namespace;
+    this.meta = meta;
   }
 
   /**
@@ -70,7 +73,7 @@ public final class RangeCloner {
 
     int first = ChunkLayout.chunkIndex(offset);
     long limit = Math.min(offset + bytesMax, ((long) first + CHUNKS_MAX) * ChunkLayout.CHUNK_BYTES);
-    ReadReply chunks = namespace.meta().reads().chunks(original, first, CHUNKS_MAX);
+    ReadReply chunks = meta.reads().chunks(original, first, CHUNKS_MAX);
     require(mayShare.test(chunks)); // before marking anything
     chunks = share(original, first, chunks);
     require(mayShare.test(chunks));
@@ -83,15 +86,14 @@ public final class RangeCloner {
         commit(chunks, offset, end)
             .setInode(copy.inode().value())
             .setGeneration(before.generation());
-    copy.changed(namespace.commit(commit));
+    copy.changed(namespace.content().commit(commit));
 
     ReferencedObjectSet unreferenced = new ReferencedObjectSet();
     commit
         .getChunksList()
         .forEach(chunk -> unreferenced.addAll(ReferencedObjectSet.of(chunk.getExtentsList())));
     try {
-      for (IndexedChunk kept :
-          namespace.meta().reads().chunks(original, first, CHUNKS_MAX).getChunksList()) {
+      for (IndexedChunk kept : meta.reads().chunks(original, first, CHUNKS_MAX).getChunksList()) {
         unreferenced.removeAll(ReferencedObjectSet.of(kept.getChunk().getExtentsList()));
       }
     } finally {
@@ -125,12 +127,14 @@ public final class RangeCloner {
     if (own.isEmpty()) {
       return chunks;
     }
-    namespace.share(
-        ShareChunks.newBuilder()
-            .setInode(original.value())
-            .addAllIndexes(own)
-            .setDespitePending(true));
-    chunks = namespace.meta().reads().chunks(original, first, CHUNKS_MAX);
+    namespace
+        .content()
+        .share(
+            ShareChunks.newBuilder()
+                .setInode(original.value())
+                .addAllIndexes(own)
+                .setDespitePending(true));
+    chunks = meta.reads().chunks(original, first, CHUNKS_MAX);
     require(unshared(chunks).isEmpty());
     if (!smallSlices.containsAll(InlineBlockDrain.candidates(chunks.getChunksList()))) {
       requireUploaded(original, chunks);

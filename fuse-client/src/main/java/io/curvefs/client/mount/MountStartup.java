@@ -184,8 +184,8 @@ public final class MountStartup {
     NamespaceClient namespace = new NamespaceClient(meta, options.meta());
     KernelNotifier kernel =
         new KernelNotifier(succession.connection(), mountPoint, options.noOpen());
-    DataLayer data = openData(namespace, fileSystem, kernel);
-    VfsLayer files = openVfs(namespace, data, accessLog);
+    DataLayer data = openData(namespace, meta, fileSystem, kernel);
+    VfsLayer files = openVfs(namespace, meta, data, accessLog);
     registerMetrics(meta, data, files.vfs(), accessLog);
     JnrFuseMount fuse = openFuse(files, kernel, localLocks, accessLog);
     MountTable.MountEntry entry =
@@ -262,23 +262,24 @@ public final class MountStartup {
   }
 
   private DataLayer openData(
-      NamespaceClient namespace, FileSystem fileSystem, KernelNotifier kernel) throws IOException {
+      NamespaceClient namespace, MetaClient meta, FileSystem fileSystem, KernelNotifier kernel)
+      throws IOException {
     MemoryBudget budget =
         MemoryBudget.of(options, heapBytes, memoryBytes, fileSystem.hasVolumeStorage());
     PagePool pool = new MmapPageMemory(budget.totalBytes()).pool();
     DirtyMemoryLimiter writeBuffer =
         new DirtyMemoryLimiter(pool, budget.writeBytes(), bufferWaitTimeout(options));
-    PageCache pageCache =
-        new PageCache(kernel, namespace.meta().scheduler(), options.meta().knownFiles());
+    PageCache pageCache = new PageCache(kernel, meta.scheduler(), options.meta().knownFiles());
     if (fileSystem.hasVolumeStorage()) {
       warn(OptionWarnings.onVolumes(options));
     }
     DataPath path =
         resources.add(
             fileSystem.hasVolumeStorage()
-                ? new VolumeDataPath(namespace, options, writeBuffer, pageCache)
+                ? new VolumeDataPath(namespace, meta, options, writeBuffer, pageCache)
                 : new ObjectDataPath(
                     namespace,
+                    meta,
                     mountPoint,
                     options,
                     budget,
@@ -290,16 +291,13 @@ public final class MountStartup {
       warn(List.of(VOLATILE_JOURNAL.formatted(options.writeback().directory())));
     }
     UploadBacklog backlog = path.fileIoProvider().backlog();
-    namespace
-        .meta()
-        .reportJournalBytes(() -> backlog.staged().map(WriteBackBacklogStats::bytes).orElse(0L));
+    meta.reportJournalBytes(() -> backlog.staged().map(WriteBackBacklogStats::bytes).orElse(0L));
     return new DataLayer(budget, pool, writeBuffer, pageCache, path);
   }
 
   private VfsLayer openVfs(
-      NamespaceClient namespace, DataLayer layer, @Nullable AccessLog accessLog)
+      NamespaceClient namespace, MetaClient meta, DataLayer layer, @Nullable AccessLog accessLog)
       throws IOException {
-    MetaClient meta = namespace.meta();
     MemoryBudget budget = layer.budget();
     DataPath path = layer.path();
     FileIoProvider data = path.fileIoProvider();
@@ -313,6 +311,7 @@ public final class MountStartup {
         resources.add(
             new MountWarmupController(
                 namespace,
+                meta,
                 path,
                 root,
                 authorizer,
@@ -354,7 +353,7 @@ public final class MountStartup {
             options.listsSnapshots(),
             options.strictLocks(),
             options.writeback().mode());
-    Vfs vfs = new Vfs(namespace, data, layer.pageCache(), control, vfsOptions);
+    Vfs vfs = new Vfs(namespace, meta, data, layer.pageCache(), control, vfsOptions);
     controlled.set(vfs);
     if (succession.addsJournal(options)) {
       vfs.handles().keepWriteThrough();

@@ -13,6 +13,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.tree.control.CallerMounts;
 import io.curvefs.client.tree.control.CallerProcess;
@@ -55,6 +56,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(10);
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final FileIoProvider data;
   private final @Nullable WarmupCacheAccess tiers;
   private final InodeId root;
@@ -86,6 +88,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
 
   MountWarmupController(
       NamespaceClient namespace,
+      MetaClient meta,
       DataPath path,
       InodeId root,
       MountControlAuthorizer authorizer,
@@ -96,16 +99,15 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
       JobBudget budget,
       MeterRegistry registry) {
     this.namespace = namespace;
+    this.meta = meta;
     this.data = path.fileIoProvider();
     this.tiers = path.tiers();
     this.root = root;
-    this.filter = new ListingFilter(namespace, options.listsSnapshots());
+    this.filter = new ListingFilter(namespace, meta, options.listsSnapshots());
     this.mountPoint = mountPoint;
     this.directory =
         directory(
-            options.diskCache().directories().get(0),
-            namespace.meta().fileSystem().getUuid(),
-            mountPoint);
+            options.diskCache().directories().get(0), meta.fileSystem().getUuid(), mountPoint);
     this.authorizer = authorizer;
     this.mounts = mounts;
     this.acls = options.acls();
@@ -187,7 +189,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   private ActiveWarmup openNow(WarmupCacheAccess filled) throws IOException {
     WarmupJobScheduler jobs =
         new WarmupJobScheduler(
-            new MountWarmupNamespace(namespace, filter, root, readOnly),
+            new MountWarmupNamespace(namespace, meta, filter, root, readOnly),
             ByteString.copyFromUtf8(mountPoint.toString()),
             filled,
             directory,
@@ -297,7 +299,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
         file.opened(opened);
         Attributes attributes = file.withUncommitted(opened::attributes);
         if (opened.attributes().pending().stream()
-            .anyMatch(mark -> !namespace.meta().pendingWrites().holds(mark.getWriter()))) {
+            .anyMatch(mark -> !meta.pendingWrites().holds(mark.getWriter()))) {
           throw new ErrorCodeException(
               ErrorCode.EAGAIN,
               "another host has not uploaded the list yet: see 'curvefs writeback status'");

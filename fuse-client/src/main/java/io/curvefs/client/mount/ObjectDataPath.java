@@ -24,6 +24,7 @@ import io.curvefs.client.file.object.ObjectFileIoProvider;
 import io.curvefs.client.file.writeback.Writeback;
 import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.mount.options.DiskCacheOptions.CachePopulation;
 import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
@@ -105,6 +106,7 @@ final class ObjectDataPath implements DataPath {
    */
   ObjectDataPath(
       NamespaceClient namespace,
+      MetaClient meta,
       Path mountPoint,
       MountOptions options,
       MemoryBudget budget,
@@ -112,13 +114,13 @@ final class ObjectDataPath implements DataPath {
       FileDataListener listener,
       Runnable progress)
       throws IOException {
-    this.fileSystem = namespace.meta()::fileSystem;
+    this.fileSystem = meta::fileSystem;
     FileSystem fileSystem = this.fileSystem.get();
     UUID uuid = UUID.fromString(fileSystem.getUuid());
     PagePool pool = writeBuffer.pool();
     boolean opened = false;
     try {
-      this.location = locate(namespace, options);
+      this.location = locate(meta, options);
       this.replica =
           opened(
               new SiteReplicaReader(
@@ -127,7 +129,7 @@ final class ObjectDataPath implements DataPath {
           TrackedObjectStore.following(
               S3ObjectStore.open(location, limits(options)).reissuingBlockPuts(),
               location,
-              namespace.meta().runningWork());
+              meta.runningWork());
       ThrottledObjectStore store =
           opened(
               new ThrottledObjectStore(
@@ -156,16 +158,15 @@ final class ObjectDataPath implements DataPath {
       this.memcached = new MemcachedTier(shared, pool, leases);
       Duration pageWaitMax = options.objectStoreMax().plus(PAGE_WAIT_MARGIN);
       DiskTierOptions onDisk = options.diskCache().tier(uuid, budget.diskQueueBytes(), pageWaitMax);
-      RemovedFiles removed =
-          inodes -> namespace.meta().reads().unlinked(inodes, RemovedFiles.TIMEOUT);
+      RemovedFiles removed = inodes -> meta.reads().unlinked(inodes, RemovedFiles.TIMEOUT);
       memcached.findRemovedFilesWith(inode -> removed.among(Set.of(inode)).contains(inode));
       this.disk =
           onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system(), removed);
-      this.bucket = opened(new BucketBlockLoader(namespace, objects, WallClock.SYSTEM));
+      this.bucket = opened(new BucketBlockLoader(namespace, meta, objects, WallClock.SYSTEM));
       CacheMissBlockLoader source =
           store.throttleImports(
               new ImportedBlockLoader(
-                  namespace.meta(),
+                  meta,
                   opened(
                       new SourceBuckets(
                           this.fileSystem,
@@ -195,10 +196,8 @@ final class ObjectDataPath implements DataPath {
         opened(journals); // closed after its writers, and before the cache, whose threads read it
       }
       if (options.memcached()) {
-        namespace
-            .meta()
-            .onCacheKey(key -> memcached.signWith(key, OpenSslGcmTagCalculator.fastest()));
-        namespace.meta().onCacheServers(servers -> memcached.setServers(members(servers)));
+        meta.onCacheKey(key -> memcached.signWith(key, OpenSslGcmTagCalculator.fastest()));
+        meta.onCacheServers(servers -> memcached.setServers(members(servers)));
       }
       BlockSinkProvider.SinkProviderFactory places =
           journals == null
@@ -212,6 +211,7 @@ final class ObjectDataPath implements DataPath {
           opened(
               new ObjectFileIoProvider(
                   namespace,
+                  meta,
                   bucket,
                   cache,
                   writeBuffer,
@@ -321,11 +321,10 @@ final class ObjectDataPath implements DataPath {
   }
 
   /** Returns the location of the bucket, which follows changes to the file system and the site. */
-  private Supplier<S3Location> locate(NamespaceClient namespace, MountOptions options)
-      throws IOException {
+  private Supplier<S3Location> locate(MetaClient meta, MountOptions options) throws IOException {
     String site = options.site();
     Supplier<S3Location> found;
-    if (namespace.state().origin() == MountState.Origin.MOUNT) {
+    if (meta.state().origin() == MountState.Origin.MOUNT) {
       found = checkedLocation(fileSystem, options);
     } else if (site == null) { // a successor must serve through an outage
       found = new BucketLocationSupplier(fileSystem);
@@ -335,14 +334,12 @@ final class ObjectDataPath implements DataPath {
       found = atSite;
     }
     if (found instanceof SiteBucketLocation atSite) {
-      ScheduledExecutorService thread = namespace.meta().scheduler().newScheduledPool("site", 1);
+      ScheduledExecutorService thread = meta.scheduler().newScheduledPool("site", 1);
       resources.push(thread::shutdownNow);
       SiteBucketLocation.MarkerCheck check =
           at -> checkBucket(fileSystem.get(), at, options.startMax());
       atSite.follow(check, thread);
-      namespace
-          .meta()
-          .onSettings(() -> CompletableFuture.runAsync(() -> atSite.tryRefresh(check), thread));
+      meta.onSettings(() -> CompletableFuture.runAsync(() -> atSite.tryRefresh(check), thread));
     }
     return found;
   }

@@ -9,6 +9,7 @@ import io.curvefs.client.file.volume.RegisteredVolumeOpener;
 import io.curvefs.client.file.volume.VolumeFileIoProvider;
 import io.curvefs.client.file.volume.VolumeMeters;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.WritebackOptions;
 import io.curvefs.client.state.MountState;
@@ -36,6 +37,7 @@ final class VolumeDataPath implements DataPath {
    */
   VolumeDataPath(
       NamespaceClient namespace,
+      MetaClient meta,
       MountOptions options,
       DirtyMemoryLimiter writeBuffer,
       FileDataListener listener)
@@ -43,7 +45,7 @@ final class VolumeDataPath implements DataPath {
     if (options.passthrough()) {
       throw new IOException(
           "option passthrough requires S3 storage: files of '"
-              + namespace.meta().fileSystem().getName()
+              + meta.fileSystem().getName()
               + "' are on volumes and have no disk cache");
     }
     if (options.writeback().enabled()) {
@@ -51,13 +53,14 @@ final class VolumeDataPath implements DataPath {
           "option "
               + WritebackOptions.optionOf(options.writeback().mode())
               + " requires S3 storage: the volumes of file system '"
-              + namespace.meta().fileSystem().getName()
+              + meta.fileSystem().getName()
               + "' are written directly; mount without it");
     }
-    this.volumes = new RegisteredVolumeOpener(namespace.meta());
+    this.volumes = new RegisteredVolumeOpener(meta);
     this.contents =
         new VolumeFileIoProvider(
             namespace,
+            meta,
             options.readOnly() ? volumes : volumes.forWriting(),
             HostIdentity.local(),
             writeBuffer,
@@ -67,8 +70,7 @@ final class VolumeDataPath implements DataPath {
     boolean opened = false;
     try {
       // A successor that gave up would end the mount.
-      boolean mustWait =
-          namespace.state().origin() != MountState.Origin.MOUNT && !options.readOnly();
+      boolean mustWait = meta.state().origin() != MountState.Origin.MOUNT && !options.readOnly();
       Deadline deadline =
           Deadline.in(mustWait ? options.meta().operationMax() : options.startMax());
       for (int number : volumes.numbers()) {

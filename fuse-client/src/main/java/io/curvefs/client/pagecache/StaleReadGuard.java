@@ -8,6 +8,7 @@ import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
@@ -28,6 +29,7 @@ public final class StaleReadGuard {
   private static final Duration UNLEASED_TIMEOUT = MetaOptions.DEFAULTS.attributeTimeout();
 
   private final NamespaceClient namespace;
+  private final Scheduler scheduler;
   private final PageCache cache;
   private final PendingUploads pending;
   private final Set<InodeId> expiring = ConcurrentHashMap.newKeySet();
@@ -44,8 +46,10 @@ public final class StaleReadGuard {
     boolean wasShownAt(long dataVersion, Attributes file);
   }
 
-  public StaleReadGuard(NamespaceClient namespace, PageCache cache, PendingUploads pending) {
+  public StaleReadGuard(
+      NamespaceClient namespace, Scheduler scheduler, PageCache cache, PendingUploads pending) {
     this.namespace = namespace;
+    this.scheduler = scheduler;
     this.cache = cache;
     this.pending = pending;
   }
@@ -74,7 +78,7 @@ public final class StaleReadGuard {
         && now.isRegular()
         && namespace.awaitsLease(now)
         && expiring.add(inode)) {
-      namespace.meta().scheduler().after(UNLEASED_TIMEOUT).execute(() -> expire(inode));
+      scheduler.after(UNLEASED_TIMEOUT).execute(() -> expire(inode));
     }
   }
 

@@ -8,6 +8,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.FileAttributeView;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.client.meta.usage.FileSystemUsage;
 import io.curvefs.client.meta.usage.QuotaClient;
@@ -64,6 +65,7 @@ public final class QuotaEnforcer {
   private static final int TREES_MAX = 10_000;
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final Function<InodeId, @Nullable FileAttributeView> openFiles;
   private final Executor refreshes;
   private final LongSupplier nanoClock;
@@ -77,18 +79,22 @@ public final class QuotaEnforcer {
    * @param openFiles finds a file that may have uncommitted data
    */
   public QuotaEnforcer(
-      NamespaceClient namespace, Function<InodeId, @Nullable FileAttributeView> openFiles) {
-    this(namespace, openFiles, refreshThreads(), System::nanoTime);
+      NamespaceClient namespace,
+      MetaClient meta,
+      Function<InodeId, @Nullable FileAttributeView> openFiles) {
+    this(namespace, meta, openFiles, refreshThreads(), System::nanoTime);
   }
 
   public QuotaEnforcer(
       NamespaceClient namespace,
+      MetaClient meta,
       Function<InodeId, @Nullable FileAttributeView> openFiles,
       Executor refreshes,
       LongSupplier nanoClock) {
     this.refreshes = refreshes;
     this.nanoClock = nanoClock;
     this.namespace = namespace;
+    this.meta = meta;
     this.openFiles = openFiles;
   }
 
@@ -204,8 +210,7 @@ public final class QuotaEnforcer {
       return whole;
     }
     FileSystemUsage least = whole;
-    for (QuotaUse use :
-        new QuotaClient(namespace.meta()).count(directories, QUERY_TIMEOUT).uses().values()) {
+    for (QuotaUse use : new QuotaClient(meta).count(directories, QUERY_TIMEOUT).uses().values()) {
       Quota quota = use.getQuota();
       if (remaining(quota.getBytesMax(), use.getBytes())
           < remaining(least.bytesMax(), least.bytes())) {
@@ -287,7 +292,7 @@ public final class QuotaEnforcer {
           isConfirmed = running == null || waits > 0;
           awaited = startRefresh(true);
         }
-        RpcFutures.await(namespace.meta().scheduler(), awaited);
+        RpcFutures.await(meta.scheduler(), awaited);
       }
     }
 
@@ -335,7 +340,7 @@ public final class QuotaEnforcer {
         }
         long uncommitted = files.values().stream().mapToLong(Long::longValue).sum();
         QuotaUse committed =
-            new QuotaClient(namespace.meta())
+            new QuotaClient(meta)
                 .count(List.of(directory), QUERY_TIMEOUT)
                 .uses()
                 .getOrDefault(new InodeId(directory), QuotaUse.getDefaultInstance());
@@ -370,7 +375,7 @@ public final class QuotaEnforcer {
       files
           .keySet()
           .retainAll(
-              namespace.meta().reads().inodes(files.keySet(), QUERY_TIMEOUT).stream()
+              meta.reads().inodes(files.keySet(), QUERY_TIMEOUT).stream()
                   .map(fetched -> fetched.attributes())
                   .filter(
                       file -> file.nlink() > 0 && file.extras().getTreesList().contains(directory))

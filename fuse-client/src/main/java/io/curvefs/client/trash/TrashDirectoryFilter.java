@@ -2,6 +2,7 @@ package io.curvefs.client.trash;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -45,12 +46,12 @@ final class TrashDirectoryFilter {
    * @param onMissing receives the directories that have entries in the trash, but neither exist nor
    *     are in the trash; possibly more than once
    */
-  TrashDirectoryFilter(NamespaceClient namespace, Consumer<InodeId> onMissing)
+  TrashDirectoryFilter(NamespaceClient namespace, MetaClient meta, Consumer<InodeId> onMissing)
       throws ErrorCodeException {
     this.namespace = namespace;
-    this.trash = new TrashClient(namespace.meta());
+    this.trash = new TrashClient(meta);
     this.onMissing = onMissing;
-    this.unread = new ArrayDeque<>(namespace.meta().groups());
+    this.unread = new ArrayDeque<>(meta.groups());
   }
 
   boolean isComplete() {

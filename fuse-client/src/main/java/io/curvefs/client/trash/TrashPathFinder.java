@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.meta.trash.TrashEntryIterator;
 import io.curvefs.client.text.FileNameCodec;
@@ -37,6 +38,7 @@ public final class TrashPathFinder {
   private static final ByteString UNKNOWN = ByteString.copyFromUtf8("?");
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final TrashClient trash;
   private final TrashScope scope;
   private final long retentionMillis;
@@ -46,8 +48,9 @@ public final class TrashPathFinder {
    *
    * @throws ErrorCodeException EOPNOTSUPP if the file system has no trash
    */
-  public TrashPathFinder(NamespaceClient namespace, TrashScope scope) throws ErrorCodeException {
-    FileSystem latest = namespace.meta().latestFileSystem();
+  public TrashPathFinder(NamespaceClient namespace, MetaClient meta, TrashScope scope)
+      throws ErrorCodeException {
+    FileSystem latest = meta.latestFileSystem();
     if (!PendingWrites.usesTrash(latest)) {
       throw new ErrorCodeException(
           ErrorCode.EOPNOTSUPP,
@@ -55,7 +58,8 @@ public final class TrashPathFinder {
               .formatted(latest.getName(), latest.getName()));
     }
     this.namespace = namespace;
-    this.trash = new TrashClient(namespace.meta());
+    this.meta = meta;
+    this.trash = new TrashClient(meta);
     this.scope = scope;
     this.retentionMillis = 1000L * latest.getTrashSeconds();
   }
@@ -183,7 +187,7 @@ public final class TrashPathFinder {
   private TrashDirectoryFilter completeFilter(List<Inode> unknown) throws ErrorCodeException {
     Set<Long> missing = new TreeSet<>();
     TrashDirectoryFilter filter =
-        new TrashDirectoryFilter(namespace, directory -> missing.add(directory.value()));
+        new TrashDirectoryFilter(namespace, meta, directory -> missing.add(directory.value()));
     while (!filter.isComplete()) {
       filter.advance();
     }
@@ -275,7 +279,7 @@ public final class TrashPathFinder {
     TrashDirectoryFilter filter =
         directories.path().isEmpty() && scope.equals(TrashScope.ALL)
             ? completeFilter(unknown)
-            : new TrashDirectoryFilter(namespace, missing -> {});
+            : new TrashDirectoryFilter(namespace, meta, missing -> {});
     new TrashDirectoryWalk(
             namespace,
             scope,

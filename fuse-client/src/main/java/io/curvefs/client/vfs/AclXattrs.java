@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -27,6 +28,7 @@ final class AclXattrs {
   private static final int SPECIAL_BITS = 07000;
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final OpenFiles files;
   private final Chmod chmod;
 
@@ -36,8 +38,9 @@ final class AclXattrs {
     Attributes set(SetAttributes.Builder mode) throws IOException;
   }
 
-  AclXattrs(NamespaceClient namespace, OpenFiles files, Chmod chmod) {
+  AclXattrs(NamespaceClient namespace, MetaClient meta, OpenFiles files, Chmod chmod) {
     this.namespace = namespace;
+    this.meta = meta;
     this.files = files;
     this.chmod = chmod;
   }
@@ -124,7 +127,7 @@ final class AclXattrs {
   }
 
   private void change(SetSecurityAttributes.Builder set) throws IOException {
-    if (!namespace.meta().supportsExtendedFeatures()) {
+    if (!meta.supportsExtendedFeatures()) {
       throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
     // pending writes and mode changes would undo this change

@@ -6,6 +6,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.lease.EntryName;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.pagecache.CachedFile;
+import io.curvefs.client.state.MountState;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
@@ -24,14 +25,20 @@ final class AppendConflictLog {
   private static final Duration QUIET_PERIOD = Duration.ofMinutes(1);
 
   private final NamespaceClient namespace;
+  private final MountState state;
   private final WritebackSelector names;
   private final PendingDataLog paths;
   private final Executor thread;
   private final Cache<InodeId, Boolean> logged;
 
-  AppendConflictLog(NamespaceClient namespace, WritebackSelector names, PendingDataLog paths) {
-    Scheduler scheduler = namespace.meta().scheduler();
+  AppendConflictLog(
+      NamespaceClient namespace,
+      MountState state,
+      Scheduler scheduler,
+      WritebackSelector names,
+      PendingDataLog paths) {
     this.namespace = namespace;
+    this.state = state;
     this.names = names;
     this.paths = paths;
     this.thread = scheduler.newElasticPool("append-warnings", 1);
@@ -51,8 +58,7 @@ final class AppendConflictLog {
       return;
     }
     if (offset < committed.length()
-        && !namespace
-            .state()
+        && !state
             .currentRequest()
             .isResent()) { // with O_DIRECT, the kernel's length can be that old
       warn(inode);

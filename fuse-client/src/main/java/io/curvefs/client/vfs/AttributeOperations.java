@@ -4,6 +4,7 @@ import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.error.ErrorCodeException;
@@ -28,6 +29,7 @@ public final class AttributeOperations {
 
   AttributeOperations(
       NamespaceClient namespace,
+      MetaClient meta,
       OpenFiles files,
       QuotaEnforcer quotas,
       StaleReadGuard staleReads,
@@ -38,7 +40,7 @@ public final class AttributeOperations {
     this.pending = files.pending();
     this.quotas = quotas;
     this.staleReads = staleReads;
-    this.rewrites = new FileRewrites(namespace, files, writeback);
+    this.rewrites = new FileRewrites(namespace, meta, files, writeback);
     this.options = options;
   }
 

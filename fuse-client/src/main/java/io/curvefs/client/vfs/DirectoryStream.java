@@ -13,6 +13,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
+import io.curvefs.runtime.time.Scheduler;
 import java.lang.ref.SoftReference;
 import java.util.HashMap;
 import java.util.Map;
@@ -44,6 +45,7 @@ final class DirectoryStream {
   private static final ByteString DOT_DOT = ByteString.copyFromUtf8("..");
 
   private final NamespaceClient namespace;
+  private final Scheduler scheduler;
   private final SiblingReadAhead siblings;
   private final ListingFilter filter;
   private final InodeId directory;
@@ -100,11 +102,13 @@ final class DirectoryStream {
   /** Creates a stream with the offsets that the records hold, which are none for a new one. */
   DirectoryStream(
       NamespaceClient namespace,
+      Scheduler scheduler,
       SiblingReadAhead siblings,
       ListingFilter filter,
       DirectoryStreamRecords saved) {
     this.siblings = siblings;
     this.namespace = namespace;
+    this.scheduler = scheduler;
     this.filter = filter;
     this.saved = saved;
     this.directory = saved.directory();
@@ -134,7 +138,7 @@ final class DirectoryStream {
   synchronized void begin() throws ErrorCodeException {
     long changes = namespace.changeCount(directory);
     loadPageAt(0);
-    firstPage = new FirstPageStamp(namespace.meta().scheduler().nanoTime(), changes);
+    firstPage = new FirstPageStamp(scheduler.nanoTime(), changes);
   }
 
   /**
@@ -150,8 +154,7 @@ final class DirectoryStream {
     if (at == 0) {
       boolean isNew =
           firstPage != null
-              && namespace.meta().scheduler().nanoTime() - firstPage.nanos
-                  < FIRST_PAGE_AGE_NANOS_MAX
+              && scheduler.nanoTime() - firstPage.nanos < FIRST_PAGE_AGE_NANOS_MAX
               && firstPage.changes == namespace.changeCount(directory);
       if (!isNew) {
         visited.clear(); // rewinddir(3) must show new entries

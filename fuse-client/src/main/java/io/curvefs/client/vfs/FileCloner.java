@@ -4,6 +4,7 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.RangeCloner;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -23,11 +24,13 @@ import java.util.function.Predicate;
  */
 public final class FileCloner {
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final OpenFiles files;
   private final QuotaEnforcer quotas;
 
-  FileCloner(NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas) {
+  FileCloner(NamespaceClient namespace, MetaClient meta, OpenFiles files, QuotaEnforcer quotas) {
     this.namespace = namespace;
+    this.meta = meta;
     this.files = files;
     this.quotas = quotas;
   }
@@ -46,7 +49,7 @@ public final class FileCloner {
     OpenFiles.FileHandle open = files.use(copyHandle);
     FileIo copy = open.data;
     if (!copy.isInBucket()
-        || !namespace.meta().supportsExtendedFeatures()
+        || !meta.supportsExtendedFeatures()
         || offset != copyOffset
         || original.isDirty()
         || copy.isDirty()) {
@@ -93,6 +96,6 @@ public final class FileCloner {
             copy.changed();
           }
         };
-    return new RangeCloner(namespace).copy(original, destination, offset, bytesMax, mayShare);
+    return new RangeCloner(namespace, meta).copy(original, destination, offset, bytesMax, mayShare);
   }
 }

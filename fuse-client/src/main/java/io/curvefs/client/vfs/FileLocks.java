@@ -8,6 +8,7 @@ import io.curvefs.client.meta.locks.LockClient;
 import io.curvefs.client.meta.locks.LockContention;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.LockedFile;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.pagecache.CachedFile;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -54,6 +55,7 @@ public final class FileLocks implements AutoCloseable {
   private static final Duration REMOTE_RELEASE_GRACE = Duration.ofMillis(50);
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final DelegatingLockClient client;
   private final OpenFiles files;
   private final boolean isStrict;
@@ -71,13 +73,14 @@ public final class FileLocks implements AutoCloseable {
    */
   private final ExecutorService invalidationThreads;
 
-  FileLocks(NamespaceClient namespace, OpenFiles files, boolean isStrict) {
+  FileLocks(NamespaceClient namespace, MetaClient meta, OpenFiles files, boolean isStrict) {
     this.isStrict = isStrict;
-    this.scheduler = namespace.meta().scheduler();
+    this.scheduler = meta.scheduler();
     this.invalidatingWalIndex = scheduler.newSemaphore(1, true);
     this.waits = new LockWaitQueue(this, scheduler);
     this.invalidationThreads = scheduler.newCachedPool("lock-pages");
     this.namespace = namespace;
+    this.meta = meta;
     this.client = new DelegatingLockClient(namespace.locks());
     this.files = files;
     this.walGuard = new SqliteWalGuard(files);
@@ -85,7 +88,8 @@ public final class FileLocks implements AutoCloseable {
     for (LockedFile inherited : client.takeInherited()) {
       locked.put(
           inherited.saved().inode(),
-          new HostFileLocks(inherited, namespace, client, files, walGuard));
+          new HostFileLocks(
+              inherited, namespace.locks(), meta.scheduler(), client, files, walGuard));
     }
     locked.forEach(
         (inode, file) -> {
@@ -93,8 +97,8 @@ public final class FileLocks implements AutoCloseable {
             waits.retryLater(() -> releaseClosedOrRetry(inode));
           }
         });
-    namespace.state().register(replies);
-    namespace.state().register(client);
+    meta.state().register(replies);
+    meta.state().register(client);
   }
 
   /** A pending lock request. It is completed exactly once, on any thread. */
@@ -288,7 +292,7 @@ public final class FileLocks implements AutoCloseable {
     if (here != null) {
       return here;
     }
-    int session = namespace.meta().session().value();
+    int session = meta.session().value();
     FileLock ours = wanted.toBuilder().setSession(session).build();
     FileLock other =
         lowest(
@@ -368,7 +372,10 @@ public final class FileLocks implements AutoCloseable {
             inode,
             (id, known) -> {
               HostFileLocks used =
-                  known != null ? known : new HostFileLocks(id, namespace, client, files, walGuard);
+                  known != null
+                      ? known
+                      : new HostFileLocks(
+                          id, namespace.locks(), meta.state(), scheduler, client, files, walGuard);
               used.users++;
               return used;
             });

@@ -11,6 +11,7 @@ import static io.curvefs.client.vfs.OpenFlags.WRITE_ONLY;
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.pagecache.CachedFile;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.pagecache.StaleReadGuard;
@@ -33,6 +34,7 @@ public final class FileRequests {
   private final StaleReadGuard staleReads;
   private final AppendConflictLog conflicts;
   private final NamespaceClient namespace;
+  private final MetaClient meta;
 
   /**
    * A read or write.
@@ -63,9 +65,11 @@ public final class FileRequests {
       OpenFiles files,
       StaleReadGuard staleReads,
       AppendConflictLog conflicts,
-      NamespaceClient namespace) {
+      NamespaceClient namespace,
+      MetaClient meta) {
     this.conflicts = conflicts;
     this.namespace = namespace;
+    this.meta = meta;
     this.vfs = vfs;
     this.files = files;
     this.cache = files.pageCache;
@@ -175,7 +179,7 @@ public final class FileRequests {
 
   private boolean appendsAtCommit(int flags) {
     return (flags & (ACCESS_MODE | APPEND)) == (WRITE_ONLY | APPEND)
-        && !namespace.meta().fileSystem().hasVolumeStorage();
+        && !meta.fileSystem().hasVolumeStorage();
   }
 
   /** See {@link ReadOperations#borrow}. */

@@ -2,6 +2,7 @@ package io.curvefs.client.vfs;
 
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.PendingWriteClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -18,7 +19,8 @@ import org.slf4j.LoggerFactory;
  * the trash holds the old content until the new one is in the bucket. If the end is never reported,
  * it stays for the write-back retention. Thread-safe.
  */
-record FileRewrites(NamespaceClient namespace, OpenFiles files, WritebackSelector writeback) {
+record FileRewrites(
+    NamespaceClient namespace, MetaClient meta, OpenFiles files, WritebackSelector writeback) {
   private static final Logger log = LoggerFactory.getLogger(FileRewrites.class);
 
   /**
@@ -27,7 +29,7 @@ record FileRewrites(NamespaceClient namespace, OpenFiles files, WritebackSelecto
   static final Duration INCOMPLETE_MAX = Duration.ofMinutes(10);
 
   boolean mayKeepContent(SetAttributes.Builder set) {
-    PendingWriteClient marks = namespace.meta().pendingWrites();
+    PendingWriteClient marks = meta.pendingWrites();
     return set.hasLength() && set.getLength() == 0 && marks.isEnabled() && marks.hasFormat10();
   }
 
@@ -62,7 +64,7 @@ record FileRewrites(NamespaceClient namespace, OpenFiles files, WritebackSelecto
     try {
       if (rewrite.getOpen()
           && !files.isOpenForWriting(inode)
-          && rewrite.getSession() == namespace.meta().session().value()) {
+          && rewrite.getSession() == meta.session().value()) {
         namespace.setAttributesOnce(
             SetAttributes.newBuilder().setInode(inode.value()).setCloseRewrite(rewrite.getIndex()));
       }

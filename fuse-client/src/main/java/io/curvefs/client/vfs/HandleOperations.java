@@ -8,6 +8,7 @@ import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.lease.EntryName;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MappedFileClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.client.vfs.OpenFiles.HandleOwner;
@@ -32,6 +33,7 @@ public final class HandleOperations {
   private static final Logger log = LoggerFactory.getLogger(HandleOperations.class);
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final OpenFiles files;
   private final PendingDataGate pending;
   private final EntryOperations entries;
@@ -44,6 +46,7 @@ public final class HandleOperations {
 
   HandleOperations(
       NamespaceClient namespace,
+      MetaClient meta,
       OpenFiles files,
       EntryOperations entries,
       FileLocks locks,
@@ -51,6 +54,7 @@ public final class HandleOperations {
       WritebackSelector writeback,
       VfsOptions options) {
     this.namespace = namespace;
+    this.meta = meta;
     this.files = files;
     this.pending = files.pending();
     this.entries = entries;
@@ -58,7 +62,7 @@ public final class HandleOperations {
     this.pageCache = files.pageCache;
     this.staleReads = staleReads;
     this.writeback = writeback;
-    this.rewrites = new FileRewrites(namespace, files, writeback);
+    this.rewrites = new FileRewrites(namespace, meta, files, writeback);
     this.options = options;
   }
 
@@ -137,7 +141,7 @@ public final class HandleOperations {
     OpenedInode current = opened;
     if (access != OpenMode.WRITE && pending.isPending(file) && !isLogTail(file)) {
       // The caller may resume from the marked length. A change keeps late data from extending it.
-      namespace.commit(CommitExtents.newBuilder().setInode(file.id().value()));
+      namespace.content().commit(CommitExtents.newBuilder().setInode(file.id().value()));
       pending.awaitAll(file);
       current = afterWait(opened, opened.isVerified());
     }
@@ -210,7 +214,7 @@ public final class HandleOperations {
     }
     OpenFiles.FileHandle open = files.get(handle);
     if (open.cached.file().isMappable(open.cached)) {
-      MappedFileClient mapped = namespace.meta().mappedFiles();
+      MappedFileClient mapped = meta.mappedFiles();
       mapped.add(open.data.inode());
       mapped.update(open.data.inode());
     }
@@ -272,8 +276,7 @@ public final class HandleOperations {
     writeback.onLookup(parent, name, attributes);
     FileChunks empty = FileChunks.newBuilder().setChunksKnown(1).build();
     long handle =
-        files.add(
-            new OpenedInode(attributes, empty, namespace.meta().scheduler().bootNanos()), owner);
+        files.add(new OpenedInode(attributes, empty, meta.scheduler().bootNanos()), owner);
     files.get(handle).setBypassesJournal(bypassesJournal);
     pageCache.recordAttributes(attributes);
     pageCache.recordOpen(attributes);

@@ -1,6 +1,6 @@
 package io.curvefs.client.vfs;
 
-import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.BlockExtent;
@@ -28,7 +28,7 @@ final class HoleScanner {
   /** The most chunks that a metaserver returns per request. */
   private static final int CHUNKS_MAX = 1024;
 
-  private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final InodeId inode;
 
   /** The data ranges of the most recently fetched chunks, from start offset to end offset. */
@@ -43,8 +43,8 @@ final class HoleScanner {
    *
    * @param from the first offset to search; later searches may only move forward
    */
-  HoleScanner(NamespaceClient namespace, InodeId inode, long from) throws ErrorCodeException {
-    this.namespace = namespace;
+  HoleScanner(MetaClient meta, InodeId inode, long from) throws ErrorCodeException {
+    this.meta = meta;
     this.inode = inode;
     fetchChunks(from);
   }
@@ -92,7 +92,7 @@ final class HoleScanner {
 
   private void fetchChunks(long at) throws ErrorCodeException {
     int first = ChunkLayout.chunkIndex(at);
-    ReadReply reply = namespace.meta().reads().chunks(inode, first, chunks);
+    ReadReply reply = meta.reads().chunks(inode, first, chunks);
     length = reply.getInodes(0).getLength();
     knownEnd = ((long) first + chunks) * ChunkLayout.CHUNK_BYTES;
     chunks = Math.min(4 * chunks, CHUNKS_MAX);

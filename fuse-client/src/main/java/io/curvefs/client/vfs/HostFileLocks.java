@@ -7,16 +7,17 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.locks.DelegatingLockClient;
 import io.curvefs.client.meta.locks.LockClient;
 import io.curvefs.client.meta.locks.LockContention;
-import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.FileLockRecord;
 import io.curvefs.client.meta.session.FileLockRecord.HandleLock;
 import io.curvefs.client.meta.session.HeldFileLocks;
 import io.curvefs.client.meta.session.LockedFile;
+import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.posix.LockList;
 import io.curvefs.proto.FileLock;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -41,7 +42,7 @@ final class HostFileLocks {
   private static final Logger log = LoggerFactory.getLogger(HostFileLocks.class);
 
   private final InodeId inode;
-  private final NamespaceClient namespace;
+  private final LockClient fences;
   private final DelegatingLockClient client;
   private final OpenFiles files;
   private final SqliteWalGuard walGuard;
@@ -80,24 +81,27 @@ final class HostFileLocks {
 
   HostFileLocks(
       InodeId inode,
-      NamespaceClient namespace,
+      LockClient fences,
+      MountState state,
+      Scheduler scheduler,
       DelegatingLockClient client,
       OpenFiles files,
       SqliteWalGuard walGuard) {
-    this(new FileLockRecord(namespace.state(), inode), namespace, client, files, walGuard);
+    this(new FileLockRecord(state, inode), fences, scheduler, client, files, walGuard);
     lossesHandled = files.losses(); // SQLite rebuilds an index that no process has locked
   }
 
   private HostFileLocks(
       FileLockRecord saved,
-      NamespaceClient namespace,
+      LockClient fences,
+      Scheduler scheduler,
       DelegatingLockClient client,
       OpenFiles files,
       SqliteWalGuard walGuard) {
     this.inode = saved.inode();
     this.saved = saved;
-    this.turn = namespace.meta().scheduler().newSemaphore(1, false);
-    this.namespace = namespace;
+    this.turn = scheduler.newSemaphore(1, false);
+    this.fences = fences;
     this.client = client;
     this.files = files;
     this.walGuard = walGuard;
@@ -106,11 +110,12 @@ final class HostFileLocks {
   /** Continues with an earlier worker's locks. An owner whose handle is gone has departed. */
   HostFileLocks(
       LockedFile inherited,
-      NamespaceClient namespace,
+      LockClient fences,
+      Scheduler scheduler,
       DelegatingLockClient client,
       OpenFiles files,
       SqliteWalGuard walGuard) {
-    this(inherited.saved(), namespace, client, files, walGuard);
+    this(inherited.saved(), fences, scheduler, client, files, walGuard);
     claims.addAll(inherited.claims());
     held = saved.locks();
     for (HandleLock each : saved.held()) {
@@ -276,7 +281,7 @@ final class HostFileLocks {
   @GuardedBy("this")
   private void releaseAllOf(LockOwner owner) throws IOException {
     FileLock own = anyLockOf(owner);
-    if (own != null && !namespace.locks().holds(claimOf(own))) {
+    if (own != null && !fences.holds(claimOf(own))) {
       discardLostLocks(owner);
     } else if (own != null) {
       send(owner.unlock(), own, LockContention.IMMEDIATE);
@@ -296,7 +301,7 @@ final class HostFileLocks {
   @CanIgnoreReturnValue
   private @Nullable Attributes send(
       FileLock change, @Nullable FileLock own, LockContention contention) throws IOException {
-    if (own != null && !namespace.locks().holds(claimOf(own))) {
+    if (own != null && !fences.holds(claimOf(own))) {
       HeldFileLocks lost = claimOf(own);
       if (change.getType() == FileLock.Type.NONE) {
         discardLostLocks(LockOwner.of(change)); // all of its locks, whatever the range
@@ -362,7 +367,7 @@ final class HostFileLocks {
   @GuardedBy("this")
   private @Nullable HeldFileLocks liveClaim() throws ErrorCodeException {
     HeldFileLocks last = claims.isEmpty() ? null : claims.get(claims.size() - 1);
-    return last != null && namespace.locks().holds(last) ? last : null;
+    return last != null && fences.holds(last) ? last : null;
   }
 
   @GuardedBy("this")
@@ -417,7 +422,7 @@ final class HostFileLocks {
     held = locks;
     isGuardExclusive &= SqliteWalGuard.isHeld(locks);
     save(null);
-    namespace.locks().fence(inode, fence());
+    fences.fence(inode, fence());
     for (HeldFileLocks claim : List.copyOf(claims)) {
       if (locks.stream().noneMatch(claim::includes)) {
         claims.remove(claim);

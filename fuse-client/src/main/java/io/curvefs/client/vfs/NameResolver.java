@@ -7,6 +7,7 @@ import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.MetadataCachePolicy;
 import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCode;
@@ -14,6 +15,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.time.Scheduler;
 import java.io.InterruptedIOException;
 import java.time.Duration;
 
@@ -54,6 +56,7 @@ public final class NameResolver {
   private static final int LOOKUPS_MAX = 100;
 
   private final NamespaceClient namespace;
+  private final Scheduler scheduler;
   private final AttributeSource source;
   private final DirectoryPrefetcher code;
   private final KernelNodes nodes;
@@ -79,6 +82,8 @@ public final class NameResolver {
 
   NameResolver(
       NamespaceClient namespace,
+      MountState state,
+      Scheduler scheduler,
       AttributeSource source,
       DirectoryPrefetcher code,
       KernelNodes nodes,
@@ -88,15 +93,16 @@ public final class NameResolver {
       PrivateDirectories privateDirectories) {
     this.privateDirectories = privateDirectories;
     this.namespace = namespace;
+    this.scheduler = scheduler;
     this.source = source;
     this.code = code;
     this.nodes = nodes;
     this.snapshots = snapshots;
     this.pendingLog = pendingLog;
     this.writeback = writeback;
-    this.lookedUp = new OpenRetryInodeHolds(namespace);
-    this.retrying = new RetryingThreads(namespace.state(), namespace.meta().scheduler()::nanoTime);
-    namespace.state().inherited(RecordKind.KERNEL_DENTRY).forEach(StateRecord::remove);
+    this.lookedUp = new OpenRetryInodeHolds(namespace, state, scheduler);
+    this.retrying = new RetryingThreads(state, scheduler::nanoTime);
+    state.inherited(RecordKind.KERNEL_DENTRY).forEach(StateRecord::remove);
   }
 
   /** Returns the inode that a name resolves to, possibly from the cache. */
@@ -255,7 +261,7 @@ public final class NameResolver {
     long nanos = nodes.nanosPinnedInOtherNodes(directory);
     if (nanos > 0) {
       namespace.pausePinning();
-      namespace.meta().scheduler().pause(Duration.ofNanos(nanos));
+      scheduler.pause(Duration.ofNanos(nanos));
       if (Thread.currentThread().isInterrupted()) {
         throw new InterruptedIOException("interrupted while cached names were expiring");
       }

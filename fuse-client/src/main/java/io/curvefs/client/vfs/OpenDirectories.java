@@ -7,10 +7,12 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.pagecache.StaleReadGuard;
+import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
+import io.curvefs.runtime.time.Scheduler;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -27,6 +29,8 @@ public final class OpenDirectories {
 
   private final HandleTable<DirectoryStream> streams;
   private final NamespaceClient namespace;
+  private final MountState state;
+  private final Scheduler scheduler;
   private final SiblingReadAhead siblings;
   private final OpenFiles files;
   private final PendingDataGate pending;
@@ -39,21 +43,26 @@ public final class OpenDirectories {
 
   OpenDirectories(
       NamespaceClient namespace,
+      MountState state,
+      Scheduler scheduler,
       SiblingReadAhead siblings,
       OpenFiles files,
       StaleReadGuard staleReads,
       ListingFilter filter,
       InodeId root) {
     this.namespace = namespace;
+    this.state = state;
+    this.scheduler = scheduler;
     this.siblings = siblings;
     this.files = files;
     this.pending = files.pending();
     this.staleReads = staleReads;
     this.filter = filter;
     this.root = root;
-    this.streams = new HandleTable<>(namespace.state());
-    for (DirectoryStreamRecords saved : DirectoryStreamRecords.inherit(namespace.state())) {
-      streams.inherit(saved.handle(), new DirectoryStream(namespace, siblings, filter, saved));
+    this.streams = new HandleTable<>(state);
+    for (DirectoryStreamRecords saved : DirectoryStreamRecords.inherit(state)) {
+      streams.inherit(
+          saved.handle(), new DirectoryStream(namespace, scheduler, siblings, filter, saved));
     }
   }
 
@@ -79,9 +88,10 @@ public final class OpenDirectories {
     DirectoryStream stream =
         new DirectoryStream(
             namespace,
+            scheduler,
             siblings,
             filter,
-            DirectoryStreamRecords.add(namespace.state(), handle, directory, parent));
+            DirectoryStreamRecords.add(state, handle, directory, parent));
     try {
       stream.begin(); // at this point the kernel can still retry the lookup
     } catch (ErrorCodeException | RuntimeException e) {

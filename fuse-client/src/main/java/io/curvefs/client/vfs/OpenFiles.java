@@ -9,6 +9,7 @@ import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.pagecache.CachedFile;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.pagecache.ServedPages;
@@ -44,6 +45,7 @@ import org.jspecify.annotations.Nullable;
 final class OpenFiles {
   final PageCache pageCache;
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final FileIoProvider data;
   private final long readAheadBytesMax;
   private final HandleTable<FileHandle> handles;
@@ -308,6 +310,7 @@ final class OpenFiles {
 
   OpenFiles(
       NamespaceClient namespace,
+      MetaClient meta,
       FileIoProvider data,
       PageCache pageCache,
       PendingDataGate pending,
@@ -318,9 +321,10 @@ final class OpenFiles {
     this.reads = new ReadProgressTracker(pageCache::mayHavePages);
     this.pending = pending;
     this.namespace = namespace;
+    this.meta = meta;
     this.data = data;
     this.readAheadBytesMax = readAheadBytesMax;
-    this.state = namespace.state();
+    this.state = meta.state();
     this.handles = new HandleTable<>(state);
     FileHandleRecord.inherit(state).forEach(this::inherit);
   }
@@ -612,7 +616,7 @@ final class OpenFiles {
       synchronized (stripes.of(inode)) {
         isUnmapped = pageCache.release(released.cached);
         if (isUnmapped) {
-          namespace.meta().mappedFiles().remove(inode);
+          meta.mappedFiles().remove(inode);
         }
         last = --shared.handles == 0;
         if (last) {
@@ -631,7 +635,7 @@ final class OpenFiles {
         released.progress().onLastClose();
       }
       if (isUnmapped) {
-        namespace.meta().mappedFiles().update(inode);
+        meta.mappedFiles().update(inode);
       }
     }
   }

@@ -5,6 +5,7 @@ import com.github.benmanes.caffeine.cache.Caffeine;
 import com.github.benmanes.caffeine.cache.RemovalCause;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCodeException;
@@ -24,6 +25,7 @@ final class OpenRetryInodeHolds {
   private static final int FILES_MAX = 10_000;
 
   private final NamespaceClient namespace;
+  private final MountState state;
   private final Cache<InodeId, Held> held;
 
   /** Compared by identity, so that each open is closed once. */
@@ -39,9 +41,9 @@ final class OpenRetryInodeHolds {
     }
   }
 
-  OpenRetryInodeHolds(NamespaceClient namespace) {
+  OpenRetryInodeHolds(NamespaceClient namespace, MountState state, Scheduler scheduler) {
     this.namespace = namespace;
-    Scheduler scheduler = namespace.meta().scheduler();
+    this.state = state;
     this.held =
         Caffeine.newBuilder()
             .maximumSize(FILES_MAX)
@@ -55,8 +57,8 @@ final class OpenRetryInodeHolds {
             .removalListener(
                 (@Nullable InodeId inode, @Nullable Held last, RemovalCause cause) -> release(last))
             .build();
-    for (StateRecord open : namespace.state().inherited(RecordKind.HELD_FILE)) {
-      namespace.state().afterResends(() -> close(open));
+    for (StateRecord open : state.inherited(RecordKind.HELD_FILE)) {
+      state.afterResends(() -> close(open));
     }
   }
 
@@ -70,7 +72,7 @@ final class OpenRetryInodeHolds {
     StateRecord open = null;
     if (found.isRegular()) {
       namespace.openCached(found.id());
-      open = namespace.state().add(RecordKind.HELD_FILE, found.id().value());
+      open = state.add(RecordKind.HELD_FILE, found.id().value());
     }
     held.put(found.id(), new Held(found, open));
   }

@@ -8,6 +8,7 @@ import io.curvefs.client.file.PendingManifests;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.namespace.UploadWaiter;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.error.ErrorCodeException;
@@ -40,6 +41,7 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
   private static final long LOG_TAIL_BYTES_MAX = 1 << 20;
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final @Nullable PendingManifests manifests;
   private final PendingDataLog log;
   private final AtomicInteger waiting = new AtomicInteger();
@@ -105,9 +107,14 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
     }
   }
 
-  PendingDataGate(NamespaceClient namespace, @Nullable PendingManifests manifests, InodeId root) {
+  PendingDataGate(
+      NamespaceClient namespace,
+      MetaClient meta,
+      @Nullable PendingManifests manifests,
+      InodeId root) {
     this.manifests = manifests;
     this.namespace = namespace;
+    this.meta = meta;
     this.log = new PendingDataLog(namespace, root);
   }
 
@@ -130,7 +137,7 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
     return file.pending().isEmpty()
         ? List.of()
         : file.pending().stream()
-            .filter(mark -> !namespace.meta().pendingWrites().holds(mark.getWriter()))
+            .filter(mark -> !meta.pendingWrites().holds(mark.getWriter()))
             .toList();
   }
 
@@ -265,7 +272,7 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
     Attributes known = namespace.lastCached(inode);
     if (known != null) {
       awaitRequired(known);
-    } else if (namespace.meta().pendingWrites().isEnabled()) {
+    } else if (meta.pendingWrites().isEnabled()) {
       awaitRequired(namespace.attributes(inode));
     }
   }
@@ -291,7 +298,7 @@ public final class PendingDataGate implements StaleReadGuard.PendingUploads {
 
   /** Waits for the marks that a file has now, before a change that must follow their data. */
   void awaitCurrent(InodeId inode) throws ErrorCodeException {
-    if (namespace.meta().pendingWrites().isEnabled()) {
+    if (meta.pendingWrites().isEnabled()) {
       Attributes leased = namespace.leasedAttributes(inode);
       awaitAll(leased != null ? leased : namespace.freshAttributes(inode));
     } else {

@@ -3,6 +3,7 @@ package io.curvefs.client.vfs;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.usage.FileSystemUsage;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.client.vfs.OpenFiles.FileHandle;
@@ -27,14 +28,20 @@ public final class SparseFileOperations {
   private static final ByteBuffer ZEROS = ByteBuffer.allocate(128 << 10).asReadOnlyBuffer();
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final OpenFiles files;
   private final PendingDataGate pending;
   private final QuotaEnforcer quotas;
   private final VfsOptions options;
 
   SparseFileOperations(
-      NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas, VfsOptions options) {
+      NamespaceClient namespace,
+      MetaClient meta,
+      OpenFiles files,
+      QuotaEnforcer quotas,
+      VfsOptions options) {
     this.namespace = namespace;
+    this.meta = meta;
     this.files = files;
     this.pending = files.pending();
     this.quotas = quotas;
@@ -112,7 +119,7 @@ public final class SparseFileOperations {
       throws IOException {
     if (!open.data.isInBucket()) {
       open.runExclusively(() -> fill(open, begin, end));
-    } else if (namespace.meta().supportsExtendedFeatures()) {
+    } else if (meta.supportsExtendedFeatures()) {
       updatePreallocation(
           open.data,
           begin,
@@ -129,11 +136,13 @@ public final class SparseFileOperations {
     boolean lengthens =
         kind == Preallocate.Kind.EXTEND && end > namespace.lastKnown(file.inode()).length();
     Attributes after =
-        namespace.preallocate(
-            Preallocate.newBuilder()
-                .setInode(file.inode().value())
-                .setSpan(FileSpan.newBuilder().setBegin(begin).setEnd(end))
-                .setKind(kind));
+        namespace
+            .content()
+            .preallocate(
+                Preallocate.newBuilder()
+                    .setInode(file.inode().value())
+                    .setSpan(FileSpan.newBuilder().setBegin(begin).setEnd(end))
+                    .setKind(kind));
     if (lengthens && after.length() == end) {
       files.pageCache.changedLocally(file.inode(), after.dataVersion());
       file.changed();
@@ -147,7 +156,7 @@ public final class SparseFileOperations {
   private void fill(FileHandle open, long begin, long end) throws IOException {
     FileIo file = open.data;
     open.flush();
-    HoleScanner holes = new HoleScanner(namespace, file.inode(), begin);
+    HoleScanner holes = new HoleScanner(meta, file.inode(), begin);
     long lengthBefore = holes.length();
     FileSystemUsage usage = namespace.usage(file.inode());
     if (end - Math.max(begin, lengthBefore) > usage.bytesMax()) {
@@ -225,7 +234,7 @@ public final class SparseFileOperations {
   private long seek(InodeId inode, long offset, boolean toHole, boolean mayHaveDirtyPages)
       throws IOException {
     files.drain(inode);
-    HoleScanner holes = new HoleScanner(namespace, inode, offset);
+    HoleScanner holes = new HoleScanner(meta, inode, offset);
     long length = holes.length();
     long found = toHole ? holes.nextHole(offset, length) : holes.nextData(offset, length);
     if (mayHaveDirtyPages && (toHole ? found < length : found > offset)) {

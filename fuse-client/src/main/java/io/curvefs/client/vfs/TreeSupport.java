@@ -10,6 +10,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.quota.BatchQuotaEnforcer;
 import io.curvefs.client.quota.QuotaEnforcer;
 import io.curvefs.error.ErrorCodeException;
@@ -31,6 +32,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class TreeSupport implements TreeServices {
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final OpenFiles files;
   private final BatchQuotaEnforcer quotas;
   private final ListingFilter listingFilter;
@@ -40,6 +42,7 @@ public final class TreeSupport implements TreeServices {
 
   TreeSupport(
       NamespaceClient namespace,
+      MetaClient meta,
       OpenFiles files,
       QuotaEnforcer quotas,
       ListingFilter listingFilter,
@@ -47,6 +50,7 @@ public final class TreeSupport implements TreeServices {
       FileCloner clones,
       KernelNodes nodes) {
     this.namespace = namespace;
+    this.meta = meta;
     this.files = files;
     this.quotas = new BatchQuotaEnforcer(namespace, quotas);
     this.listingFilter = listingFilter;
@@ -58,6 +62,11 @@ public final class TreeSupport implements TreeServices {
   @Override
   public NamespaceClient namespace() {
     return namespace;
+  }
+
+  @Override
+  public MetaClient meta() {
+    return meta;
   }
 
   @Override

@@ -4,6 +4,7 @@ import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.usage.FileSystemUsage;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.pagecache.StaleReadGuard;
@@ -23,6 +24,7 @@ import java.io.IOException;
  */
 public final class Vfs {
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final OpenFiles files;
   private final NameResolver paths;
   private final SnapshotCachePolicy snapshots;
@@ -48,22 +50,26 @@ public final class Vfs {
   /** Creates the file system layer. {@code data} must report to {@code pageCache}. */
   public Vfs(
       NamespaceClient namespace,
+      MetaClient meta,
       FileIoProvider data,
       PageCache pageCache,
       ControlXattrs control,
       VfsOptions options) {
     this.namespace = namespace;
-    Scheduler scheduler = namespace.meta().scheduler();
-    PendingDataGate pending = new PendingDataGate(namespace, data.manifests(), options.root());
-    WritebackSelector writeback = new WritebackSelector(namespace, options.writeback());
+    this.meta = meta;
+    Scheduler scheduler = meta.scheduler();
+    PendingDataGate pending =
+        new PendingDataGate(namespace, meta, data.manifests(), options.root());
+    WritebackSelector writeback = new WritebackSelector(namespace, meta, options.writeback());
     this.files =
-        new OpenFiles(namespace, data, pageCache, pending, writeback, options.readAheadBytesMax());
+        new OpenFiles(
+            namespace, meta, data, pageCache, pending, writeback, options.readAheadBytesMax());
     SiblingReadAhead siblings = data.siblings();
     this.pageCache = pageCache;
-    this.quotas = new QuotaEnforcer(namespace, files::find);
-    this.staleReads = new StaleReadGuard(namespace, pageCache, pending);
+    this.quotas = new QuotaEnforcer(namespace, meta, files::find);
+    this.staleReads = new StaleReadGuard(namespace, meta.scheduler(), pageCache, pending);
     this.attributes =
-        new AttributeOperations(namespace, files, quotas, staleReads, writeback, options);
+        new AttributeOperations(namespace, meta, files, quotas, staleReads, writeback, options);
     this.nodes =
         new KernelNodes(state(), options.root(), KernelNodes.NODES_MAX, scheduler::nanoTime);
     this.snapshots = new SnapshotCachePolicy(namespace, options.root());
@@ -73,6 +79,8 @@ public final class Vfs {
     this.paths =
         new NameResolver(
             namespace,
+            meta.state(),
+            meta.scheduler(),
             attributes::get,
             siblings.directories(),
             nodes,
@@ -80,28 +88,44 @@ public final class Vfs {
             pending.log(),
             writeback,
             privateDirectories);
-    this.listingFilter = new ListingFilter(namespace, options.listsSnapshots());
+    this.listingFilter = new ListingFilter(namespace, meta, options.listsSnapshots());
     this.entries =
         new EntryOperations(
             namespace, privateDirectories, files, quotas, listingFilter, writeback, options);
-    this.locks = new FileLocks(namespace, files, options.strictLocks());
+    this.locks = new FileLocks(namespace, meta, files, options.strictLocks());
     this.handles =
-        new HandleOperations(namespace, files, entries, locks, staleReads, writeback, options);
+        new HandleOperations(
+            namespace, meta, files, entries, locks, staleReads, writeback, options);
     ImplicitlyOpenedFiles unopened =
         new ImplicitlyOpenedFiles(files, handles::openImplicitly, scheduler);
     this.reads = new ReadOperations(namespace, files, unopened, siblings, staleReads, options);
-    this.writes = new WriteOperations(namespace, files, quotas, locks);
-    this.clones = new FileCloner(namespace, files, quotas);
-    this.trees = new TreeSupport(namespace, files, quotas, listingFilter, entries, clones, nodes);
+    this.writes = new WriteOperations(namespace, meta.state(), files, quotas, locks);
+    this.clones = new FileCloner(namespace, meta, files, quotas);
+    this.trees =
+        new TreeSupport(namespace, meta, files, quotas, listingFilter, entries, clones, nodes);
     this.xattrs =
         new XattrHandler(
-            namespace, files, control, new AclXattrs(namespace, files, attributes::set), options);
+            namespace,
+            meta,
+            files,
+            control,
+            new AclXattrs(namespace, meta, files, attributes::set),
+            options);
     this.options = options;
     this.directories =
-        new OpenDirectories(namespace, siblings, files, staleReads, listingFilter, options.root());
-    this.space = new SparseFileOperations(namespace, files, quotas, options);
-    AppendConflictLog conflicts = new AppendConflictLog(namespace, writeback, pending.log());
-    this.requests = new FileRequests(this, files, staleReads, conflicts, namespace);
+        new OpenDirectories(
+            namespace,
+            meta.state(),
+            meta.scheduler(),
+            siblings,
+            files,
+            staleReads,
+            listingFilter,
+            options.root());
+    this.space = new SparseFileOperations(namespace, meta, files, quotas, options);
+    AppendConflictLog conflicts =
+        new AppendConflictLog(namespace, meta.state(), meta.scheduler(), writeback, pending.log());
+    this.requests = new FileRequests(this, files, staleReads, conflicts, namespace, meta);
     VfsHandover handover = new VfsHandover(state(), data, files, directories);
     handover.inheritKernelCache();
     state().register(handover);
@@ -118,7 +142,7 @@ public final class Vfs {
   public void resume() {
     staleReads.start();
     if (pageCache.kernel().queuesMappedPages()) {
-      namespace.meta().mappedFiles().start(handles::flushRecalled, pageCache.mappableFiles());
+      meta.mappedFiles().start(handles::flushRecalled, pageCache.mappableFiles());
     }
     files
         .withHandle(saved -> saved.hasWritten() || saved.hasLostData())
@@ -135,7 +159,7 @@ public final class Vfs {
 
   /** Returns the state that survives this process. */
   public MountState state() {
-    return namespace.state();
+    return meta.state();
   }
 
   public InodeId root() {

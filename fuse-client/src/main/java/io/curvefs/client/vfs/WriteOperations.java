@@ -8,6 +8,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.pagecache.ServedPages;
 import io.curvefs.client.quota.QuotaEnforcer;
+import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;
 import io.curvefs.client.state.StateRecord;
@@ -26,14 +27,20 @@ public final class WriteOperations {
   private static final Logger log = LoggerFactory.getLogger(WriteOperations.class);
 
   private final NamespaceClient namespace;
+  private final MountState state;
   private final OpenFiles files;
   private final PendingDataGate pending;
   private final QuotaEnforcer quotas;
   private final FileLocks locks;
 
   WriteOperations(
-      NamespaceClient namespace, OpenFiles files, QuotaEnforcer quotas, FileLocks locks) {
+      NamespaceClient namespace,
+      MountState state,
+      OpenFiles files,
+      QuotaEnforcer quotas,
+      FileLocks locks) {
     this.namespace = namespace;
+    this.state = state;
     this.files = files;
     this.pending = files.pending();
     this.quotas = quotas;
@@ -146,7 +153,7 @@ public final class WriteOperations {
    */
   long append(long handle, ByteBuffer src) throws IOException {
     OpenFiles.FileHandle open = files.get(handle);
-    RequestScope request = namespace.state().currentRequest();
+    RequestScope request = state.currentRequest();
     List<StateRecord> notes = request.inherited(RecordKind.APPEND_OFFSET);
     if (!notes.isEmpty()) {
       StateRecord note = notes.get(0);
@@ -179,7 +186,7 @@ public final class WriteOperations {
    */
   public long appendOffset(long handle, long offset) throws ErrorCodeException {
     FileIo file = files.get(handle).data;
-    RequestScope request = namespace.state().currentRequest();
+    RequestScope request = state.currentRequest();
     List<StateRecord> chosen = request.inherited(RecordKind.APPEND_OFFSET);
     if (!chosen.isEmpty()) {
       return chosen.get(0).get(0);

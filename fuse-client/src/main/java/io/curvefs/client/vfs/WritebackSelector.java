@@ -5,6 +5,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.WritebackInheritance;
 import io.curvefs.client.meta.lease.EntryName;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Trashed;
@@ -28,6 +29,7 @@ final class WritebackSelector {
   private static final int ENTRIES_MIN = 16_381;
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final boolean isOptIn;
   private final boolean isForAll;
 
@@ -36,8 +38,9 @@ final class WritebackSelector {
 
   private record Entry(long file, long directory, ByteString name) {}
 
-  WritebackSelector(NamespaceClient namespace, WritebackMode mode) {
+  WritebackSelector(NamespaceClient namespace, MetaClient meta, WritebackMode mode) {
     this.namespace = namespace;
+    this.meta = meta;
     this.isOptIn = mode == WritebackMode.WRITEBACK_OPT_IN;
     this.isForAll = mode == WritebackMode.WRITEBACK_ALL;
     this.entries = new AtomicReferenceArray<>(isOptIn || isForAll ? ENTRIES : ENTRIES_MIN);
@@ -79,7 +82,7 @@ final class WritebackSelector {
   Runnable prepareRename(
       InodeId directory, ByteString name, InodeId newDirectory, ByteString newName)
       throws ErrorCodeException {
-    if (!isOptIn && !namespace.meta().pendingWrites().isEnabled()) {
+    if (!isOptIn && !meta.pendingWrites().isEnabled()) {
       return () -> {};
     }
     InodeId child = namespace.child(directory, name);

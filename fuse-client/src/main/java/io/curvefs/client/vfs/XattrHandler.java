@@ -5,6 +5,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.ImportedDataReader;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -33,6 +34,7 @@ public final class XattrHandler {
       ByteString.copyFromUtf8(ControlXattrs.SHARE_IMPORTED);
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final OpenFiles files;
   private final ControlXattrs control;
   private final AclXattrs aclXattrs;
@@ -40,12 +42,14 @@ public final class XattrHandler {
 
   XattrHandler(
       NamespaceClient namespace,
+      MetaClient meta,
       OpenFiles files,
       ControlXattrs control,
       AclXattrs aclXattrs,
       VfsOptions options) {
     this.aclXattrs = aclXattrs;
     this.namespace = namespace;
+    this.meta = meta;
     this.files = files;
     this.control = control;
     this.options = options;
@@ -89,7 +93,7 @@ public final class XattrHandler {
     }
     if (name.equals(HAS_IMPORTED)) {
       if (namespace.attributes(inode).type() != FileType.REGULAR
-          || !new ImportedDataReader(namespace.meta()).hasImportedData(inode)) {
+          || !new ImportedDataReader(meta).hasImportedData(inode)) {
         throw new ErrorCodeException(ErrorCode.ENODATA);
       }
       return ByteString.EMPTY;
@@ -107,7 +111,7 @@ public final class XattrHandler {
     if (!isStored(name)) {
       throw new ErrorCodeException(ErrorCode.EOPNOTSUPP);
     }
-    return namespace.meta().reads().xattr(inode, name);
+    return meta.reads().xattr(inode, name);
   }
 
   /**
@@ -115,8 +119,7 @@ public final class XattrHandler {
    * does not filter them.
    */
   public List<ByteString> list(CallerCredentials caller, InodeId inode) throws ErrorCodeException {
-    return Stream.concat(
-            namespace.meta().reads().xattrNames(inode).stream(), aclXattrs.names(inode).stream())
+    return Stream.concat(meta.reads().xattrNames(inode).stream(), aclXattrs.names(inode).stream())
         .filter(name -> !name.startsWith(TRUSTED) || caller.uid() == 0)
         .filter(name -> !name.equals(SnapshotDirectoryRule.MARKER))
         .toList();

@@ -9,6 +9,7 @@ import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.namespace.NamespaceClient.PageWithAttributes;
 import io.curvefs.client.meta.namespace.UploadWaiter;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.util.Collection;
@@ -22,9 +23,13 @@ public final class MountWarmupNamespace implements WarmupNamespace {
   private final InodeId root;
 
   public MountWarmupNamespace(
-      NamespaceClient namespace, ListingFilter filter, InodeId root, boolean readOnly) {
+      NamespaceClient namespace,
+      MetaClient meta,
+      ListingFilter filter,
+      InodeId root,
+      boolean readOnly) {
     this.namespace = namespace;
-    this.blocks = new FileBlockLister(namespace, readOnly);
+    this.blocks = new FileBlockLister(namespace, meta, readOnly);
     this.filter = filter;
     this.root = root;
   }

@@ -81,6 +81,8 @@ public final class FleetDriver {
   /** Counts extents. It has no leases, so it causes no recalls. */
   private final NamespaceClient observer;
 
+  private final MetaClient observerMeta;
+
   private final AtomicInteger extentsMax = new AtomicInteger();
 
   /** How many hosts run the current step at once. */
@@ -101,7 +103,8 @@ public final class FleetDriver {
     this.firstHost = firstHost;
     this.hostCount = hostCount;
     MetaClient meta = connect("observer", MetaOptions.DEFAULTS, Network.TCP);
-    this.observer = new NamespaceClient(meta, MetaOptions.DEFAULTS);
+    this.observerMeta = meta;
+    this.observer = new NamespaceClient(observerMeta, MetaOptions.DEFAULTS);
     this.objects =
         S3ObjectStore.open(
             S3Location.of(meta.fileSystem().getObjectStore()), S3ConnectionLimits.forMount());
@@ -214,7 +217,7 @@ public final class FleetDriver {
   }
 
   private void prepare(int modules, int samples) throws IOException {
-    FleetHost host = new FleetHost(observer.meta(), MetaOptions.DEFAULTS, objects);
+    FleetHost host = new FleetHost(observerMeta, MetaOptions.DEFAULTS, objects);
     for (String directory : List.of("environment", "dataset", "logs", "output", "status")) {
       host.ensureDirectory(Path.of(directory));
     }
@@ -299,7 +302,7 @@ public final class FleetDriver {
 
   /** Counts the lines that are missing, repeated, torn or out of their host's order. */
   private void checkSharedLog(int allHosts, int seconds) throws IOException {
-    FleetHost reader = new FleetHost(observer.meta(), MetaOptions.DEFAULTS, objects);
+    FleetHost reader = new FleetHost(observerMeta, MetaOptions.DEFAULTS, objects);
     List<String> lines = reader.read(SHARED_LOG).lines().toList();
     int[] next = new int[allHosts];
     int correct = 0;

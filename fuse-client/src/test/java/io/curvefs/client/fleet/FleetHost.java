@@ -63,7 +63,7 @@ final class FleetHost {
     this.session = meta.session();
     NamespaceClient namespace = new NamespaceClient(meta, options);
     PagePool pool = new PagePool(4 * BUFFER_BYTES, new SparseSlabs());
-    BucketBlockLoader bucket = new BucketBlockLoader(namespace, objects, WallClock.SYSTEM);
+    BucketBlockLoader bucket = new BucketBlockLoader(namespace, meta, objects, WallClock.SYSTEM);
     TieredBlockCache cache =
         new TieredBlockCache(
             pool,
@@ -76,6 +76,7 @@ final class FleetHost {
     ObjectFileIoProvider data =
         new ObjectFileIoProvider(
             namespace,
+            meta,
             bucket,
             cache,
             new DirtyMemoryLimiter(pool, BUFFER_BYTES, options.operationMax()),
@@ -86,6 +87,7 @@ final class FleetHost {
     this.vfs =
         new Vfs(
             namespace,
+            meta,
             data,
             kernel,
             new NoControl(),

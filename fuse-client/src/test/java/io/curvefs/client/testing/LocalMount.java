@@ -215,7 +215,7 @@ public final class LocalMount implements AutoCloseable {
                         Scheduler.SYSTEM,
                         () -> {})),
                 false);
-    source = new BucketBlockLoader(namespace, objects, WallClock.SYSTEM);
+    source = new BucketBlockLoader(namespace, meta, objects, WallClock.SYSTEM);
     sources = new SourceBuckets(meta::fileSystem, S3ConnectionLimits.DEFAULTS, objects.metrics());
     pool = new PagePool(writeBufferBytes + memoryCacheBytes + passingBytes);
     cache =
@@ -232,6 +232,7 @@ public final class LocalMount implements AutoCloseable {
     data =
         new ObjectFileIoProvider(
             namespace,
+            meta,
             source,
             cache,
             buffer,
@@ -244,7 +245,12 @@ public final class LocalMount implements AutoCloseable {
                     journal, () -> true, deadline, writeBufferBytes / 4, Duration.ofMillis(20)));
     vfs =
         new Vfs(
-            namespace, data, seen, new NoControl(), new VfsOptions(InodeId.ROOT, false, 32 << 20));
+            namespace,
+            meta,
+            data,
+            seen,
+            new NoControl(),
+            new VfsOptions(InodeId.ROOT, false, 32 << 20));
   }
 
   public static final class NoControl implements ControlXattrs {

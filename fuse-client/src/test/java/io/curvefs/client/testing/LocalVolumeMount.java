@@ -65,6 +65,7 @@ public final class LocalVolumeMount implements AutoCloseable {
     contents =
         new VolumeFileIoProvider(
             namespace,
+            meta,
             (number, bound) -> faults.apply(volumes.open(number, DEVICE_TIMEOUT)),
             HostIdentity.local(),
             new DirtyMemoryLimiter(pool, 48 << 20, Duration.ofSeconds(200)),
@@ -79,6 +80,7 @@ public final class LocalVolumeMount implements AutoCloseable {
     vfs =
         new Vfs(
             namespace,
+            meta,
             contents,
             seen,
             new NoControl(),

@@ -47,7 +47,7 @@ public final class ManualJournal {
         .setLength(content.length)
         .setHost("gpu7")
         .setMountPoint("/mnt/train");
-    Objects.requireNonNull(mount.namespace.markPending(mark));
+    Objects.requireNonNull(mount.namespace.content().markPending(mark));
   }
 
   /** Commits the oldest marked content, with the objects of a scratch file. */
@@ -60,9 +60,12 @@ public final class ManualJournal {
     mount.vfs.writes().write(handle, 0, next.content.duplicate());
     mount.vfs.handles().release(handle);
     ReadReply chunks = mount.meta.reads().chunks(scratch, 0, 1);
-    mount.namespace.commit(
-        RangeCloner.commit(chunks, 0, next.content.limit())
-            .setInode(next.file.value())
-            .addStaged(StagedBlocks.newBuilder().setWriter(WRITER).setLast(next.sequence)));
+    mount
+        .namespace
+        .content()
+        .commit(
+            RangeCloner.commit(chunks, 0, next.content.limit())
+                .setInode(next.file.value())
+                .addStaged(StagedBlocks.newBuilder().setWriter(WRITER).setLast(next.sequence)));
   }
 }

@@ -143,6 +143,7 @@ class TrashSearchTest {
   private TrashPathFinder finder(int uid) throws IOException {
     return new TrashPathFinder(
         mount.namespace,
+        mount.meta,
         uid == TOKEN
             ? TrashScope.ALL
             : new TrashScope(InodeId.ROOT, caller(uid), List.of(), () -> {}));
@@ -170,7 +171,8 @@ class TrashSearchTest {
 
   private List<ErrorCode> restore(int uid, TrashSelection.Builder selection) throws IOException {
     List<ErrorCode> failures = new ArrayList<>();
-    new TrashRestoreJob(mount.namespace, uid == TOKEN ? null : mount.vfs.trees(), selection.build())
+    new TrashRestoreJob(
+            mount.namespace, mount.meta, uid == TOKEN ? null : mount.vfs.trees(), selection.build())
         .run(
             new TreeJobContext(caller(uid), InodeId.ROOT, 1),
             finder(uid),

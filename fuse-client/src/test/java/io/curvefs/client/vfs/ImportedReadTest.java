@@ -161,7 +161,7 @@ class ImportedReadTest extends OnLocalMount {
     assertThat(bytes(vfs, file, 0, 6 * MIB)).isEqualTo(expected);
 
     List<SliceBlockId> forWarmup =
-        new FileBlockLister(mount.namespace, false)
+        new FileBlockLister(mount.namespace, mount.meta, false)
             .partFrom(file, 0, (inode, chunk) -> true)
             .blocks();
     assertThat(forWarmup).doesNotHaveDuplicates();
@@ -256,12 +256,15 @@ class ImportedReadTest extends OnLocalMount {
       copy.stored().join();
       List<Extent> before =
           other.meta.reads().chunks(file, 0, 1).getChunks(0).getChunk().getExtentsList();
-      other.namespace.compact(
-          ReplaceExtents.newBuilder()
-              .setInode(file.value())
-              .addAllBefore(before)
-              .addAfter(copy.extent()),
-          other.meta.session());
+      other
+          .namespace
+          .content()
+          .compact(
+              ReplaceExtents.newBuilder()
+                  .setInode(file.value())
+                  .addAllBefore(before)
+                  .addAfter(copy.extent()),
+              other.meta.session());
     }
     dataset.objects.delete(object.key());
     if (unregisters) {

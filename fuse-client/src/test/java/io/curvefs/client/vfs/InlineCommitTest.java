@@ -368,7 +368,7 @@ class InlineCommitTest {
   private static void assertLoads(
       LocalMount reader, ObjectStore store, InodeId file, long ageSeconds) throws IOException {
     SliceBlockId id =
-        new FileBlockLister(reader.namespace, false)
+        new FileBlockLister(reader.namespace, reader.meta, false)
             .firstParts(List.of(file), (inode, chunk) -> true)
             .get(0)
             .blocks()
@@ -377,7 +377,7 @@ class InlineCommitTest {
         Instant.ofEpochSecond(reader.namespace.lastKnown(file).ctimeSeconds() + ageSeconds);
     ByteBuffer range = ByteBuffer.allocate(50);
     try (BucketBlockLoader loader =
-        new BucketBlockLoader(reader.namespace, store, () -> WallClock.of(now))) {
+        new BucketBlockLoader(reader.namespace, reader.meta, store, () -> WallClock.of(now))) {
       loader.load(id, 7, 50, List.of(range.slice(0, 20), range.slice(20, 30)));
     }
     assertThat(range).isEqualTo(random(1, 100).slice(7, 50));

@@ -318,7 +318,7 @@ class PendingDataTest extends OnLocalMount {
   @Test
   void a_warmup_lists_no_blocks_before_the_upload() throws Exception {
     MountWarmupNamespace tree =
-        new MountWarmupNamespace(mount.namespace, vfs.listingFilter(), root, false);
+        new MountWarmupNamespace(mount.namespace, mount.meta, vfs.listingFilter(), root, false);
     journal.mark(file, DATA);
 
     assertThat(tree.firstParts(List.of(file), WarmupShare.ALL)).isEmpty();

@@ -50,7 +50,7 @@ class QuotaEnforcerTest extends OnLocalMount {
           }
         };
     QuotaEnforcer quotas =
-        new QuotaEnforcer(mount.namespace, inode -> null, stallsTheSecond, nanos::get);
+        new QuotaEnforcer(mount.namespace, mount.meta, inode -> null, stallsTheSecond, nanos::get);
     quotas.chargeCreate(tree, 0, 0);
     double requests = mount.requests("GET_QUOTAS");
 
@@ -82,7 +82,7 @@ class QuotaEnforcerTest extends OnLocalMount {
         };
     QuotaEnforcer loaded;
     do { // the first refresh can time out on a busy host
-      loaded = new QuotaEnforcer(mount.namespace, inode -> null, refreshes, nanos::get);
+      loaded = new QuotaEnforcer(mount.namespace, mount.meta, inode -> null, refreshes, nanos::get);
     } while (!refusesInodes(loaded, 101));
     QuotaEnforcer quotas = loaded;
     quotas.chargeCreate(tree, 0, 1);

@@ -285,7 +285,7 @@ class SharedLogTest extends WritebackFixture {
     other.vfs.writes().flush(requeued.handle);
 
     Attributes log = other.namespace.freshAttributes(file);
-    other.namespace.discardPending(file, List.of(log.pending().get(0).getWriter()));
+    other.namespace.content().discardPending(file, List.of(log.pending().get(0).getWriter()));
     assertThat(text(other)).isEqualTo("survivor\nrequeued\n");
   }
 

@@ -49,6 +49,7 @@ class WritebackDirectoriesTest extends WritebackFixture {
   private Vfs vfsWith(WritebackMode mode) {
     return new Vfs(
         mount.namespace,
+        mount.meta,
         mount.data,
         new PageCache(Kernel.NONE, Scheduler.SYSTEM, 1_000),
         new LocalMount.NoControl(),

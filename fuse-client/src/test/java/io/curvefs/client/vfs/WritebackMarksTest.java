@@ -190,7 +190,7 @@ class WritebackMarksTest extends WritebackFixture {
     InodeId file = mount.vfs.handles().inodeOf(handle);
     mount.vfs.writes().write(handle, 0, ByteBuffer.wrap(CONTENT));
     mount.vfs.writes().flush(handle);
-    other.namespace.discardPending(file, List.of(marks(file).get(0).getWriter()));
+    other.namespace.content().discardPending(file, List.of(marks(file).get(0).getWriter()));
     mount.vfs.writes().write(handle, 0, ByteBuffer.wrap(random(2, 100_000)));
     mount.vfs.handles().release(handle);
 

@@ -253,10 +253,13 @@ class WritebackRecoveryTest extends WritebackFixture {
     objects.hold(Operation.PUT);
     overwrite(file, 0, random(2, 1000));
     long writer = other.meta.reads().chunks(file, 0, 1).getInodes(0).getJournalMarks(0).getWriter();
-    other.namespace.commit( // as the one on its way will say; its bytes would tell it from that
-        CommitExtents.newBuilder()
-            .setInode(file.value())
-            .addStaged(StagedBlocks.newBuilder().setWriter(writer).setLast(1000)));
+    other
+        .namespace
+        .content()
+        .commit( // as the one on its way will say; its bytes would tell it from that
+            CommitExtents.newBuilder()
+                .setInode(file.value())
+                .addStaged(StagedBlocks.newBuilder().setWriter(writer).setLast(1000)));
     awaitUploaded();
     assertThat(read(mount, file)).isEqualTo(content);
     assertThat(staged().failure()).isNull();

@@ -9,6 +9,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.PagedTreeWalker;
 import io.curvefs.client.meta.bulk.PagedTreeWalker.Cursor;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -38,11 +39,13 @@ public final class Defragmenter {
   private static final ByteString SLASH = ByteString.copyFromUtf8("/");
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
 
   private record Directory(ByteString path, InodeId id) {}
 
-  public Defragmenter(NamespaceClient namespace) {
+  public Defragmenter(NamespaceClient namespace, MetaClient meta) {
     this.namespace = namespace;
+    this.meta = meta;
   }
 
   /**
@@ -132,7 +135,7 @@ public final class Defragmenter {
       namespace.invalidateAll(); // each file is visited once, so caching does not help
       Map<InodeId, FileFragmentation> layouts;
       try {
-        layouts = FileFragmentation.of(namespace, waiting.keySet());
+        layouts = FileFragmentation.of(namespace, meta, waiting.keySet());
       } catch (ErrorCodeException e) {
         for (ByteString path : waiting.values()) {
           failed(path, e);
@@ -169,7 +172,7 @@ public final class Defragmenter {
       }
       try {
         DefragResult end = moveFile(path, inode, layout);
-        FileFragmentation after = FileFragmentation.of(namespace, List.of(inode)).get(inode);
+        FileFragmentation after = FileFragmentation.of(namespace, meta, List.of(inode)).get(inode);
         listener.fileFinished(end);
         failures = 0;
         return after == null ? FileFragmentation.NOTHING : after;

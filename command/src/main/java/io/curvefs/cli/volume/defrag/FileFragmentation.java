@@ -2,6 +2,7 @@ package io.curvefs.cli.volume.defrag;
 
 import io.curvefs.client.file.volume.FragmentCounter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileChunks;
@@ -38,7 +39,8 @@ record FileFragmentation(long blocks, long pieces, List<Integer> fragmented, lon
    * Fetches the layouts of the files that exist, with one request per Raft group and more for large
    * files.
    */
-  static Map<InodeId, FileFragmentation> of(NamespaceClient namespace, Collection<InodeId> inodes)
+  static Map<InodeId, FileFragmentation> of(
+      NamespaceClient namespace, MetaClient meta, Collection<InodeId> inodes)
       throws ErrorCodeException {
     Map<InodeId, FileFragmentation> layouts = new HashMap<>();
     for (FileChunks file : namespace.files(inodes, FIRST_CHUNKS)) {
@@ -47,7 +49,7 @@ record FileFragmentation(long blocks, long pieces, List<Integer> fragmented, lon
       file.getChunksList().forEach(sum::add);
       long chunks = ChunkLayout.chunkCount(file.getInode().getLength());
       for (int next = file.getChunksKnown(); next < chunks; next += CHUNKS_PER_REQUEST) {
-        ReadReply more = namespace.meta().reads().chunks(inode, next, CHUNKS_PER_REQUEST);
+        ReadReply more = meta.reads().chunks(inode, next, CHUNKS_PER_REQUEST);
         more.getChunksList().forEach(sum::add);
       }
       layouts.put(inode, sum.layout());

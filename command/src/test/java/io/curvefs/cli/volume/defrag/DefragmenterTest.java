@@ -184,7 +184,7 @@ class DefragmenterTest {
   }
 
   private FragmentationTotals survey() throws IOException, InterruptedException {
-    return new Defragmenter(namespace).survey();
+    return new Defragmenter(namespace, meta).survey();
   }
 
   private FragmentationTotals defragment() throws IOException, InterruptedException {
@@ -193,8 +193,9 @@ class DefragmenterTest {
         (volume, bound) -> hooked(volumes.open(volume, LocalVolumeMount.DEVICE_TIMEOUT));
     ends.clear();
     try (VolumeDefragmenter mover =
-        VolumeDefragmenter.open(namespace, hooked, volumes.numbers(), ByteRateLimiter.of(0))) {
-      return new Defragmenter(namespace)
+        VolumeDefragmenter.open(
+            namespace, meta, hooked, volumes.numbers(), ByteRateLimiter.of(0))) {
+      return new Defragmenter(namespace, meta)
           .run(
               mover,
               new DefragListener() {
@@ -317,7 +318,7 @@ class DefragmenterTest {
       NamespaceClient names = new NamespaceClient(own, MetaOptions.DEFAULTS);
       VolumeDefragmenter mover =
           VolumeDefragmenter.open(
-              names, new RegisteredVolumeOpener(own), List.of(1), ByteRateLimiter.of(0));
+              names, own, new RegisteredVolumeOpener(own), List.of(1), ByteRateLimiter.of(0));
       try {
         while (registry.find("curvefs.meta.requests").tag("operation", "GET_DISCARDS").counter()
             == null) {

@@ -242,7 +242,7 @@ final class CrashTestCluster {
   /** Counts the extents of all files, as {@code volume defrag --plan} does. */
   FragmentationTotals fragmentation() throws IOException {
     try (MetaClient meta = session()) {
-      return new Defragmenter(new NamespaceClient(meta, MetaOptions.DEFAULTS)).survey();
+      return new Defragmenter(new NamespaceClient(meta, MetaOptions.DEFAULTS), meta).survey();
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new IOException("interrupted", e);

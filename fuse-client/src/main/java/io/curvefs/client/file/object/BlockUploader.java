@@ -251,6 +251,7 @@ public final class BlockUploader implements BlockSink {
       try {
         return store
             .namespace()
+            .content()
             .commit(
                 commit.request(),
                 commit.attributes(),
@@ -304,7 +305,7 @@ public final class BlockUploader implements BlockSink {
       return null; // the metaserver can always determine whether a journaled block is committed
     }
     try {
-      return store.namespace().meta().session();
+      return store.meta().session();
     } catch (ErrorCodeException e) {
       planner.backOff();
       throw e;
@@ -313,7 +314,7 @@ public final class BlockUploader implements BlockSink {
 
   private boolean isCurrent(@Nullable SessionId session) {
     try {
-      return store.namespace().meta().session().equals(session);
+      return store.meta().session().equals(session);
     } catch (ErrorCodeException e) {
       return false;
     }

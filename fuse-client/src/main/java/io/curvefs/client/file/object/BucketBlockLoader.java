@@ -5,6 +5,7 @@ import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectKeys;
@@ -45,6 +46,7 @@ public final class BucketBlockLoader implements CacheMissBlockLoader, AutoClosea
   private static final int GET_THREADS_MAX = 1024;
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final ObjectStore objects;
   private final WallClock clock;
   private final String fileSystemUuid;
@@ -55,12 +57,14 @@ public final class BucketBlockLoader implements CacheMissBlockLoader, AutoClosea
   /**
    * @param objects remains owned by the caller
    */
-  public BucketBlockLoader(NamespaceClient namespace, ObjectStore objects, WallClock clock) {
+  public BucketBlockLoader(
+      NamespaceClient namespace, MetaClient meta, ObjectStore objects, WallClock clock) {
     this.namespace = namespace;
+    this.meta = meta;
     this.objects = objects;
     this.clock = clock;
-    this.gets = namespace.meta().scheduler().newElasticPool("small-get", GET_THREADS_MAX);
-    this.fileSystemUuid = namespace.meta().fileSystem().getUuid();
+    this.gets = meta.scheduler().newElasticPool("small-get", GET_THREADS_MAX);
+    this.fileSystemUuid = meta.fileSystem().getUuid();
   }
 
   ObjectStore objects() {
@@ -119,7 +123,7 @@ public final class BucketBlockLoader implements CacheMissBlockLoader, AutoClosea
 
     /** Returns false only if the block is not inline. */
     boolean tryLoadSmall(InodeId inode) throws IOException {
-      if (SmallWritesStates.isDrained(namespace.meta().fileSystem())) {
+      if (SmallWritesStates.isDrained(meta.fileSystem())) {
         try {
           get();
           return true;
@@ -175,7 +179,7 @@ public final class BucketBlockLoader implements CacheMissBlockLoader, AutoClosea
       try {
         while (true) { // the store's timeout ends the GET
           try {
-            return fill(namespace.meta().scheduler().await(result, HEDGE_DELAY), 0);
+            return fill(meta.scheduler().await(result, HEDGE_DELAY), 0);
           } catch (TimeoutException e) {
             if (askGroupBriefly(inode)) {
               return true;
@@ -208,8 +212,7 @@ public final class BucketBlockLoader implements CacheMissBlockLoader, AutoClosea
     }
 
     private boolean askGroup(InodeId inode, Duration max) throws ErrorCodeException {
-      ByteString block =
-          notInline ? null : namespace.meta().reads().inlineBlock(inode, id.slice(), max);
+      ByteString block = notInline ? null : meta.reads().inlineBlock(inode, id.slice(), max);
       if (block == null) {
         notInline = true;
         return false;

@@ -3,6 +3,7 @@ package io.curvefs.client.file.object;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Extent;
@@ -29,6 +30,7 @@ public final class FileBlockLister {
   private static final int CHUNKS_PER_REQUEST = 64;
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final boolean readOnly;
 
   /**
@@ -36,8 +38,9 @@ public final class FileBlockLister {
    *
    * @param readOnly whether the mount is read-only
    */
-  public FileBlockLister(NamespaceClient namespace, boolean readOnly) {
+  public FileBlockLister(NamespaceClient namespace, MetaClient meta, boolean readOnly) {
     this.namespace = namespace;
+    this.meta = meta;
     this.readOnly = readOnly;
   }
 
@@ -102,7 +105,7 @@ public final class FileBlockLister {
    * @throws ErrorCodeException ENOENT if the file no longer exists
    */
   public FilePart partFrom(InodeId inode, int chunk, ChunkFilter filter) throws ErrorCodeException {
-    ReadReply reply = namespace.meta().reads().chunks(inode, chunk, CHUNKS_PER_REQUEST);
+    ReadReply reply = meta.reads().chunks(inode, chunk, CHUNKS_PER_REQUEST);
     int endChunk = chunk + CHUNKS_PER_REQUEST;
     return part(reply.getInodes(0), reply.getChunksList(), chunk, endChunk, filter);
   }

@@ -72,9 +72,7 @@ public final class ObjectBackedFileIo implements FileIo {
     this.store = store;
     this.readAhead = readAhead;
     this.parquet = parquet;
-    this.chunks =
-        new FileExtentCache(
-            store.namespace(), store.namespace().meta().scheduler(), inode, listener);
+    this.chunks = new FileExtentCache(store.namespace(), store.scheduler(), inode, listener);
     this.written = new UncommittedFileWrites(store, inode, chunks);
     this.overlay = written.overlay();
     this.uploader = sinks.of(inode, chunks, written);
@@ -346,7 +344,7 @@ public final class ObjectBackedFileIo implements FileIo {
                 .addExtents(Extent.newBuilder().setChunkOffset(from).setLength(count)));
         at += count;
       }
-      after = store.namespace().commit(holes);
+      after = store.namespace().content().commit(holes);
     }
     chunks.invalidate();
     return Optional.of(after);

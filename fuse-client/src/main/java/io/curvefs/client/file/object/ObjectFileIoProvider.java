@@ -12,6 +12,7 @@ import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.file.UploadBacklog;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.FileChunks;
@@ -56,6 +57,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
    */
   public ObjectFileIoProvider(
       NamespaceClient namespace,
+      MetaClient meta,
       BucketBlockLoader bucket,
       BlockCache cache,
       DirtyMemoryLimiter buffer,
@@ -66,7 +68,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
     this.listener = listener;
     ObjectStore objects = bucket.objects();
     buffer.followUploadWindow(objects::uploadWindowBytes);
-    Scheduler scheduler = namespace.meta().scheduler();
+    Scheduler scheduler = meta.scheduler();
     this.background = scheduler.newElasticPool("data-commit", COMMIT_THREADS_MAX);
     this.mergeReads = scheduler.newElasticPool("slice-copy", MERGE_READ_THREADS_MAX);
     this.wholeFileExecutor = scheduler.newElasticPool("data-keep", 1);
@@ -74,19 +76,19 @@ public final class ObjectFileIoProvider implements FileIoProvider {
     this.store =
         new ObjectIoContext(
             namespace,
+            meta,
             objects,
             cache,
             buffer,
-            new SliceIdGenerator(namespace.meta()::sliceSession, clock.micros(), namespace.state()),
-            namespace.meta().fileSystem().getUuid(),
+            new SliceIdGenerator(meta::sliceSession, clock.micros(), meta.state()),
+            meta.fileSystem().getUuid(),
             clock,
             scheduler,
             background,
             new WholeFileCacher(cache::cacheWholeFile, wholeFileExecutor),
             new TailMerger(bucket, scheduler, mergeReads),
             new SmallWritePolicy(
-                () -> SmallWritesStates.isActive(namespace.meta().fileSystem()),
-                scheduler::nanoTime));
+                () -> SmallWritesStates.isActive(meta.fileSystem()), scheduler::nanoTime));
     this.files =
         new FileIoRegistry<>(
             this::file, ObjectBackedFileIo::abandon, ObjectBackedFileIo::hasPending);

@@ -60,8 +60,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
       long failuresSeen)
       throws IOException {
     state.awaitRecovered();
-    state.setBasis(
-        new WriteBasis(store.namespace().meta().pendingWrites().session(), chunks.knownVersion()));
+    state.setBasis(new WriteBasis(store.meta().pendingWrites().session(), chunks.knownVersion()));
     long at = offset;
     while (src.hasRemaining()) {
       int within = (int) (at % DirtyBlock.BYTES);
@@ -147,7 +146,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
     CommitExtents.Builder empty = CommitExtents.newBuilder().setInode(inode.value());
     chunks.passGenerationTo(empty::setGeneration);
     try (ticket) {
-      state.emptyCommitApplied(store.namespace().commit(empty));
+      state.emptyCommitApplied(store.namespace().content().commit(empty));
     } catch (ErrorCodeException e) {
       log.debug("inode {}: cannot advance the data version: {}", inode, e.getMessage());
     }

@@ -224,7 +224,7 @@ public final class TailMerger {
     if (merged == null) {
       return false;
     }
-    SessionId session = store.namespace().meta().session();
+    SessionId session = store.meta().session();
     SliceId slice = store.sliceIds().next();
     List<Extent> placed = SliceCopier.remap(plan.copied(), slice);
     bucket.written().offer(keys(store, placed).get(0), List.of(merged));
@@ -236,7 +236,7 @@ public final class TailMerger {
         .addAllAfter(placed)
         .addInlineBlocks(InlineBlocks.of(slice.value(), ByteString.copyFrom(merged)));
     try {
-      store.namespace().compact(replace, session);
+      store.namespace().content().compact(replace, session);
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.INLINE_DECLINED) {
         throw e;
@@ -271,7 +271,7 @@ public final class TailMerger {
 
   private void rewrite(ObjectIoContext store, ExtentMergePlan plan, ReplaceExtents.Builder replace)
       throws IOException, InterruptedException {
-    SessionId session = store.namespace().meta().session();
+    SessionId session = store.meta().session();
     SliceId slice = store.sliceIds().next();
     int bytes = SliceCopier.memoryBytes(plan.copied());
     if (!memory.tryAcquire(bytes, MEMORY_WAIT_SECONDS, TimeUnit.SECONDS)) {
@@ -293,7 +293,7 @@ public final class TailMerger {
     }
     List<Extent> placed = SliceCopier.remap(plan.copied(), slice);
     try {
-      store.namespace().compact(replace.addAllAfter(placed), session);
+      store.namespace().content().compact(replace.addAllAfter(placed), session);
       keys(store, plan.copied()).forEach(bucket.written()::remove);
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.CHANGED && e.errorCode() != ErrorCode.ENOENT) {

@@ -407,7 +407,7 @@ public final class UncommittedFileWrites {
 
   /** Whether the unacknowledged data is late. The caller must not hold the lock. */
   public boolean isLate() {
-    return writers.areDead(oldestSession() != store.namespace().meta().pendingWrites().session());
+    return writers.areDead(oldestSession() != store.meta().pendingWrites().session());
   }
 
   private int oldestSession() {
@@ -423,8 +423,7 @@ public final class UncommittedFileWrites {
   }
 
   boolean hasExpired(PendingBlock block) {
-    return isUnacknowledged(block)
-        && block.isExpiredAppend(store.namespace().meta().pendingWrites().session());
+    return isUnacknowledged(block) && block.isExpiredAppend(store.meta().pendingWrites().session());
   }
 
   boolean hasOpenRequest() {

@@ -56,15 +56,15 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
    * @param devices the volumes; blocks are reserved only on those that are open
    */
   RpcVolumeMetadataClient(
-      NamespaceClient namespace, VolumeDevices devices, WriteIntentKeeper keeper) {
+      NamespaceClient namespace, MetaClient meta, VolumeDevices devices, WriteIntentKeeper keeper) {
     this.keeper = keeper;
     this.namespace = namespace;
-    this.meta = namespace.meta();
+    this.meta = meta;
     this.space = meta.space();
     this.devices = devices;
     this.inherited =
         new InheritedReservations(
-            namespace.state(),
+            meta.state(),
             // With write intents, the metaserver quarantines them.
             keeper.intents().isEnabled()
                 ? Duration.ZERO
@@ -270,7 +270,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   public Attributes commit(
       CommitBlocks.Builder commit, SetAttributes attributes, @Nullable SessionId session)
       throws ErrorCodeException {
-    Attributes after = namespace.commit(commit, attributes, session);
+    Attributes after = namespace.content().commit(commit, attributes, session);
     CrashPoint.BLOCKS_COMMITTED.reached();
     return after;
   }
@@ -284,7 +284,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
     if (basedOn != null) {
       punch.setBasedOn(basedOn.dataVersion());
     }
-    Attributes after = namespace.punchHole(punch);
+    Attributes after = namespace.content().punchHole(punch);
     CrashPoint.HOLE_PUNCHED.reached();
     return after;
   }
@@ -301,7 +301,7 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
 
   @Override
   public int latestSession() {
-    return namespace.meta().pendingWrites().session();
+    return meta.pendingWrites().session();
   }
 
   @Override

@@ -1,6 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.throttle.ByteRateLimiter;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -65,25 +66,24 @@ public final class VolumeDefragmenter implements AutoCloseable {
    */
   public static VolumeDefragmenter open(
       NamespaceClient namespace,
+      MetaClient meta,
       VolumeOpener volumes,
       List<Integer> numbers,
       ByteRateLimiter bandwidth)
       throws IOException {
-    Scheduler scheduler = namespace.meta().scheduler();
+    Scheduler scheduler = meta.scheduler();
     BlockMapTtl freshness =
         new BlockMapTtl(
-            RegisteredVolumeOpener.quarantineOf(namespace.meta().fileSystem()),
-            scheduler::bootNanos);
+            RegisteredVolumeOpener.quarantineOf(meta.fileSystem()), scheduler::bootNanos);
     VolumeDevices devices =
         new VolumeDevices(
             number -> volumes.open(number, freshness.transferTimeout()),
             new VolumeMeters(),
             scheduler);
-    WriteIntentKeeper keeper =
-        new WriteIntentKeeper(namespace.meta(), devices, HostIdentity.local());
+    WriteIntentKeeper keeper = new WriteIntentKeeper(meta, devices, HostIdentity.local());
     VolumeDefragmenter mover =
         new VolumeDefragmenter(
-            new RpcVolumeMetadataClient(namespace, devices, keeper),
+            new RpcVolumeMetadataClient(namespace, meta, devices, keeper),
             devices,
             keeper.intents(),
             keeper::close,

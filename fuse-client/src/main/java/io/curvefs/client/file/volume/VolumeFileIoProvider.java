@@ -7,6 +7,7 @@ import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.FileIoRegistry;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.time.PoolShutdown;
@@ -75,31 +76,31 @@ public final class VolumeFileIoProvider implements FileIoProvider {
    */
   public VolumeFileIoProvider(
       NamespaceClient namespace,
+      MetaClient client,
       VolumeOpener volumes,
       HostIdentity host,
       DirtyMemoryLimiter buffer,
       Duration commitAge,
       FileDataListener listener,
       VolumeMeters meters) {
-    this.scheduler = namespace.meta().scheduler();
+    this.scheduler = client.scheduler();
     this.background = scheduler.newElasticPool("volume-write", BACKGROUND_THREADS);
     this.transfers = scheduler.newElasticPool("volume-transfer", TRANSFER_THREADS);
     this.reads = scheduler.newElasticPool("volume-read", TRANSFER_THREADS);
     this.readAhead =
         new VolumeReadAheadCache(buffer.pool(), reads, scheduler, scheduler::bootNanos);
     this.timer = scheduler.newScheduledPool("volume-timer", 1);
-    this.quarantine = RegisteredVolumeOpener.quarantineOf(namespace.meta().fileSystem());
+    this.quarantine = RegisteredVolumeOpener.quarantineOf(client.fileSystem());
     this.reclaimWaitMax = quarantine.multipliedBy(2).plus(RECLAIM_WAIT_MARGIN);
     this.spaceWaits =
         new SpaceWaitReporter(
-            () -> RegisteredVolumeOpener.quarantineOf(namespace.meta().fileSystem()),
-            scheduler::bootNanos);
+            () -> RegisteredVolumeOpener.quarantineOf(client.fileSystem()), scheduler::bootNanos);
     BlockMapTtl freshness = new BlockMapTtl(quarantine, scheduler::bootNanos);
     this.devices =
         new VolumeDevices(
             number -> volumes.open(number, freshness.transferTimeout()), meters, scheduler);
-    this.intentKeeper = new WriteIntentKeeper(namespace.meta(), devices, host);
-    this.meta = new RpcVolumeMetadataClient(namespace, devices, intentKeeper);
+    this.intentKeeper = new WriteIntentKeeper(client, devices, host);
+    this.meta = new RpcVolumeMetadataClient(namespace, client, devices, intentKeeper);
     this.store =
         new VolumeIoContext(
             meta,
@@ -119,8 +120,8 @@ public final class VolumeFileIoProvider implements FileIoProvider {
     this.discarder =
         new BlockDiscarder(
             meta, devices, store.intents(), freshness, scheduler, scheduler::bootNanos);
-    namespace.state().register(intentKeeper);
-    namespace.state().register(discarder);
+    client.state().register(intentKeeper);
+    client.state().register(discarder);
   }
 
   /**

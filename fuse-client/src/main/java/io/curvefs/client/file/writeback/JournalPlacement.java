@@ -53,7 +53,7 @@ final class JournalPlacement implements FileJournal {
 
   @Override
   public JournalPosition append(PendingBlock block, List<ByteBuffer> content) {
-    boolean hasFormat10 = store.namespace().meta().pendingWrites().hasFormat10();
+    boolean hasFormat10 = store.meta().pendingWrites().hasFormat10();
     Journal.NewBlock record =
         new Journal.NewBlock(
             inode,

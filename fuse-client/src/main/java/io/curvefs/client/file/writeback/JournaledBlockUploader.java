@@ -218,7 +218,8 @@ final class JournaledBlockUploader
   }
 
   private PendingMarkSender marks() {
-    return new PendingMarkSender(store.namespace(), inode, chunks, state, journaled);
+    return new PendingMarkSender(
+        store.namespace().content(), store.meta(), inode, chunks, state, journaled);
   }
 
   @Override
@@ -236,7 +237,7 @@ final class JournaledBlockUploader
     if (blocks.isEmpty()) {
       return false;
     }
-    LaterChanges changes = new ConflictScan(store.namespace().meta(), blocks, isLate).run(inode);
+    LaterChanges changes = new ConflictScan(store.meta(), blocks, isLate).run(inode);
     if (!changes.abandoned().isEmpty()) {
       journal()
           .setAsideUnused(
@@ -258,7 +259,7 @@ final class JournaledBlockUploader
     }
     // Only the watermarks prove that the blocks must not be committed.
     List<PendingBlock> covered =
-        journaled.removeCovered(store.namespace().meta().reads().chunks(inode, 0, 1).getInodes(0));
+        journaled.removeCovered(store.meta().reads().chunks(inode, 0, 1).getInodes(0));
     dropFromJournal(covered);
     scheduleCommitIfDue();
     return !covered.isEmpty();
@@ -380,7 +381,7 @@ final class JournaledBlockUploader
    * have been lost in a recovery. Every recovery ends all sessions.
    */
   private void reportIfFromEarlierSession(List<PendingBlock> dropped) {
-    MetaClient meta = store.namespace().meta();
+    MetaClient meta = store.meta();
     if (dropped.isEmpty() || meta.isCurrentSessionOf(new SliceId(dropped.get(0).id().slice()))) {
       return;
     }
@@ -417,7 +418,7 @@ final class JournaledBlockUploader
     placement.place(source);
     unchecked = blocks;
     blocks.forEach(block -> chunks.setGeneration(block.generation()));
-    boolean writersMayLive = store.namespace().meta().state().origin() != MountState.Origin.MOUNT;
+    boolean writersMayLive = store.meta().state().origin() != MountState.Origin.MOUNT;
     List<PendingBlock> pending = blocks.stream().map(JournaledBlockUploader::recovered).toList();
     if (writersMayLive) {
       pending.forEach(PendingBlock::outliveSession);
@@ -509,7 +510,7 @@ final class JournaledBlockUploader
   }
 
   private ReadReply readChunkAndAdoptMarks(int chunk) throws ErrorCodeException {
-    ReadReply reply = store.namespace().meta().reads().chunks(inode, chunk, 1);
+    ReadReply reply = store.meta().reads().chunks(inode, chunk, 1);
     journaled.adoptMarks(Attributes.of(reply.getInodes(0)));
     return reply;
   }

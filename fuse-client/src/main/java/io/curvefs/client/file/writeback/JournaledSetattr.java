@@ -51,7 +51,7 @@ final class JournaledSetattr {
     }
     try (turn) {
       WriteOverlay.UncommittedChanges changes = turn.content();
-      store.namespace().setAttributes(changes.attributes(), changes.changed());
+      store.namespace().content().setAttributes(changes.attributes(), changes.changed());
       state.attributesSent(changes.attributes());
     } finally {
       commits.scheduleCommitIfDue();

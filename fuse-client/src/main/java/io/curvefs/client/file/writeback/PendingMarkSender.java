@@ -7,7 +7,8 @@ import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.object.UncommittedFileWrites;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.namespace.ContentMutator;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.PendingWriteClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -24,7 +25,8 @@ import org.slf4j.LoggerFactory;
  * only blocks that are durable in the journal. Thread-safe.
  */
 record PendingMarkSender(
-    NamespaceClient namespace,
+    ContentMutator content,
+    MetaClient meta,
     InodeId inode,
     FileExtentCache chunks,
     UncommittedFileWrites state,
@@ -48,7 +50,7 @@ record PendingMarkSender(
   }
 
   private boolean tryMarkUpTo(PendingBlock last) throws ErrorCodeException {
-    PendingWriteClient marks = namespace.meta().pendingWrites();
+    PendingWriteClient marks = meta.pendingWrites();
     if (!marks.isAvailable() || last.position().writer() == 0) {
       return false;
     }
@@ -67,7 +69,7 @@ record PendingMarkSender(
       return false;
     }
     chunks.passGenerationTo(mark::setGeneration);
-    Attributes after = namespace.markPending(mark);
+    Attributes after = content.markPending(mark);
     if (after != null) {
       journaled.marked(last, after);
     }
@@ -85,7 +87,7 @@ record PendingMarkSender(
     long before = 0;
     for (StagedBlock block : recovered) {
       if (block.previous() != 0 && block.previous() != before) {
-        file = file != null ? file : namespace.meta().reads().chunks(inode, 0, 1).getInodes(0);
+        file = file != null ? file : meta.reads().chunks(inode, 0, 1).getInodes(0);
         markIfLost(file, block.writerId(), block.previous());
       }
       before = block.sequence();
@@ -96,7 +98,7 @@ record PendingMarkSender(
     for (PendingWrite mark : file.getPendingList()) {
       if (mark.getWriter() == writer && missing > PendingWrites.watermark(file, writer)) {
         log.error("write-back: the journal has lost acknowledged data of inode {}", inode);
-        namespace.markPending(
+        content.markPending(
             MarkPending.newBuilder()
                 .setInode(inode.value())
                 .setMtime(file.getMtime())

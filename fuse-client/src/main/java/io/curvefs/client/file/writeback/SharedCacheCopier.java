@@ -301,7 +301,7 @@ final class SharedCacheCopier implements AutoCloseable {
      * Of the listed ones, the committed must be omitted: another mount may have overwritten them.
      */
     private void storeManifest() throws IOException {
-      Inode file = store.namespace().meta().reads().chunks(inode, 0, 1).getInodes(0);
+      Inode file = store.meta().reads().chunks(inode, 0, 1).getInodes(0);
       List<PendingBlock> left =
           blocks.stream().filter(block -> !block.position().isCoveredIn(file)).toList();
       long length =

@@ -75,8 +75,8 @@ public final class Writeback implements BlockSinkProvider {
       Consumer<InodeId> drained) {
     this.store = store;
     this.drained = drained;
-    this.stillWritten = FileHandleRecord.inheritedWritable(store.namespace().state());
-    this.requests = new UploadRequestPoller(store.namespace().meta());
+    this.stillWritten = FileHandleRecord.inheritedWritable(store.meta().state());
+    this.requests = new UploadRequestPoller(store.meta());
     this.copier = new SharedCacheCopier(store);
     this.uploads =
         new JournalUploadQueue(
@@ -94,10 +94,10 @@ public final class Writeback implements BlockSinkProvider {
             timer);
     timer.scheduleWithFixedDelay(
         () -> journals.all().forEach(Journal::watchDisk), 1, 1, TimeUnit.SECONDS);
-    PendingWriteClient marks = store.namespace().meta().pendingWrites();
+    PendingWriteClient marks = store.meta().pendingWrites();
     marks.hold(journals::held);
     if (journals.held().getAcceptsWrites() && !marks.isAvailable()) {
-      FormatHold format = FormatHold.of(store.namespace().meta().routing());
+      FormatHold format = FormatHold.of(store.meta().routing());
       log.warn(
           format.blocks(PendingWrites.FORMAT_VERSION)
               ? format.explain(

@@ -26,27 +26,16 @@ import io.curvefs.client.meta.session.MutationSender;
 import io.curvefs.client.meta.session.ReadResponse;
 import io.curvefs.client.meta.usage.FileSystemUsage;
 import io.curvefs.client.meta.usage.UsageAggregator;
-import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
-import io.curvefs.id.SessionId;
-import io.curvefs.proto.CommitBlocks;
-import io.curvefs.proto.CommitExtents;
-import io.curvefs.proto.DiscardPending;
 import io.curvefs.proto.FileChunks;
-import io.curvefs.proto.MarkPending;
 import io.curvefs.proto.MutateRequest;
-import io.curvefs.proto.Preallocate;
-import io.curvefs.proto.PunchHole;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.RemoveXattr;
-import io.curvefs.proto.ReplaceExtents;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.SetSecurityAttributes;
 import io.curvefs.proto.SetXattr;
-import io.curvefs.proto.ShareChunks;
-import io.curvefs.proto.Timestamp;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -72,6 +61,7 @@ public final class NamespaceClient implements FileAttributeCache {
   private final FileOpener files;
   private final OwnChunkChanges ownChunks;
   private final NamespaceMutator mutator;
+  private final ContentMutator content;
   private final LockClient locks;
   private final UploadWaiter uploads;
   private final BatchClient batches;
@@ -110,6 +100,7 @@ public final class NamespaceClient implements FileAttributeCache {
     this.locks = new LockClient(meta, this);
     this.uploads = new UploadWaiter(meta, this);
     this.mutator = new NamespaceMutator(meta, changes, cache, removed);
+    this.content = new ContentMutator(meta, changes, inodeCache, ownChunks);
     this.batches = new BatchClient(meta, changes, mutator);
     this.remover = new BatchRemover(meta, batches, mutator);
   }
@@ -129,6 +120,7 @@ public final class NamespaceClient implements FileAttributeCache {
     this.locks = shared.locks;
     this.uploads = shared.uploads;
     this.mutator = new NamespaceMutator(meta, changes, cache, removed);
+    this.content = new ContentMutator(meta, changes, inodeCache, ownChunks);
     this.batches = new BatchClient(meta, changes, mutator);
     this.remover = new BatchRemover(meta, batches, mutator);
   }
@@ -144,15 +136,6 @@ public final class NamespaceClient implements FileAttributeCache {
 
   public boolean isForSnapshotJob() {
     return changes.isSnapshotJob();
-  }
-
-  public MetaClient meta() {
-    return meta;
-  }
-
-  /** Returns the state that survives this process. */
-  public MountState state() {
-    return meta.state();
   }
 
   public MetaOptions options() {
@@ -508,6 +491,10 @@ public final class NamespaceClient implements FileAttributeCache {
     return batches;
   }
 
+  public ContentMutator content() {
+    return content;
+  }
+
   public NamespaceMutator mutator() {
     return mutator;
   }
@@ -535,143 +522,10 @@ public final class NamespaceClient implements FileAttributeCache {
     return meta.isAlreadyApplied();
   }
 
-  /**
-   * Commits attributes that this mount has already exposed to applications.
-   *
-   * @param changed the time of the change
-   */
-  public void setAttributes(SetAttributes attributes, Timestamp changed) throws ErrorCodeException {
-    InodeId inode = new InodeId(attributes.getInode());
-    inodeCache.putMutated(
-        changes.change(inode, mutation().setTime(changed).setSetAttributes(attributes)));
-  }
-
-  /**
-   * Sets ACLs and capabilities. Like the next two methods, requires {@link
-   * MetaClient#supportsExtendedFeatures}.
-   */
+  /** Sets ACLs and capabilities. Requires {@link MetaClient#supportsExtendedFeatures}. */
   public void setAcl(SetSecurityAttributes.Builder set) throws ErrorCodeException {
     inodeCache.putMutated(
         changes.changeOnce(new InodeId(set.getInode()), mutation().setSetSecurityAttributes(set)));
-  }
-
-  public Attributes preallocate(Preallocate.Builder request) throws ErrorCodeException {
-    return inodeCache.putMutated(
-        changes.change(new InodeId(request.getInode()), mutation().setPreallocate(request)));
-  }
-
-  public void share(ShareChunks.Builder share) throws ErrorCodeException {
-    changes.change(new InodeId(share.getInode()), mutation().setShareChunks(share));
-  }
-
-  /**
-   * Replaces a chunk's extents with ones that hold the same data in other objects.
-   *
-   * @param session the session that wrote the objects; after it ends they may be collected as
-   *     leaked
-   * @throws ErrorCodeException CHANGED if the chunk now starts with different extents
-   */
-  public void compact(ReplaceExtents.Builder replace, SessionId session) throws ErrorCodeException {
-    InodeId inode = new InodeId(replace.getInode());
-    ownChunks.replace(
-        replace, () -> changes.changeIn(session, inode, mutation().setCompact(replace)));
-  }
-
-  /** Frees whole blocks of a file on volumes. */
-  public Attributes punchHole(PunchHole.Builder punch) throws ErrorCodeException {
-    return inodeCache.putMutated(
-        changes.change(new InodeId(punch.getInode()), mutation().setPunchHole(punch)));
-  }
-
-  /** Commits slices to a file, without attributes or a condition. */
-  public Attributes commit(CommitExtents.Builder commit) throws ErrorCodeException {
-    return commit(commit, SetAttributes.getDefaultInstance(), request -> {});
-  }
-
-  /**
-   * Commits slices to a file.
-   *
-   * @param attributes attributes to change atomically with the commit: only mode, owner and access
-   *     time
-   * @param condition sets the request's {@code if_version}, in each session that sends it
-   * @throws ErrorCodeException CHANGED if the session was lost and later changes to the file make
-   *     it impossible to determine whether this commit was applied; for journaled slices, if the
-   *     commit was already applied
-   */
-  public Attributes commit(
-      CommitExtents.Builder commit,
-      SetAttributes attributes,
-      Consumer<CommitExtents.Builder> condition)
-      throws ErrorCodeException {
-    if (!commit.getRepeated()) { // a retry keeps the version that its first attempt knew
-      Attributes last = inodeCache.lastAttributes(new InodeId(commit.getInode()));
-      commit.setKnownVersion(last == null ? 0 : last.dataVersion());
-    }
-    MutateRequest.Builder request = with(attributes, commit.getChanged()).setCommit(commit);
-    InodeId inode = new InodeId(commit.getInode());
-    Runnable update = () -> condition.accept(request.getCommitBuilder());
-    return ownChunks.commit(commit, () -> changes.change(inode, request, update));
-  }
-
-  /**
-   * Sets a pending mark. Requires {@code PendingWriteClient.isAvailable}.
-   *
-   * @return null if the mark was refused, so that the caller must commit the blocks instead
-   */
-  public @Nullable Attributes markPending(MarkPending.Builder mark) throws ErrorCodeException {
-    MutateRequest.Builder request = mutation().setMarkPending(mark);
-    try {
-      return inodeCache.putMutated(changes.change(new InodeId(mark.getInode()), request));
-    } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.WRONG_STATE) {
-        throw e;
-      }
-      return null;
-    }
-  }
-
-  /** Gives up the pending data of these writers. The file keeps its committed content. */
-  public Attributes discardPending(InodeId file, Collection<Long> writers)
-      throws ErrorCodeException {
-    DiscardPending.Builder discard =
-        DiscardPending.newBuilder().setInode(file.value()).addAllWriters(writers);
-    return inodeCache.putMutated(changes.change(file, mutation().setDiscardPending(discard)));
-  }
-
-  /**
-   * Returns a request builder that also carries attribute changes. If the metaservers do not
-   * support that, sends the attributes in a separate request first.
-   *
-   * @param changed the time at which they were set, or later
-   */
-  private MutateRequest.Builder with(SetAttributes attributes, Timestamp changed)
-      throws ErrorCodeException {
-    if (attributes.equals(SetAttributes.getDefaultInstance())) {
-      return mutation();
-    }
-    if (!meta.supportsAttributesInCommits()) {
-      setAttributes(attributes, changed);
-      return mutation();
-    }
-    return mutation().setAttributes(attributes).setTime(changed);
-  }
-
-  /**
-   * Commits volume blocks to a file.
-   *
-   * @param attributes attributes to change atomically with the commit: only mode, owner and access
-   *     time
-   * @param session the session that reserved the blocks, or null if no reserved blocks are needed
-   */
-  public Attributes commit(
-      CommitBlocks.Builder commit, SetAttributes attributes, @Nullable SessionId session)
-      throws ErrorCodeException {
-    InodeId inode = new InodeId(commit.getInode());
-    MutateRequest.Builder request = with(attributes, commit.getChanged()).setCommitBlocks(commit);
-    return inodeCache.putMutated(
-        session == null
-            ? changes.change(inode, request)
-            : changes.changeIn(session, inode, request));
   }
 
   public void setXattr(SetXattr.Builder set) throws ErrorCodeException {

@@ -390,7 +390,7 @@ final class CloneBatch {
 
   private boolean hasImportedData(PlannedCopy copy) throws ErrorCodeException {
     return copy.template.source().getChunksOmitted()
-        ? new ImportedDataReader(mode.destination().meta())
+        ? new ImportedDataReader(mode.mount().meta())
             .hasImportedData(Objects.requireNonNull(copy.entry.copy))
         : ImportedExtents.areVisibleIn(copy.template.entry().getChunksList());
   }

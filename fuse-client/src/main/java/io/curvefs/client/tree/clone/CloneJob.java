@@ -5,6 +5,7 @@ import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.error.ErrorCode;
@@ -26,6 +27,7 @@ import java.util.List;
 public final class CloneJob implements TreeJob {
   private final TreeServices mount;
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final InodeId source;
   private final ByteString name;
 
@@ -38,6 +40,7 @@ public final class CloneJob implements TreeJob {
   private CloneJob(TreeServices mount, InodeId source, CloneTree request, boolean isRestore) {
     this.mount = mount;
     this.namespace = mount.namespace();
+    this.meta = mount.meta();
     this.source = source;
     this.name = request.getName();
 
@@ -51,7 +54,7 @@ public final class CloneJob implements TreeJob {
 
   @Override
   public void run(TreeJobContext job) throws IOException {
-    FileSystem fileSystem = namespace.meta().fileSystem();
+    FileSystem fileSystem = meta.fileSystem();
     if (fileSystem.hasVolumeStorage()) {
       throw new ErrorCodeException(
           ErrorCode.EOPNOTSUPP,
@@ -119,7 +122,7 @@ public final class CloneJob implements TreeJob {
   private InodeId incompleteClone(TreeJobContext job, ByteString marker) throws ErrorCodeException {
     InodeId existing = namespace.fetchChild(job.directory(), name);
     try {
-      if (namespace.meta().reads().xattr(existing, CloneTemplate.MARKER).equals(marker)) {
+      if (meta.reads().xattr(existing, CloneTemplate.MARKER).equals(marker)) {
         TreeClone.requireResumable(job, namespace.freshAttributes(existing));
         return existing;
       }

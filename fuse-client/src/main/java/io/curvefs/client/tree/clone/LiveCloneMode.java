@@ -71,7 +71,7 @@ public record LiveCloneMode(
       return template.withImportRecord(extras.getImported());
     }
     // The snapshots of release 0.4 have no import records.
-    return new ImportedDataReader(mount.namespace().meta())
+    return new ImportedDataReader(mount.meta())
         .deriveRecord(original)
         .map(template::withImportRecord)
         .orElse(template);

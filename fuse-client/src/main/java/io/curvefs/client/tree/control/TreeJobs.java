@@ -15,6 +15,7 @@ import io.curvefs.client.job.JobScheduler;
 import io.curvefs.client.job.JobScheduler.JobQueue;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.DeleterScope;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.state.HandoverParticipant;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
@@ -119,6 +120,10 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
   private volatile @Nullable ServedMount served;
 
   private record ServedMount(Vfs vfs, SourcePolicy sources, CallerMounts mounts) {
+    MetaClient meta() {
+      return vfs.trees().meta();
+    }
+
     NamespaceClient namespace() {
       return vfs.trees().namespace();
     }
@@ -327,12 +332,11 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
       case COPY -> job -> new CopyJob(job, vfs, request.getCopy()).run();
       case IMPORT_OBJECTS -> new ImportJob(vfs, request.getImportObjects());
       case IMPORT_MOVED_OBJECTS -> new ImportJob(vfs, request.getImportMovedObjects());
-      case LIST_TRASH -> new TrashListJob(mount.namespace());
+      case LIST_TRASH -> new TrashListJob(mount.namespace(), mount.meta());
       case RESTORE_TRASH -> new TrashRestoreJob(mount, request.getRestoreTrash());
       case IMPORT_OPEN_SOURCE ->
           new OpenSourceImportJob(vfs, sources, request.getImportOpenSource());
-      case CHECK_SOURCE ->
-          new SourceCheckJob(mount.namespace().meta(), sources, request.getCheckSource());
+      case CHECK_SOURCE -> new SourceCheckJob(mount.meta(), sources, request.getCheckSource());
       case DIFF_SNAPSHOT ->
           new SnapshotDiffJob(mount, redeem(request.getDiffSnapshot().getSnapshot()));
       case RESTORE_SNAPSHOT ->
@@ -344,9 +348,9 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
           new RollbackJob(
               mount, redeem(request.getRollBack().getSnapshot()), request.getRollBack());
       case SEARCH_SNAPSHOTS -> new SnapshotSearchJob(mount.namespace());
-      case SUMMARIZE -> new SummaryJob(mount.namespace().meta());
-      case DESCRIBE_INODE -> new InodeInfoJob(mount.namespace().meta());
-      case FIND_QUOTA -> new QuotaLookupJob(mount.namespace().meta());
+      case SUMMARIZE -> new SummaryJob(mount.meta());
+      case DESCRIBE_INODE -> new InodeInfoJob(mount.meta());
+      case FIND_QUOTA -> new QuotaLookupJob(mount.meta());
       case CHOOSE_WRITEBACK ->
           new ChooseWritebackJob(
               mount, vfs.writebackMode(), request.getChooseWriteback().getEnabled());
@@ -380,7 +384,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     if (isAdmin || name.equals(TreeProtocol.TICKET) || name.equals(TreeProtocol.BASIC_TICKET)) {
       ServedMount mount = served;
       boolean rightsUnknown = caller.thread() == 0 && name.equals(TreeProtocol.TICKET);
-      if (mount == null || !mount.namespace().meta().supportsBatches() || rightsUnknown) {
+      if (mount == null || !mount.meta().supportsBatches() || rightsUnknown) {
         throw new ErrorCodeException(ErrorCode.EOPNOTSUPP); // the command clones file by file
       }
       String ticket = (isAdmin ? ADMIN_TICKET_PREFIX : "") + UUID.randomUUID();
@@ -394,8 +398,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     if (name.startsWith(TreeProtocol.LOCATIONS)) {
       return new VisibleSources(caller.uid(), caller::isInGroup)
           .overlapping(
-              mount().namespace().meta().latestFileSystem(),
-              name.substring(TreeProtocol.LOCATIONS.length()))
+              mount().meta().latestFileSystem(), name.substring(TreeProtocol.LOCATIONS.length()))
           .toByteString();
     }
     if (name.startsWith(TreeProtocol.START_READING)) {
@@ -513,7 +516,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     if (mount == null || !jobs.hasRoomFor(caller.uid())) {
       throw new ErrorCodeException(ErrorCode.EBUSY);
     }
-    if (mount.namespace().state().currentRequest().isResent()) {
+    if (mount.meta().state().currentRequest().isResent()) {
       throw new ErrorCodeException(ErrorCode.EBADF); // the job may have died with an earlier worker
     }
     boolean isAdmin = id.startsWith(ADMIN_TICKET_PREFIX);
@@ -523,7 +526,7 @@ public final class TreeJobs implements ControlXattrs, HandoverParticipant, AutoC
     CallerProcess process = CallerProcess.of(caller, isAdmin, acls);
     InodeId source = tickets.getIfPresent(request.getClone().getSource());
     TreeJob created =
-        mount.namespace().meta().supportsBatches()
+        mount.meta().supportsBatches()
             ? create(request, mount.vfs, mount.sources)
             : TreeJobs::reject;
     try {

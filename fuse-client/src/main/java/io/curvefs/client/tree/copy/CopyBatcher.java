@@ -114,7 +114,7 @@ final class CopyBatcher {
     }
     Batch batch = unsubmitted.get(parent);
     if (batch == null) {
-      batch = new Batch(parent, copy.namespace.meta().session());
+      batch = new Batch(parent, copy.meta.session());
       unsubmitted.put(parent, batch);
     }
     SliceUpload upload = null;
@@ -205,7 +205,7 @@ final class CopyBatcher {
         awaitUpload(entry.upload());
       }
       if (System.nanoTime() - batch.begun > ORPHAN_NANOS_MAX
-          && !batch.session.equals(copy.namespace.meta().session())) {
+          && !batch.session.equals(copy.meta.session())) {
         throw new ErrorCodeException(
             ErrorCode.EIO, "the mount lost its session while the copy was stalled");
       }

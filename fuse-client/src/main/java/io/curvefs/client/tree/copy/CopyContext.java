@@ -8,6 +8,7 @@ import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.job.InodeBitmap;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
@@ -50,6 +51,7 @@ public final class CopyContext {
 
   final TreeJobContext job;
   final NamespaceClient namespace;
+  final MetaClient meta;
   public final Vfs vfs;
 
   /** For the job's own thread only. */
@@ -62,6 +64,7 @@ public final class CopyContext {
   public CopyContext(TreeJobContext job, Vfs vfs) {
     this.job = job;
     this.namespace = vfs.trees().namespace();
+    this.meta = vfs.trees().meta();
     this.vfs = vfs;
     this.caller = job.caller();
     this.copied = InodeBitmap.exact(job::hold);
@@ -269,11 +272,7 @@ public final class CopyContext {
     try {
       for (Xattr xattr : xattrs) {
         if (!caller.withOwnerOverride().may(existing, JobCaller.READ)
-            || !namespace
-                .meta()
-                .reads()
-                .xattr(existing.id(), xattr.getName())
-                .equals(xattr.getValue())) {
+            || !meta.reads().xattr(existing.id(), xattr.getName()).equals(xattr.getValue())) {
           return false;
         }
       }

@@ -212,7 +212,7 @@ public final class CopyJob {
     // A file that needs an import source is not a copy. For an unchanged entry, the command
     // checked.
     if (CopyStreamWriter.hasData(entry)
-        && new ImportedDataReader(copy.namespace.meta()).hasImportedData(existing.id())) {
+        && new ImportedDataReader(copy.meta).hasImportedData(existing.id())) {
       return false;
     }
     if (!request.getCompare() || !CopyStreamWriter.hasData(entry)) {

@@ -111,7 +111,7 @@ public final class TreeDiff {
     this.mount = mount;
     this.batches = mount.namespace().batches();
     this.job = job;
-    this.comparison = new InodeComparison(mount.namespace().meta().reads(), job);
+    this.comparison = new InodeComparison(mount.meta().reads(), job);
     this.visitor = visitor;
   }
 

@@ -354,7 +354,7 @@ final class ImportBatch {
     List<Change> request = new ArrayList<>();
     List<NamedInode> replaced = new ArrayList<>();
     List<NamedInode> moved = new ArrayList<>();
-    MetaClient meta = context.namespace.meta();
+    MetaClient meta = context.meta;
     for (Change change : batch) {
       NewEntry file = change.file;
       if (change.replaced != null) {

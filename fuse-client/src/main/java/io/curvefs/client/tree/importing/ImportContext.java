@@ -5,6 +5,7 @@ import io.curvefs.client.job.InodeBitmap;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
 import io.curvefs.client.tree.copy.CopyContext;
@@ -30,6 +31,7 @@ final class ImportContext {
   final ImportSource source;
   final ImportComparison comparison;
   final NamespaceClient namespace;
+  final MetaClient meta;
   final TreeSupport trees;
 
   /** Looks up names and checks permissions as for a copy. */
@@ -50,7 +52,8 @@ final class ImportContext {
     this.source = source;
     this.trees = vfs.trees();
     this.namespace = trees.namespace();
-    this.comparison = new ImportComparison(namespace.meta(), source);
+    this.meta = trees.meta();
+    this.comparison = new ImportComparison(meta, source);
     this.destination = new CopyContext(job, vfs);
   }
 

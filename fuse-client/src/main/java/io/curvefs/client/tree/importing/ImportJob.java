@@ -147,7 +147,7 @@ public final class ImportJob implements TreeJob {
     ImportSource source = request.getSource();
     return request.getDryRun()
         ? source
-        : registeredSource(vfs.trees().namespace().meta(), source.getId(), source.getNonce());
+        : registeredSource(vfs.trees().meta(), source.getId(), source.getNonce());
   }
 
   static ImportPage read(InputStream input, MemoryClaim memory) throws IOException {

@@ -68,7 +68,7 @@ public final class OpenSourceImportJob implements TreeJob {
           ErrorCode.EINVAL,
           "without a token, the prefix must be a path without '//', '.' and '..'");
     }
-    FileSystem fileSystem = vfs.trees().namespace().meta().latestFileSystem();
+    FileSystem fileSystem = vfs.trees().meta().latestFileSystem();
     ImportSource source = openSource(fileSystem, job.caller());
     sources.require(fileSystem, source);
     try {

@@ -36,12 +36,13 @@ final class RestoreStaging implements AutoCloseable {
     this.mount = mount;
     this.job = job;
     this.parent = parent;
-    this.reserved = StagingName.reserve(mount.namespace(), parent, PREFIX);
+    this.reserved =
+        StagingName.reserve(mount.namespace(), mount.meta().scheduler(), parent, PREFIX);
   }
 
   static void removeAbandoned(TreeServices mount, TreeJobContext job, InodeId parent)
       throws ErrorCodeException {
-    for (ByteString name : StagingName.abandoned(mount.namespace(), parent, PREFIX)) {
+    for (ByteString name : StagingName.abandoned(mount.namespace(), mount.meta(), parent, PREFIX)) {
       try (RestoreStaging staging = new RestoreStaging(mount, job, parent)) {
         staging.adopt(name);
       } catch (ErrorCodeException e) {
@@ -56,7 +57,7 @@ final class RestoreStaging implements AutoCloseable {
     NamespaceClient namespace = mount.namespace();
     InodeId found = namespace.fetchChild(parent, abandoned);
     if (job.caller().owns(namespace.freshAttributes(found).uid())
-        && namespace.meta().reads().xattrNames(found).contains(MARKER)) {
+        && mount.meta().reads().xattrNames(found).contains(MARKER)) {
       rename(abandoned, reserved.name());
       id = found;
     }

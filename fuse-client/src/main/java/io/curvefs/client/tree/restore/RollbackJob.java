@@ -42,7 +42,8 @@ public record RollbackJob(TreeServices mount, InodeId snapshot, RollBackTree req
     PublishedSnapshot source = PublishedSnapshot.of(namespace, snapshot);
     ByteString name = request.getSource();
     SnapshotDirectory snapshots =
-        SnapshotDirectory.findOrCreate(namespace, mount, job.caller(), job.directory(), name);
+        SnapshotDirectory.findOrCreate(
+            namespace, mount.meta(), mount, job.caller(), job.directory(), name);
     if (source.top().getParent() != snapshots.id().value()) {
       throw new ErrorCodeException(
           ErrorCode.EINVAL, "the snapshot belongs to another tree: restore it to a new directory");
@@ -60,7 +61,7 @@ public record RollbackJob(TreeServices mount, InodeId snapshot, RollBackTree req
     if (directories.isEmpty()) {
       return;
     }
-    plan.requireQuotas(new QuotaClient(namespace.meta()));
+    plan.requireQuotas(new QuotaClient(mount.meta()));
     for (DirectoryChanges directory : directories) {
       job.count(
           RestoreCounts.CHANGES,

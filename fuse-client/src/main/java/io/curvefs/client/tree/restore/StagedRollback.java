@@ -5,6 +5,7 @@ import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.bulk.BatchWriter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
@@ -46,12 +47,14 @@ final class StagedRollback {
 
   private final TreeServices mount;
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final List<DirectoryChanges> directories;
   private final Map<InodeId, InodeId> counterparts = new ConcurrentHashMap<>();
 
   StagedRollback(TreeServices mount, List<DirectoryChanges> directories) {
     this.mount = mount;
     this.namespace = mount.namespace();
+    this.meta = mount.meta();
     this.directories = directories;
   }
 
@@ -134,7 +137,7 @@ final class StagedRollback {
   private void restoreAttributes(TreeJobContext job, DirectoryChanges directory)
       throws IOException {
     InodeId id = directory.id();
-    InodeComparison reader = new InodeComparison(namespace.meta().reads(), job);
+    InodeComparison reader = new InodeComparison(meta.reads(), job);
     Map<ByteString, ByteString> xattrs = reader.xattrs(directory.saved());
     for (ByteString name : reader.xattrs(directory.current()).keySet()) {
       if (!xattrs.containsKey(name)) {

@@ -183,7 +183,7 @@ record SnapshotCloneMode(
                 .addAllChunks(chunks.getChunksList())
                 .build();
         shareChunks(List.of(range));
-        destination.commit(RangeCloner.commit(chunks, begin, end).setInode(copy.value()));
+        destination.content().commit(RangeCloner.commit(chunks, begin, end).setInode(copy.value()));
         isUnversioned |= isUnversioned(range);
       }
     }
@@ -214,7 +214,7 @@ record SnapshotCloneMode(
                 live.awaitUploads(whole);
                 // The length must come from the same version as the data, which may be a later
                 // save.
-                return new RangeCloner(destination)
+                return new RangeCloner(destination, mount.meta())
                     .copy(file, target, offset, Long.MAX_VALUE - offset, chunks -> true);
               });
       if (length >= original.getLength()) {
@@ -271,7 +271,7 @@ record SnapshotCloneMode(
   private void await(CompletableFuture<Void> puts) throws ErrorCodeException {
     while (true) {
       try {
-        destination.meta().scheduler().await(puts, Duration.ofMillis(100));
+        mount.meta().scheduler().await(puts, Duration.ofMillis(100));
         return;
       } catch (TimeoutException e) {
         job.checkCancelled();

@@ -8,6 +8,7 @@ import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.TreeView;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
@@ -42,6 +43,7 @@ public final class SnapshotCreateJob implements TreeJob {
   private static final int ATTEMPTS_MAX = 5;
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final TreeServices mount;
   private final SnapshotTree request;
   private final @Nullable InodeId givenTree;
@@ -58,6 +60,7 @@ public final class SnapshotCreateJob implements TreeJob {
 
   private SnapshotCreateJob(TreeServices mount, SnapshotTree request, @Nullable InodeId givenTree) {
     this.namespace = mount.namespace();
+    this.meta = mount.meta();
     this.mount = mount;
     this.request = request;
     this.givenTree = givenTree;
@@ -68,9 +71,9 @@ public final class SnapshotCreateJob implements TreeJob {
     check(job);
     SnapshotDirectory snapshots =
         givenTree != null
-            ? new SnapshotDirectory(namespace, mount, job.caller(), job.directory())
+            ? new SnapshotDirectory(namespace, meta, mount, job.caller(), job.directory())
             : SnapshotDirectory.findOrCreate(
-                namespace, mount, job.caller(), job.directory(), request.getSource());
+                namespace, meta, mount, job.caller(), job.directory(), request.getSource());
     snapshots.removeAbandoned(job);
     for (int attempt = 1; !tryCreate(job, snapshots); attempt++) {
       if (attempt == ATTEMPTS_MAX) {
@@ -92,7 +95,7 @@ public final class SnapshotCreateJob implements TreeJob {
 
   /** Rejects a request before it has created anything. */
   private void check(TreeJobContext job) throws ErrorCodeException {
-    FileSystem fileSystem = namespace.meta().fileSystem();
+    FileSystem fileSystem = meta.fileSystem();
     if (fileSystem.hasVolumeStorage()) {
       throw new ErrorCodeException(
           ErrorCode.EOPNOTSUPP,
@@ -168,7 +171,7 @@ public final class SnapshotCreateJob implements TreeJob {
     step.setWaiting("this mount is flushing its writes");
     Map<InodeId, String> unflushed = mount.drainAll();
     step.checkCancelled();
-    try (TreeView view = TreeView.open(namespace.meta(), step::checkCancelled, step::setWaiting)) {
+    try (TreeView view = TreeView.open(meta, step::checkCancelled, step::setWaiting)) {
       step.setWaiting("");
       List<InodeContents> found = view.contents(List.of(tree), true);
       // Otherwise the view may show a tree that was already moved aside and partly removed.
@@ -180,7 +183,7 @@ public final class SnapshotCreateJob implements TreeJob {
       }
       step.count(SnapshotCounts.PAUSE_MILLIS, view.pause().toMillis());
       step.count(CloneCounts.FOUND, 1);
-      SnapshotLimits limits = new SnapshotLimits(namespace, job.caller(), step.directory());
+      SnapshotLimits limits = new SnapshotLimits(namespace, meta, job.caller(), step.directory());
       limits.admit(found.get(0).getInode());
       CloneMode mode =
           new SnapshotCloneMode(

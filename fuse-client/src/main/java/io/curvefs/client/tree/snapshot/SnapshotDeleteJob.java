@@ -15,7 +15,12 @@ public record SnapshotDeleteJob(TreeServices mount, DeleteSnapshot request) impl
   public void run(TreeJobContext job) throws IOException {
     SnapshotDirectory snapshots =
         SnapshotDirectory.find(
-            mount.namespace(), mount, job.caller(), job.directory(), request.getSource());
+            mount.namespace(),
+            mount.meta(),
+            mount,
+            job.caller(),
+            job.directory(),
+            request.getSource());
     Inode top = snapshots == null ? null : snapshots.get(request.getName());
     if (snapshots != null && top != null && snapshots.deletionDenial(top) == null) {
       snapshots.hide(); // otherwise deleting the last snapshot of release 0.4 would reveal it

@@ -11,6 +11,7 @@ import io.curvefs.client.meta.bulk.BatchRemover.NamedInode;
 import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.remove.RemoveJob;
 import io.curvefs.error.ErrorCode;
@@ -51,6 +52,7 @@ public final class SnapshotDirectory {
   private static final int MODIFY = JobCaller.WRITE | JobCaller.SEARCH;
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
 
   /** For changes to the directory itself, which is not part of a snapshot. */
   private final NamespaceClient ordinary;
@@ -65,8 +67,13 @@ public final class SnapshotDirectory {
    * @param kernel null without a FUSE mount
    */
   public SnapshotDirectory(
-      NamespaceClient namespace, @Nullable TreeServices kernel, JobCaller caller, InodeId id) {
+      NamespaceClient namespace,
+      MetaClient meta,
+      @Nullable TreeServices kernel,
+      JobCaller caller,
+      InodeId id) {
     this.namespace = namespace.forSnapshotJob();
+    this.meta = meta;
     this.ordinary = namespace;
     this.kernel = kernel;
     this.caller = caller;
@@ -81,6 +88,7 @@ public final class SnapshotDirectory {
    */
   public static @Nullable SnapshotDirectory find(
       NamespaceClient namespace,
+      MetaClient meta,
       @Nullable TreeServices kernel,
       JobCaller caller,
       InodeId parent,
@@ -102,7 +110,7 @@ public final class SnapshotDirectory {
     if (!caller.may(found, JobCaller.SEARCH)) {
       throw new ErrorCodeException(ErrorCode.EACCES);
     }
-    return new SnapshotDirectory(namespace, kernel, caller, new InodeId(found.getId()));
+    return new SnapshotDirectory(namespace, meta, kernel, caller, new InodeId(found.getId()));
   }
 
   /**
@@ -112,12 +120,13 @@ public final class SnapshotDirectory {
    */
   public static SnapshotDirectory findOrCreate(
       NamespaceClient namespace,
+      MetaClient meta,
       @Nullable TreeServices kernel,
       JobCaller caller,
       InodeId parent,
       ByteString source)
       throws ErrorCodeException {
-    SnapshotDirectory found = find(namespace, kernel, caller, parent, source);
+    SnapshotDirectory found = find(namespace, meta, kernel, caller, parent, source);
     if (found != null) {
       found.requireTrusted(parent, source);
       return found;
@@ -172,7 +181,7 @@ public final class SnapshotDirectory {
       }
     }
     invalidate(kernel, parent, name);
-    found = find(namespace, kernel, caller, parent, source);
+    found = find(namespace, meta, kernel, caller, parent, source);
     if (found == null) {
       throw new ErrorCodeException(
           ErrorCode.ENOENT, name.toStringUtf8() + " was just removed: try again");
@@ -270,9 +279,9 @@ public final class SnapshotDirectory {
   }
 
   /** Lets a removal without a FUSE mount delete the snapshots in its tree, whoever owns them. */
-  public static RemoveJob.SnapshotDeleter deleter(NamespaceClient namespace) {
+  public static RemoveJob.SnapshotDeleter deleter(NamespaceClient namespace, MetaClient meta) {
     return (job, directory, name) ->
-        new SnapshotDirectory(namespace, null, job.caller(), directory).remove(job, name);
+        new SnapshotDirectory(namespace, meta, null, job.caller(), directory).remove(job, name);
   }
 
   public InodeId id() {
@@ -321,7 +330,7 @@ public final class SnapshotDirectory {
               + name.toStringUtf8()
               + "' already exists: delete it, or choose another name");
     }
-    return StagingName.reserve(namespace, id, SnapshotLayout.STAGING_PREFIX);
+    return StagingName.reserve(namespace, meta.scheduler(), id, SnapshotLayout.STAGING_PREFIX);
   }
 
   /**
@@ -404,7 +413,8 @@ public final class SnapshotDirectory {
   @CanIgnoreReturnValue
   public List<ByteString> removeAbandoned(TreeJobContext job) throws IOException {
     List<ByteString> removed = new ArrayList<>();
-    for (ByteString name : StagingName.abandoned(namespace, id, SnapshotLayout.STAGING_PREFIX)) {
+    for (ByteString name :
+        StagingName.abandoned(namespace, meta, id, SnapshotLayout.STAGING_PREFIX)) {
       Inode top = child(namespace, id, name);
       // Inside a snapshot, such a name is just a copy of a user's directory.
       if (top != null
@@ -423,7 +433,8 @@ public final class SnapshotDirectory {
   private boolean remove(TreeJobContext job, ByteString name) throws IOException {
     job.checkCancelled();
     SnapshotLayout.requireNoMount(caller, id, name, Access.ALL);
-    try (StagingName staging = StagingName.reserve(namespace, id, SnapshotLayout.STAGING_PREFIX)) {
+    try (StagingName staging =
+        StagingName.reserve(namespace, meta.scheduler(), id, SnapshotLayout.STAGING_PREFIX)) {
       try {
         rename(name, staging.name());
       } catch (ErrorCodeException e) {

@@ -2,6 +2,7 @@ package io.curvefs.client.tree.snapshot;
 
 import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.usage.QuotaClient;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.tree.TreeJobContext;
@@ -24,7 +25,8 @@ import java.util.List;
  *
  * @param directory the snapshot directory, whose quotas are charged
  */
-public record SnapshotLimits(NamespaceClient namespace, JobCaller caller, InodeId directory) {
+public record SnapshotLimits(
+    NamespaceClient namespace, MetaClient meta, JobCaller caller, InodeId directory) {
   private static final Duration TIMEOUT = Duration.ofSeconds(20);
   private static final int SEARCH_THREADS = 16;
 
@@ -105,7 +107,7 @@ public record SnapshotLimits(NamespaceClient namespace, JobCaller caller, InodeI
     if (limits.isEmpty()) {
       return;
     }
-    for (QuotaUse use : new QuotaClient(namespace.meta()).count(limits, TIMEOUT).uses().values()) {
+    for (QuotaUse use : new QuotaClient(meta).count(limits, TIMEOUT).uses().values()) {
       if (!use.getQuota().hasSnapshotBytesMax()) {
         continue;
       }

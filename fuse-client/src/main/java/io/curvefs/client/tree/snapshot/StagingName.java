@@ -5,11 +5,13 @@ import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.locks.LockClient;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.HeldFileLocks;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileLock;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.runtime.time.Scheduler;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
@@ -41,9 +43,10 @@ public final class StagingName implements AutoCloseable {
   }
 
   /** Reserves a new name until it is closed. Creates no entry. */
-  public static StagingName reserve(NamespaceClient namespace, InodeId directory, String prefix)
+  public static StagingName reserve(
+      NamespaceClient namespace, Scheduler scheduler, InodeId directory, String prefix)
       throws ErrorCodeException {
-    long number = namespace.meta().scheduler().random().nextLong(Long.MAX_VALUE);
+    long number = scheduler.random().nextLong(Long.MAX_VALUE);
     FileLock lock =
         FileLock.newBuilder()
             .setOwner(namespace.locks().jobOwner())
@@ -63,7 +66,8 @@ public final class StagingName implements AutoCloseable {
 
   /** Returns up to a page of the staging names in a directory that no job has reserved. */
   public static List<ByteString> abandoned(
-      NamespaceClient namespace, InodeId directory, String prefix) throws ErrorCodeException {
+      NamespaceClient namespace, MetaClient meta, InodeId directory, String prefix)
+      throws ErrorCodeException {
     Pattern pattern = Pattern.compile(Pattern.quote(prefix) + "([0-9a-f]{16})");
     Map<Long, ByteString> names = new HashMap<>();
     ReadReply page =
@@ -75,7 +79,7 @@ public final class StagingName implements AutoCloseable {
       }
     }
     if (!names.isEmpty()) {
-      int session = namespace.meta().session().value();
+      int session = meta.session().value();
       // Read after the names, because a name is reserved before it is used.
       for (FileLock held : namespace.locks().of(directory)) {
         if (held.getSession() != session || held.getOwner() == namespace.locks().jobOwner()) {

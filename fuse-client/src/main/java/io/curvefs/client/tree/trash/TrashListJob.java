@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.caller.MountPoints;
 import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.trash.TrashScope;
 import io.curvefs.client.tree.TreeJob;
@@ -15,13 +16,13 @@ import java.io.IOException;
 import java.util.List;
 
 /** Reports what the caller deleted at or below the paths of the selection in the job's input. */
-public record TrashListJob(NamespaceClient namespace) implements TreeJob {
+public record TrashListJob(NamespaceClient namespace, MetaClient meta) implements TreeJob {
   private static final ByteString SLASH = ByteString.copyFromUtf8("/");
 
   @Override
   public void run(TreeJobContext job) throws IOException {
     TrashSelection selection = job.readInput(TrashSelection.parser());
-    TrashPathFinder finder = finder(namespace, job, selection, Access.READ);
+    TrashPathFinder finder = finder(namespace, meta, job, selection, Access.READ);
     for (ByteString path : selection.getPathsList()) {
       finder.list(
           path,
@@ -32,7 +33,11 @@ public record TrashListJob(NamespaceClient namespace) implements TreeJob {
 
   /** Returns a finder for what the job's caller may see below the job's directory. */
   static TrashPathFinder finder(
-      NamespaceClient namespace, TreeJobContext job, TrashSelection selection, Access needed)
+      NamespaceClient namespace,
+      MetaClient meta,
+      TreeJobContext job,
+      TrashSelection selection,
+      Access needed)
       throws ErrorCodeException {
     List<ByteString> mountPoints = job.caller().mountPoints().below(job.directory(), needed);
     for (ByteString point : mountPoints) {
@@ -44,6 +49,8 @@ public record TrashListJob(NamespaceClient namespace) implements TreeJob {
       }
     }
     return new TrashPathFinder(
-        namespace, new TrashScope(job.directory(), job.caller(), mountPoints, job::checkCancelled));
+        namespace,
+        meta,
+        new TrashScope(job.directory(), job.caller(), mountPoints, job::checkCancelled));
   }
 }

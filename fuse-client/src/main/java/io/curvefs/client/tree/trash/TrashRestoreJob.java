@@ -5,6 +5,7 @@ import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.trash.TrashEntry;
 import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.trash.TrashRestorer;
@@ -34,7 +35,10 @@ import org.jspecify.annotations.Nullable;
  *     neither permissions nor quotas
  */
 public record TrashRestoreJob(
-    NamespaceClient namespace, @Nullable TreeServices mount, TrashSelection selection)
+    NamespaceClient namespace,
+    MetaClient meta,
+    @Nullable TreeServices mount,
+    TrashSelection selection)
     implements TreeJob {
   /** The names of the job's counts; see {@link TrashTotals}. */
   public static final String FILES = "files";
@@ -49,14 +53,14 @@ public record TrashRestoreJob(
   public static final String EARLIER = "earlier";
 
   public TrashRestoreJob(TreeServices mount, TrashSelection selection) {
-    this(mount.namespace(), mount, selection);
+    this(mount.namespace(), mount.meta(), mount, selection);
   }
 
   @Override
   public void run(TreeJobContext job) throws IOException {
     run(
         job,
-        TrashListJob.finder(namespace, job, selection, Access.WRITE),
+        TrashListJob.finder(namespace, meta, job, selection, Access.WRITE),
         (path, reason) ->
             job.report(TreeProblem.newBuilder().setPath(path).setErrno(reason.code()).build()));
   }

@@ -209,7 +209,7 @@ record CallerTree(TreeServices mount, TreeJobContext job) {
   }
 
   PendingFile.Builder describe(PendingUpload upload) {
-    return upload.describe(mount.namespace().meta().pendingWrites().newMark().getHost());
+    return upload.describe(mount.meta().pendingWrites().newMark().getHost());
   }
 
   private void rename(InodeId source, ByteString from, InodeId target, ByteString to)

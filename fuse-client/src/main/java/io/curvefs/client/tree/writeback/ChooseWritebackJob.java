@@ -32,14 +32,14 @@ public record ChooseWritebackJob(TreeServices mount, WritebackMode mode, boolean
       throw new ErrorCodeException(
           ErrorCode.EPERM, "permission denied: only the directory's owner or root can change this");
     }
-    if (namespace.meta().fileSystem().hasVolumeStorage()) {
+    if (mount.meta().fileSystem().hasVolumeStorage()) {
       throw new ErrorCodeException(
           ErrorCode.EOPNOTSUPP, "write-back needs a file system in a bucket, not on volumes");
     }
-    if (!namespace.meta().routing().getPendingWrites()) {
+    if (!mount.meta().routing().getPendingWrites()) {
       throw new ErrorCodeException(ErrorCode.EOPNOTSUPP, UncachedInodeReader.UPGRADE);
     }
-    namespace.meta().pendingWrites().requireNoFormatHold("write-back can be set for a directory");
+    mount.meta().pendingWrites().requireNoFormatHold("write-back can be set for a directory");
     // Undoing an enable leaves no setting, so a later enable of an ancestor applies here too.
     InodeExtras.Builder setting = InodeExtras.newBuilder();
     if (enabled || isInherited(directory)) {

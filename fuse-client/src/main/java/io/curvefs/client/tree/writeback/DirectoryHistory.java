@@ -66,7 +66,7 @@ final class DirectoryHistory {
 
   DirectoryHistory(CallerTree tree, TrashPathFinder trash, List<PendingUpload> lost)
       throws IOException {
-    this.skewMillis = new TrashClient(tree.mount().namespace().meta()).clockSkewMillis();
+    this.skewMillis = new TrashClient(tree.mount().meta()).clockSkewMillis();
     lost.forEach(file -> lostSince.put(file.inode().getId(), file.lostMillis()));
     this.tree = tree;
     this.trash = trash;

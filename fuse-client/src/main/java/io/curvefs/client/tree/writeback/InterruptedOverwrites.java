@@ -2,6 +2,7 @@ package io.curvefs.client.tree.writeback;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.TreeJobContext;
@@ -29,11 +30,13 @@ final class InterruptedOverwrites {
   private static final int PAUSES_MAX = 30;
 
   private final NamespaceClient namespace;
+  private final MetaClient meta;
   private final TreeJobContext job;
   private final Map<Long, ByteString> open = new TreeMap<>();
 
-  InterruptedOverwrites(NamespaceClient namespace, TreeJobContext job) {
+  InterruptedOverwrites(NamespaceClient namespace, MetaClient meta, TreeJobContext job) {
     this.namespace = namespace;
+    this.meta = meta;
     this.job = job;
   }
 
@@ -54,7 +57,7 @@ final class InterruptedOverwrites {
     List<PendingUpload> interrupted = new ArrayList<>();
     for (int pauses = 0; !open.isEmpty() && pauses <= PAUSES_MAX; pauses++) {
       job.pause(pauses == 0 ? Duration.ZERO : PAUSE);
-      Set<Integer> sessions = namespace.meta().liveSessions();
+      Set<Integer> sessions = meta.liveSessions();
       for (Map.Entry<Long, ByteString> entry : new TreeMap<>(open).entrySet()) {
         Inode file = inode(entry.getKey());
         Inode former = file == null ? null : largerFormerContent(file);
@@ -75,7 +78,7 @@ final class InterruptedOverwrites {
 
   /** A session may have begun after the list was read. */
   private boolean hasEnded(int session, Set<Integer> listed) throws ErrorCodeException {
-    return !listed.contains(session) && !namespace.meta().liveSessions().contains(session);
+    return !listed.contains(session) && !meta.liveSessions().contains(session);
   }
 
   /** A file that is as large as before may be complete: a mount reports a close only afterwards. */

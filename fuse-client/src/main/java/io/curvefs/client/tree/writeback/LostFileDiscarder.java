@@ -57,7 +57,7 @@ record LostFileDiscarder(CallerTree tree, boolean keepsNames) {
     }
     NamespaceClient namespace = tree.mount().namespace();
     if (!keepsNames && file.inode().hasTrashed()) {
-      new TrashClient(namespace.meta()).empty(List.of(file.inode())); // its marks end with it
+      new TrashClient(tree.mount().meta()).empty(List.of(file.inode())); // its marks end with it
       return;
     }
     // A job on a file does not know its name, so the command has renamed it.
@@ -73,8 +73,10 @@ record LostFileDiscarder(CallerTree tree, boolean keepsNames) {
     }
     InodeId inode = new InodeId(file.inode().getId());
     if (keepsNames) {
-      namespace.discardPending(inode, file.lost().stream().map(PendingWrite::getWriter).toList());
-    } else if (namespace.markPending(discardedMark(file)) == null) {
+      namespace
+          .content()
+          .discardPending(inode, file.lost().stream().map(PendingWrite::getWriter).toList());
+    } else if (namespace.content().markPending(discardedMark(file)) == null) {
       throw new ErrorCodeException(ErrorCode.E2BIG);
     }
     tree.mount().invalidateKernelAttributes(inode);

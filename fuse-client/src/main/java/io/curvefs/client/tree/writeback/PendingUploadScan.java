@@ -60,7 +60,7 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
   PendingUploadScan(TreeServices mount, TreeJobContext job, Access needed) {
     this.mount = mount;
     this.job = job;
-    this.reads = new UncachedInodeReader(MetadataConnection.of(mount.namespace().meta()));
+    this.reads = new UncachedInodeReader(MetadataConnection.of(mount.meta()));
     this.needed = needed;
     job.noticeMountPoints(needed);
   }
@@ -115,6 +115,7 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
   TrashPathFinder trash() throws IOException {
     return new TrashPathFinder(
         mount.namespace(),
+        mount.meta(),
         new TrashScope(
             job.directory(),
             job.caller(),
@@ -179,7 +180,7 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
 
   /** Returns the lost marks of some files of the whole file system, by inode. */
   Map<Long, List<PendingWrite>> lostMarks(Predicate<Inode> files) throws IOException {
-    MetaClient meta = mount.namespace().meta();
+    MetaClient meta = mount.meta();
     Map<Long, List<PendingWrite>> lost = new HashMap<>();
     if (!meta.pendingWrites().isEnabled()) {
       return lost;
@@ -205,7 +206,7 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
 
   /** Returns those that are still pending, in their current state. */
   List<PendingUpload> refresh(List<PendingUpload> uploads) throws IOException {
-    MetaClient meta = mount.namespace().meta();
+    MetaClient meta = mount.meta();
     Map<RaftGroupId, List<AwaitUploads.File>> byGroup = new HashMap<>();
     for (PendingUpload upload : uploads) {
       if (!upload.marks().isEmpty()) {

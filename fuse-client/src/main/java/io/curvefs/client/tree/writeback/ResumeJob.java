@@ -104,7 +104,8 @@ public final class ResumeJob {
   }
 
   private List<PendingUpload> awaitLostFiles() throws IOException {
-    InterruptedOverwrites overwrites = new InterruptedOverwrites(mount.namespace(), job);
+    InterruptedOverwrites overwrites =
+        new InterruptedOverwrites(mount.namespace(), mount.meta(), job);
     scan.onOpenOverwrite(overwrites::add);
     List<PendingUpload> lost = new UploadsJob(mount, job).awaitAll(scan);
     return Stream.concat(lost.stream(), overwrites.await().stream()).toList();
@@ -230,7 +231,7 @@ public final class ResumeJob {
     if (file == null || job.directory().equals(InodeId.ROOT)) {
       return;
     }
-    TrashClient trash = new TrashClient(mount.namespace().meta());
+    TrashClient trash = new TrashClient(mount.meta());
     long sinceMillis = file.lostMillis() - trash.clockSkewMillis();
     ByteString name = EntryVersion.bytes(file.names().get(0));
     TrashEntryIterator siblings = trash.names(new InodeId(tree.top().inode().getParent()));

@@ -38,7 +38,19 @@ public final class SimulatedReader {
     // Reads of known extents use only the cache.
     this.context =
         new ObjectIoContext(
-            null, null, cache, null, null, "", null, Scheduler.SYSTEM, null, null, null, null);
+            null,
+            null,
+            null,
+            cache,
+            null,
+            null,
+            "",
+            null,
+            Scheduler.SYSTEM,
+            null,
+            null,
+            null,
+            null);
     this.clock = clock;
   }
 

@@ -101,6 +101,7 @@ class SharedCacheCopierTest {
         new SharedCacheCopier(
             new ObjectIoContext(
                 mount.namespace,
+                mount.meta,
                 null,
                 tiers,
                 mount.buffer,

@@ -150,6 +150,7 @@ class StagedUploadsTest {
     store =
         new ObjectIoContext(
             null,
+            null,
             objects,
             null,
             buffer,

@@ -63,6 +63,7 @@ class RevalidationTest {
   private final Random random = new Random(TestSeed.get());
   private final Map<Name, File> model = new HashMap<>();
   private MetaClient meta;
+  private MetaClient writerMeta;
   private NamespaceClient reader;
   private NamespaceClient writer;
 
@@ -101,7 +102,8 @@ class RevalidationTest {
           }
         });
     reader = new NamespaceClient(meta, LEASES_ONLY, cache);
-    writer = new NamespaceClient(cluster.connect(fileSystem), MetaOptions.DEFAULTS);
+    writerMeta = cluster.connect(fileSystem);
+    writer = new NamespaceClient(writerMeta, MetaOptions.DEFAULTS);
     for (RaftGroupId group : meta.groups()) {
       meta.use(group);
       await(() -> meta.leases().hasLease(group));
@@ -111,7 +113,7 @@ class RevalidationTest {
   @AfterEach
   void disconnect() {
     meta.close();
-    writer.meta().close();
+    writerMeta.close();
   }
 
   @Test
@@ -194,12 +196,14 @@ class RevalidationTest {
     await(() -> !extents(file.id).isEmpty() && reader.leasedAttributes(file.id) != null);
     isDisconnected = true;
     Extent compacted = extent(writer, 0);
-    writer.compact(
-        ReplaceExtents.newBuilder()
-            .setInode(file.id.value())
-            .addAllBefore(file.extents)
-            .addAfter(compacted),
-        writer.meta().session());
+    writer
+        .content()
+        .compact(
+            ReplaceExtents.newBuilder()
+                .setInode(file.id.value())
+                .addAllBefore(file.extents)
+                .addAfter(compacted),
+            writerMeta.session());
     reconnect();
     extents(file.id);
 
@@ -320,11 +324,13 @@ class RevalidationTest {
     Extent added = extent(client, file.extents.size());
     List<Extent> extents = new ArrayList<>(file.extents);
     extents.add(added);
-    client.commit(
-        CommitExtents.newBuilder()
-            .setInode(file.id.value())
-            .setLength(extents.size())
-            .addChunks(ChunkExtents.newBuilder().addExtents(added)));
+    client
+        .content()
+        .commit(
+            CommitExtents.newBuilder()
+                .setInode(file.id.value())
+                .setLength(extents.size())
+                .addChunks(ChunkExtents.newBuilder().addExtents(added)));
     return new File(file.id, file.mode, extents);
   }
 
@@ -333,7 +339,9 @@ class RevalidationTest {
     return Extent.newBuilder()
         .setChunkOffset(offset)
         .setLength(1)
-        .setSlice(((long) client.meta().session().value() << Integer.SIZE) + slices)
+        .setSlice(
+            ((long) (client == writer ? writerMeta : meta).session().value() << Integer.SIZE)
+                + slices)
         .setSliceLength(1)
         .build();
   }

@@ -321,12 +321,15 @@ class CloneJobTest {
             FaultyLink.Loss.REQUEST,
             () -> {
               other.vfs.entries().unlink(source, name("f0000"));
-              other.namespace.compact(
-                  ReplaceExtents.newBuilder()
-                      .setInode(compacted.value())
-                      .addAllBefore(before)
-                      .addAfter(after),
-                  session);
+              other
+                  .namespace
+                  .content()
+                  .compact(
+                      ReplaceExtents.newBuilder()
+                          .setInode(compacted.value())
+                          .addAllBefore(before)
+                          .addAfter(after),
+                      session);
             });
 
     assertThat(status.getSkippedList())
@@ -351,7 +354,7 @@ class CloneJobTest {
         .setChunkOffset(ChunkLayout.chunkOffset(length))
         .setLength(100)
         .setSliceLength(100);
-    other.namespace.commit(commit);
+    other.namespace.content().commit(commit);
   }
 
   private void appendAndMerge(InodeId log, int chunk) {
@@ -361,14 +364,17 @@ class CloneJobTest {
       List<Extent> before =
           other.meta.reads().chunks(log, chunk, 1).getChunks(0).getChunk().getExtentsList();
       ExtentMergePlan plan = ExtentMergePlan.of(VisibleExtents.of(before).flattened());
-      other.namespace.compact(
-          ReplaceExtents.newBuilder()
-              .setInode(log.value())
-              .setIndex(chunk)
-              .addAllBefore(before)
-              .addAllAfter(plan.kept())
-              .addAllAfter(SliceCopier.remap(plan.copied(), new SliceId(nextSlice++))),
-          other.meta.session());
+      other
+          .namespace
+          .content()
+          .compact(
+              ReplaceExtents.newBuilder()
+                  .setInode(log.value())
+                  .setIndex(chunk)
+                  .addAllBefore(before)
+                  .addAllAfter(plan.kept())
+                  .addAllAfter(SliceCopier.remap(plan.copied(), new SliceId(nextSlice++))),
+              other.meta.session());
       append(log);
     } catch (IOException e) {
       throw new UncheckedIOException(e);

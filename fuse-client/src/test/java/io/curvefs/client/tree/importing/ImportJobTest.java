@@ -674,7 +674,7 @@ class ImportJobTest {
     mount();
     cluster.setTrash(0);
     importAndEdit();
-    new TrashClient(mount.namespace.meta()).restore(destination, removeAll());
+    new TrashClient(mount.meta).restore(destination, removeAll());
 
     assertThatOnlyUneditedFilesFollowTheSource();
   }

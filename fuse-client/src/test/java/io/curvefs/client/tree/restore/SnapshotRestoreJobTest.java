@@ -258,7 +258,7 @@ class SnapshotRestoreJobTest {
   void a_snapshot_that_is_deleted_meanwhile_is_not_taken_for_an_empty_one() throws Exception {
     InodeId snapshot = snapshotAndChange();
     SnapshotDirectory directory =
-        new SnapshotDirectory(other.namespace, null, JobCaller.ROOT, snapshots());
+        new SnapshotDirectory(other.namespace, other.meta, null, JobCaller.ROOT, snapshots());
     assertThatThrownBy(
             () ->
                 disturb(

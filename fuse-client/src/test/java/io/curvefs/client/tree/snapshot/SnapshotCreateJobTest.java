@@ -292,7 +292,7 @@ class SnapshotCreateJobTest {
     assertThat(read("src.snapshots/v/truncated", 0)).isEqualTo(TOO_LARGE_FOR_INLINE);
     assertThat(read("src.snapshots/v/deleted", 0)).isEqualTo(TOO_LARGE_FOR_INLINE);
 
-    new SnapshotDirectory(mount.namespace, null, USER, resolve("src.snapshots"))
+    new SnapshotDirectory(mount.namespace, mount.meta, null, USER, resolve("src.snapshots"))
         .delete(context(USER), name("v"));
     awaitCollection();
 
@@ -523,7 +523,7 @@ class SnapshotCreateJobTest {
     assertThat(list("src.snapshots")).containsExactly("nightly1", "nightly2", "v1", "v2");
     assertThat(snapshotBytes(InodeId.ROOT)).isEqualTo(20);
 
-    new SnapshotDirectory(mount.namespace, null, USER, resolve("src.snapshots"))
+    new SnapshotDirectory(mount.namespace, mount.meta, null, USER, resolve("src.snapshots"))
         .delete(context(USER), name("v1"));
     snapshot(context(USER), "v3", 0);
     limitSnapshots(InodeId.ROOT, 0);

@@ -104,7 +104,8 @@ class SnapshotDirectoryTest {
     mount = new LocalMount(cluster, "fs" + number);
     namespace = mount.namespace;
     snapshots =
-        SnapshotDirectory.findOrCreate(namespace, null, JobCaller.ROOT, ROOT, ByteString.EMPTY);
+        SnapshotDirectory.findOrCreate(
+            namespace, mount.meta, null, JobCaller.ROOT, ROOT, ByteString.EMPTY);
   }
 
   @AfterEach
@@ -280,10 +281,9 @@ class SnapshotDirectoryTest {
         () -> names.rename(ROOT, sub, top, NEW),
         () -> names.rename(snapshots.id(), V1, snapshots.id(), NEW),
         () -> names.exchange(ROOT, f0, snapshots.id(), V1),
-        () -> new TrashClient(namespace.meta()).restore(top, List.of(trashed)),
-        () ->
-            new QuotaClient(namespace.meta()).set(top, Quota.newBuilder().setInodesMax(1).build()),
-        () -> namespace.commit(CommitExtents.newBuilder().setInode(id).setLength(20)),
+        () -> new TrashClient(mount.meta).restore(top, List.of(trashed)),
+        () -> new QuotaClient(mount.meta).set(top, Quota.newBuilder().setInodesMax(1).build()),
+        () -> namespace.content().commit(CommitExtents.newBuilder().setInode(id).setLength(20)),
         () -> namespace.setAttributes(SetAttributes.newBuilder().setInode(id).setLength(0)),
         () ->
             namespace.setAttributes(
@@ -296,8 +296,12 @@ class SnapshotDirectoryTest {
             namespace.setAcl(
                 SetSecurityAttributes.newBuilder().setInode(id).setAcl(ByteString.EMPTY)),
         () ->
-            namespace.preallocate(
-                Preallocate.newBuilder().setInode(id).setSpan(FileSpan.newBuilder().setEnd(99))));
+            namespace
+                .content()
+                .preallocate(
+                    Preallocate.newBuilder()
+                        .setInode(id)
+                        .setSpan(FileSpan.newBuilder().setEnd(99))));
 
     assertThat(namespace.remover().inodes(List.of(top, file))).isEqualTo(before);
     NamespaceMutator ofJob = namespace.forSnapshotJob().mutator();
@@ -360,19 +364,15 @@ class SnapshotDirectoryTest {
 
   @Test
   void a_snapshot_is_charged_no_bytes_and_its_marks_are_not_cached() throws IOException {
-    new QuotaClient(namespace.meta())
-        .set(snapshots.id(), Quota.newBuilder().setBytesMax(1).build());
+    new QuotaClient(mount.meta).set(snapshots.id(), Quota.newBuilder().setBytesMax(1).build());
     InodeId top = publish();
     InodeId file = namespace.fetchChild(top, name("f0"));
     namespace
         .forSnapshotJob()
+        .content()
         .commit(CommitExtents.newBuilder().setInode(file.value()).setLength(99));
 
-    assertThat(
-            new QuotaClient(namespace.meta())
-                .count(List.of(), Duration.ofMinutes(1))
-                .uses()
-                .values())
+    assertThat(new QuotaClient(mount.meta).count(List.of(), Duration.ofMinutes(1)).uses().values())
         .singleElement()
         .extracting(QuotaUse::getBytes, QuotaUse::getInodes)
         .containsExactly(0L, FILES + 2L);
@@ -385,7 +385,7 @@ class SnapshotDirectoryTest {
 
   private SnapshotDirectory as(int uid) {
     return new SnapshotDirectory(
-        namespace, null, new JobCaller(uid, uid, Set.of(), 0, true), snapshots.id());
+        namespace, mount.meta, null, new JobCaller(uid, uid, Set.of(), 0, true), snapshots.id());
   }
 
   @Test
@@ -394,7 +394,7 @@ class SnapshotDirectoryTest {
     namespace.mutator().create(directory(scratch, NEW).setGid(7).setMode(0755));
     JobCaller reader = new JobCaller(CREATOR, CREATOR, Set.of(), 0, true);
 
-    snapshots = SnapshotDirectory.findOrCreate(namespace, null, reader, scratch, NEW);
+    snapshots = SnapshotDirectory.findOrCreate(namespace, mount.meta, null, reader, scratch, NEW);
 
     as(CREATOR).stage(V1).close();
     as(OWNER).stage(V1).close();
@@ -414,8 +414,8 @@ class SnapshotDirectoryTest {
     assertThat(snapshots.delete(job, V1)).isFalse();
     assertThat(job.status().getCountsMap())
         .containsEntry(SnapshotDirectory.REMOVED, 2 * (FILES + 2L));
-    TrashClient trash = new TrashClient(namespace.meta());
-    for (RaftGroupId group : namespace.meta().groups()) {
+    TrashClient trash = new TrashClient(mount.meta);
+    for (RaftGroupId group : mount.meta.groups()) {
       assertThat(trash.onePerDirectory(group, ByteString.EMPTY, 1).getInodesList()).isEmpty();
     }
   }
@@ -478,7 +478,12 @@ class SnapshotDirectoryTest {
     try (StagingName own = snapshots.stage(V1)) {
       build(own);
       try (LocalMount other = new LocalMount(cluster, "fs" + number)) {
-        build(StagingName.reserve(other.namespace, snapshots.id(), SnapshotLayout.STAGING_PREFIX));
+        build(
+            StagingName.reserve(
+                other.namespace,
+                other.meta.scheduler(),
+                snapshots.id(),
+                SnapshotLayout.STAGING_PREFIX));
         assertThat(snapshots.removeAbandoned(job)).isEmpty();
         assertThat(snapshots.list()).isEmpty();
       }
@@ -509,7 +514,7 @@ class SnapshotDirectoryTest {
     assertThat(entries()).isOne();
 
     new TreeJobContext(JobCaller.ROOT, ROOT, 4)
-        .run(remove.withSnapshots(SnapshotDirectory.deleter(mount.namespace)));
+        .run(remove.withSnapshots(SnapshotDirectory.deleter(mount.namespace, mount.meta)));
     assertFail(ErrorCode.ENOENT, () -> namespace.fetchChild(ROOT, name(".snapshots")));
   }
 }

@@ -126,7 +126,7 @@ class TrashJobsTest {
     TreeJobContext job = new TreeJobContext(caller, top, 1);
     job.offerInput(selection.build().toByteString());
     job.offerInput(ByteString.EMPTY);
-    job.run(new TrashListJob(mount.namespace));
+    job.run(new TrashListJob(mount.namespace, mount.meta));
     return job.status().getSkippedList();
   }
 

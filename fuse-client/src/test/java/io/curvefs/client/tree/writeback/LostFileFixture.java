@@ -107,7 +107,7 @@ abstract class LostFileFixture {
   static void mark(InodeId file, PendingWrite.Builder write) throws IOException {
     MarkPending.Builder mark =
         MarkPending.newBuilder().setInode(file.value()).setWrite(write.setSequence(1));
-    assertThat(mount.namespace.markPending(mark)).isNotNull();
+    assertThat(mount.namespace.content().markPending(mark)).isNotNull();
     // A new coordinator reports no loss at first.
     while (write.getWriter() == LOST_WRITER
         && mount

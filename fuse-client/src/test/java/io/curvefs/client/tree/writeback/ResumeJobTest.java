@@ -674,7 +674,10 @@ class ResumeJobTest extends LostFileFixture {
     InodeId latest = rotate(2, LOST_WRITER);
     assertThat(resumeUntil(this::hasPlan)).isTrue();
     InodeId shard = mount.namespace.fetchChild(child("step-2"), name("shard-1"));
-    mount.namespace.discardPending(shard, List.of(LOST_WRITER)); // ends the mark, as a commit does
+    mount
+        .namespace
+        .content()
+        .discardPending(shard, List.of(LOST_WRITER)); // ends the mark, as a commit does
     TrashClient trash = new TrashClient(mount.meta);
     for (Inode file : trash.named(old, name("shard-0"))) {
       trash.empty(List.of(file));
