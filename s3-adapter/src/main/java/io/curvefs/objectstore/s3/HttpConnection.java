@@ -136,7 +136,8 @@ final class HttpConnection {
         throw new IOException("closed without a response");
       }
       return head;
-    } catch (HttpException e) {
+    } catch (HttpException | IllegalArgumentException e) { // the latter for a status of 0
+
       throw invalidResponse(e);
     }
   }
@@ -149,7 +150,7 @@ final class HttpConnection {
     }
   }
 
-  private static IOException invalidResponse(HttpException e) {
+  private static IOException invalidResponse(Exception e) {
     return (IOException)
         new ProtocolException("invalid HTTP response: " + e.getMessage()).initCause(e);
   }

@@ -137,4 +137,9 @@ class HttpResponseFuzzTest extends FuzzTarget {
     assertThat(accepts((chunked + "\r\na: b".repeat(300) + "\r\n\r\n").getBytes(ISO_8859_1)))
         .isFalse();
   }
+
+  @Test
+  void a_status_of_zero_is_an_invalid_response() throws Exception {
+    assertThat(accepts("HTTP/1.1 000 OK\r\n\r\n".getBytes(ISO_8859_1))).isFalse();
+  }
 }
