@@ -14,7 +14,6 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -56,7 +55,7 @@ public final class ChildProcesses implements AutoCloseable {
         throw new IOException(
             "the " + name + " does not respond on port " + port + ": " + logTail(logOf(name)));
       }
-      pause(POLL_MILLIS);
+      ProcessExitWaiter.pause(POLL_MILLIS);
     }
   }
 
@@ -106,7 +105,7 @@ public final class ChildProcesses implements AutoCloseable {
         if (deadline.hasPassed()) {
           throw new IOException("process " + server.pid() + " cannot be killed");
         }
-        pause(POLL_MILLIS);
+        ProcessExitWaiter.pause(POLL_MILLIS);
       }
     }
   }
@@ -160,15 +159,6 @@ public final class ChildProcesses implements AutoCloseable {
     Process process = builder.start();
     running.push(process);
     return process;
-  }
-
-  public static void pause(long millis) throws IOException {
-    try {
-      TimeUnit.MILLISECONDS.sleep(millis);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw (IOException) new InterruptedIOException("interrupted").initCause(e);
-    }
   }
 
   private static String logTail(Path log) throws IOException {

@@ -30,8 +30,8 @@ public final class AdminClient {
   }
 
   /** Returns a new client of the kind that the commands use. The caller closes it. */
-  public io.curvefs.cli.support.AdminClient forCommands() {
-    return new io.curvefs.cli.support.AdminClient(
+  public io.curvefs.admin.support.AdminClient forCommands() {
+    return new io.curvefs.admin.support.AdminClient(
         cluster.addresses(), ClientCredentials.none(), cluster.network().of(process));
   }
 

@@ -2,7 +2,7 @@ package io.curvefs.simulation;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cli.support.SettingsWait;
+import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;

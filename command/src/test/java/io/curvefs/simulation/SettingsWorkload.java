@@ -2,7 +2,7 @@ package io.curvefs.simulation;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cli.support.SettingsWait;
+import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.BindCacheClusterRequest;

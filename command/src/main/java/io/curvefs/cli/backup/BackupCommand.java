@@ -1,11 +1,13 @@
 package io.curvefs.cli.backup;
 
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CompressionFormat;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.backup.AtomicFileReplacement;
+import io.curvefs.admin.backup.ManualViews;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CompressionFormat;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.support.TimeFormat;
 import io.curvefs.cli.support.MetaServerRequestCommand;
-import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.TerminalDetector;
 import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.client.text.ByteSize;

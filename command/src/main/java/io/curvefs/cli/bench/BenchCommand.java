@@ -1,6 +1,6 @@
 package io.curvefs.cli.bench;
 
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.ByteSize;
@@ -8,6 +8,9 @@ import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.AddressingStyleDetector;
 import io.curvefs.runtime.io.LocalFiles;
+import io.curvefs.tools.bench.BenchOptions;
+import io.curvefs.tools.bench.BenchReport;
+import io.curvefs.tools.bench.FileSystemBenchmark;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;

@@ -1,7 +1,4 @@
-/**
- * The {@code bench} command, which measures a directory of any file system through ordinary file
- * I/O.
- */
+/** The {@code bench} command. */
 @NullMarked
 package io.curvefs.cli.bench;
 

@@ -1,12 +1,12 @@
 package io.curvefs.cli.cache;
 
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.cache.memcached.MemcachedServerCapacity;
 import io.curvefs.cli.cache.MemcachedProbe.ProbeResult;
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
-import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.BindCacheClusterRequest;
 import io.curvefs.proto.CacheCluster;

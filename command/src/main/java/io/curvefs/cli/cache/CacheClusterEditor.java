@@ -1,7 +1,7 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.SettingsWait;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CacheCluster;

@@ -1,8 +1,8 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.cli.support.DurationFormat;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.support.DurationFormat;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.UserNames;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.control.MountControlClient;

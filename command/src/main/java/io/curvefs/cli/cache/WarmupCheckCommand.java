@@ -1,7 +1,7 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.client.control.warmup.WarmupJobKind;
 import io.curvefs.client.control.warmup.WarmupJobStatus;
 import io.curvefs.client.control.warmup.WarmupTierSelection;

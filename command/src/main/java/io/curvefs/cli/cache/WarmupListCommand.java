@@ -1,6 +1,6 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.control.WarmupControlClient;
 import io.curvefs.client.control.warmup.WarmupJobStatus;

@@ -1,7 +1,7 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.cli.support.DurationFormat;
-import io.curvefs.cli.support.JsonObject;
+import io.curvefs.admin.support.DurationFormat;
+import io.curvefs.admin.support.JsonObject;
 import io.curvefs.client.control.WarmupControlClient;
 import io.curvefs.client.control.warmup.WarmupJobKind;
 import io.curvefs.client.control.warmup.WarmupJobState;

@@ -1,13 +1,14 @@
 package io.curvefs.cli.check;
 
-import io.curvefs.cli.inspect.InodeWithPaths;
+import io.curvefs.admin.check.TreeChunkCompactor;
+import io.curvefs.admin.inspect.InodeWithPaths;
+import io.curvefs.admin.inspect.SessionlessFileSystemReader;
+import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.inspect.PathArgumentCommand;
-import io.curvefs.cli.inspect.SessionlessFileSystemReader;
-import io.curvefs.cli.inspect.UncachedMetadataReader;
 import io.curvefs.cli.quota.AbstractQuotaCommand;
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.text.ByteSize;

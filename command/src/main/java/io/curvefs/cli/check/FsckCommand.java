@@ -1,9 +1,12 @@
 package io.curvefs.cli.check;
 
-import io.curvefs.cli.inspect.SessionlessFileSystemReader;
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.check.FsckReport;
+import io.curvefs.admin.check.GroupSpaceCheckResult;
+import io.curvefs.admin.check.ObjectIntegrityReport;
+import io.curvefs.admin.inspect.SessionlessFileSystemReader;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
-import io.curvefs.cli.support.JsonOutput;
 import java.io.IOException;
 import java.util.List;
 import picocli.CommandLine.Command;

@@ -1,12 +1,14 @@
 package io.curvefs.cli.check;
 
-import io.curvefs.cli.inspect.SessionlessFileSystemReader;
-import io.curvefs.cli.inspect.UncachedMetadataReader;
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.DurationFormat;
+import io.curvefs.admin.check.LeakedObjectSweep;
+import io.curvefs.admin.check.ObjectCount;
+import io.curvefs.admin.inspect.SessionlessFileSystemReader;
+import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.DurationFormat;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.meta.session.MetaClient;

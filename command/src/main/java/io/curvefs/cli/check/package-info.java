@@ -1,7 +1,4 @@
-/**
- * The {@code fsck}, {@code gc} and {@code compact} commands, which compare stored data with the
- * metadata and clean it up.
- */
+/** The {@code fsck}, {@code gc} and {@code compact} commands. */
 @NullMarked
 package io.curvefs.cli.check;
 

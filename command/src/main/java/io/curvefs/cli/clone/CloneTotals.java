@@ -1,7 +1,7 @@
 package io.curvefs.cli.clone;
 
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.tree.clone.CloneCounts;
 import java.util.Map;

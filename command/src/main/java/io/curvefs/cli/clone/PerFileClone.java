@@ -1,9 +1,9 @@
 package io.curvefs.cli.clone;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CommandTimeouts;
 import io.curvefs.cli.quota.AbstractQuotaCommand;
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TerminalDetector;

@@ -1,10 +1,10 @@
 package io.curvefs.cli.cluster;
 
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.support.TimeFormat;
 import io.curvefs.cli.support.MetaServerRequestCommand;
-import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.proto.BalanceReply;

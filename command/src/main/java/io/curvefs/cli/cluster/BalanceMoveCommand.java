@@ -1,6 +1,6 @@
 package io.curvefs.cli.cluster;
 
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.MoveReplicaRequest;

@@ -1,11 +1,15 @@
 package io.curvefs.cli.cluster;
 
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.BackupStatusReport;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.cluster.ClusterHealthReport;
+import io.curvefs.admin.cluster.ClusterStatusCollector;
+import io.curvefs.admin.cluster.ClusterStatusFormatter;
+import io.curvefs.admin.cluster.ReportedClusterStatus;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.BackupStatusReport;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.volume.HeldSpaceReport;
 import io.curvefs.cli.support.MetaServerRequestCommand;
-import io.curvefs.cli.volume.HeldSpaceReport;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.slice.FormatHold;
 import java.time.Instant;

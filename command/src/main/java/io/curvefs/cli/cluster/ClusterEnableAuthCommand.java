@@ -1,6 +1,6 @@
 package io.curvefs.cli.cluster;
 
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -173,7 +173,7 @@ public final class ClusterEnableAuthCommand extends MetaServerRequestCommand {
   private static void saveAdminToken(AdminClient client, ClusterKey key) throws IOException {
     Path file = Keyring.ofThisUser().fileFor("cluster-" + key + "-admin");
     if (Keyring.readValid(file).isEmpty()) {
-      String note = "of the user who enabled authentication, on " + hostName();
+      String note = "of the user who enabled authentication, on " + AdminClient.hostName();
       Keyring.append(file, TokenCommand.create(client, Grant.newBuilder(), note), note);
     }
     System.out.println("admin token saved in " + file);

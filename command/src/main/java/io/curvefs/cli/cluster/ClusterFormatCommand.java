@@ -1,7 +1,8 @@
 package io.curvefs.cli.cluster;
 
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.cluster.ClusterStatusFormatter;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.metaserver.coordinator.table.FormatVersionGate;
 import io.curvefs.proto.BalanceLimits;

@@ -1,6 +1,8 @@
 package io.curvefs.cli.cluster;
 
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.cluster.RebuildPrecondition;
+import io.curvefs.admin.cluster.RebuildReportFormatter;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.rebuild.ClusterRebuild;

@@ -1,6 +1,7 @@
 package io.curvefs.cli.cluster;
 
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.cluster.DrainProgressWatcher;
+import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import java.io.IOException;
 import picocli.CommandLine.Command;

@@ -1,9 +1,10 @@
 package io.curvefs.cli.cluster;
 
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.DurationFormat;
+import io.curvefs.admin.cluster.SourceTokenWarnings;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.DurationFormat;
+import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.cli.support.MetaServerRequestCommand;
-import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.AuthState;

@@ -1,11 +1,13 @@
 package io.curvefs.cli.cluster;
 
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.DurationFormat;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.cluster.ReadOnlyTokenWarnings;
+import io.curvefs.admin.cluster.SourceTokenWarnings;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.DurationFormat;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.cli.support.MetaServerRequestCommand;
-import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;

@@ -1,8 +1,9 @@
 package io.curvefs.cli.cluster;
 
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.cluster.JobRankingReport;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.FileSystemOption;
-import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.support.UserNames;
 import io.curvefs.client.control.MountSourceAddress;

@@ -1,7 +1,7 @@
 package io.curvefs.cli.copy;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.cli.support.CompressionFormat;
+import io.curvefs.admin.support.CompressionFormat;
 import java.io.BufferedInputStream;
 import java.io.EOFException;
 import java.io.FilterInputStream;

@@ -2,7 +2,7 @@ package io.curvefs.cli.copy;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.curvefs.cli.support.CompressionFormat;
+import io.curvefs.admin.support.CompressionFormat;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;

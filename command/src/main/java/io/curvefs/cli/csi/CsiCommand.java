@@ -1,7 +1,7 @@
 package io.curvefs.cli.csi;
 
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CommandTimeouts;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.text.ByteSize;

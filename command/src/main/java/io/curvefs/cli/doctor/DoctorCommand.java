@@ -1,11 +1,17 @@
 package io.curvefs.cli.doctor;
 
-import io.curvefs.cli.support.DurationFormat;
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.support.DurationFormat;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.writeback.LostCheckpointSearch;
 import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.io.LocalFiles;
+import io.curvefs.tools.doctor.DoctorPage;
+import io.curvefs.tools.doctor.DoctorReport;
+import io.curvefs.tools.doctor.MountWatcher;
+import io.curvefs.tools.doctor.ReportJson;
+import io.curvefs.tools.doctor.ReportText;
+import io.curvefs.tools.doctor.Rules;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;

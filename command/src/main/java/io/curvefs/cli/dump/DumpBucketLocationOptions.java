@@ -1,11 +1,12 @@
 package io.curvefs.cli.dump;
 
+import io.curvefs.admin.dump.DumpHeader;
+import io.curvefs.admin.dump.FormerBucket;
 import io.curvefs.cli.fs.BucketAddressingOption;
 import io.curvefs.cli.fs.BucketCredentialOptions;
 import io.curvefs.cli.fs.BucketRequestOptions;
 import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.ObjectStoreConfig;
-import java.util.Locale;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -58,22 +59,9 @@ final class DumpBucketLocationOptions {
     Boolean virtualHost = addressing.virtualHost();
     if (virtualHost != null) {
       store.setVirtualHost(virtualHost);
-    } else if (isSameBucket(dumped, store.build())) {
+    } else if (FormerBucket.isSameBucket(dumped, store.build())) {
       store.setVirtualHost(dumped.virtualHost());
     }
     return S3RequestOptions.withOptions(store.build(), headers.appliedTo(dumped.options()));
-  }
-
-  /**
-   * Returns whether the endpoint and bucket name match the dump's. A different name may still lead
-   * to the same objects.
-   */
-  static boolean isSameBucket(DumpHeader.DumpedBucket dumped, ObjectStoreConfig store) {
-    return normalizedLocation(dumped.endpoint(), dumped.name())
-        .equals(normalizedLocation(store.getEndpoint(), store.getBucket()));
-  }
-
-  static String normalizedLocation(String endpoint, String bucket) {
-    return endpoint.toLowerCase(Locale.ROOT).replaceAll("^https?://|/+$", "") + "/" + bucket;
   }
 }

@@ -1,21 +1,27 @@
 package io.curvefs.cli.dump;
 
-import io.curvefs.cli.backup.AtomicFileReplacement;
-import io.curvefs.cli.backup.ManualViews;
-import io.curvefs.cli.fs.ObjectOwnershipClient;
-import io.curvefs.cli.inspect.SessionlessFileSystemReader;
-import io.curvefs.cli.inspect.UncachedMetadataReader;
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CommandTimeouts;
-import io.curvefs.cli.support.CompressionFormat;
+import io.curvefs.admin.backup.AtomicFileReplacement;
+import io.curvefs.admin.backup.ManualViews;
+import io.curvefs.admin.dump.CheckedDump;
+import io.curvefs.admin.dump.DumpHeader;
+import io.curvefs.admin.dump.DumpInlineBlocks;
+import io.curvefs.admin.dump.DumpSnapshotRowStore;
+import io.curvefs.admin.dump.DumpTotals;
+import io.curvefs.admin.dump.DumpWriter;
+import io.curvefs.admin.dump.TreeDumper;
+import io.curvefs.admin.dump.UnuploadedFiles;
+import io.curvefs.admin.fs.ObjectOwnershipClient;
+import io.curvefs.admin.inspect.SessionlessFileSystemReader;
+import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CommandTimeouts;
+import io.curvefs.admin.support.CompressionFormat;
+import io.curvefs.admin.support.InterruptibleRunner;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
-import io.curvefs.cli.support.InterruptibleRunner;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.TerminalProgressBar;
-import io.curvefs.client.text.ByteSize;
-import io.curvefs.localcluster.ShutdownCloser;
+import io.curvefs.client.process.ShutdownCloser;
 import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.RowKeys;
@@ -127,16 +133,8 @@ public final class DumpCommand extends FileSystemArgumentCommand {
         return dump(client, rows, out);
       }
     } catch (RowStoreFailedException e) {
-      throw scratchFailure(scratch, e);
+      throw DumpSnapshotRowStore.scratchFailure(scratch, e);
     }
-  }
-
-  static IOException scratchFailure(Path scratch, RowStoreFailedException cause) {
-    return new IOException(
-        ("cannot store temporary metadata in %s: free up space there, or set"
-                + " CURVEFS_JAVA_FLAGS=-Djava.io.tmpdir=DIR")
-            .formatted(scratch.getParent()),
-        cause);
   }
 
   private void requireComplete(FileSystem fileSystem) throws IOException {
@@ -209,7 +207,7 @@ public final class DumpCommand extends FileSystemArgumentCommand {
       report.println(JsonOutput.text(dumped.unuploaded.addTo(described)));
       return;
     }
-    report.println("dumped '" + name + "': " + text(dumped.totals));
+    report.println("dumped '" + name + "': " + DumpTotals.text(dumped.totals));
     dumped.unuploaded.print(report);
     if (dumped.trashedInodes > 0) {
       report.println("not in the dump: " + dumped.trashedInodes + " in the trash");
@@ -228,29 +226,9 @@ public final class DumpCommand extends FileSystemArgumentCommand {
 
   /** Returns the JSON fields common to the reports of dump and load. */
   static JsonObject describe(Path file, String name, DumpHeader header, DumpTotals totals) {
-    return addTotals(new JsonObject().with("file", file.toString()), name, header, totals)
+    return DumpTotals.addTotals(
+            new JsonObject().with("file", file.toString()), name, header, totals)
         .with("sha256", totals.sha256());
-  }
-
-  static JsonObject addTotals(
-      JsonObject report, String name, DumpHeader header, DumpTotals totals) {
-    return report
-        .with("file_system", name)
-        .with("uuid", header.uuid())
-        .with("time", TimeFormat.instant(header.time()).toString())
-        .with("inodes", totals.inodes())
-        .with("directories", totals.directories())
-        .with("files", totals.files())
-        .with("length_bytes", totals.lengthBytes());
-  }
-
-  static String text(DumpTotals totals) {
-    return "%d directories, %d files of %s, %d others"
-        .formatted(
-            totals.directories(),
-            totals.files(),
-            ByteSize.text(totals.lengthBytes()),
-            totals.inodes() - totals.directories() - totals.files());
   }
 
   /**

@@ -1,17 +1,26 @@
 package io.curvefs.cli.dump;
 
-import io.curvefs.cli.dump.DumpLoader.DetachedFileSystem;
+import io.curvefs.admin.dump.CheckedDump;
+import io.curvefs.admin.dump.DumpHeader;
+import io.curvefs.admin.dump.DumpLoader;
+import io.curvefs.admin.dump.DumpLoader.DetachedFileSystem;
+import io.curvefs.admin.dump.DumpedImports;
+import io.curvefs.admin.dump.DumpedSource;
+import io.curvefs.admin.dump.FormerBucket;
+import io.curvefs.admin.dump.ImportedFileReport;
+import io.curvefs.admin.dump.LoadReport;
+import io.curvefs.admin.dump.ObjectOwnershipClaims;
+import io.curvefs.admin.fs.ObjectOwnershipClient;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CommandTimeouts;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.support.ServerVersions;
+import io.curvefs.admin.support.TimeFormat;
 import io.curvefs.cli.fs.BucketRequestOptions;
-import io.curvefs.cli.fs.ObjectOwnershipClient;
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CommandTimeouts;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
-import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.cli.support.ServerVersions;
-import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.client.process.ShutdownCloser;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.metaserver.backup.BucketBackups;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.BackupHistory;
@@ -111,7 +120,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
       if (!cluster.getBatches() || (!header.sources().isEmpty() && !cluster.getImports())) {
         throw ObjectOwnershipClient.tooOld(null);
       }
-      DumpLoader loader = new DumpLoader(this, client, name);
+      DumpLoader loader = new DumpLoader(() -> connect(name, DumpLoader.SESSION), client, name);
       DetachedFileSystem left = loader.findLeftover(header.uuid(), header.release());
       DetachedFileSystem same = left != null && isTakenBack(left) ? left : null;
       ObjectStoreConfig asked =
@@ -121,8 +130,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
                   ? ObjectStoreConfig.getDefaultInstance()
                   : same.fileSystem().getObjectStore());
       BucketRequestOptions.requireSupport(client, asked.getOptions());
-      String occasion =
-          releaseId(header, asked, DumpBucketLocationOptions.isSameBucket(dumped, asked));
+      String occasion = releaseId(header, asked, FormerBucket.isSameBucket(dumped, asked));
       ObjectStoreConfig store = AddressingStyleDetector.verifiedConfig(asked, header.uuid());
       try (ObjectStore objects =
           S3ObjectStore.open(S3Location.of(store), S3ConnectionLimits.DEFAULTS)) {
@@ -267,8 +275,7 @@ public final class LoadDumpCommand extends FileSystemArgumentCommand {
                   + " with --copy, or pass --take-over if it is permanently gone")
               .formatted(header.name()));
     }
-    String place =
-        DumpBucketLocationOptions.normalizedLocation(store.getEndpoint(), store.getBucket());
+    String place = FormerBucket.normalizedLocation(store.getEndpoint(), store.getBucket());
     return UUID.nameUUIDFromBytes(place.getBytes(StandardCharsets.UTF_8)).toString();
   }
 

@@ -1,14 +1,24 @@
 package io.curvefs.cli.dump;
 
+import io.curvefs.admin.dump.BucketCatalog;
+import io.curvefs.admin.dump.BucketRecovery;
+import io.curvefs.admin.dump.CheckedDump;
+import io.curvefs.admin.dump.DownloadedBackup;
+import io.curvefs.admin.dump.DumpLoader;
+import io.curvefs.admin.dump.DumpSnapshotRowStore;
+import io.curvefs.admin.dump.DumpTotals;
+import io.curvefs.admin.dump.DumpedImports;
+import io.curvefs.admin.dump.FormerBucket;
+import io.curvefs.admin.dump.LoadReport;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.support.TimeFormat;
 import io.curvefs.cli.fs.BucketAccessOptions;
 import io.curvefs.cli.fs.BucketRequestOptions;
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
-import io.curvefs.cli.support.TimeFormat;
+import io.curvefs.client.process.ShutdownCloser;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
@@ -188,13 +198,15 @@ public final class RecoverCommand extends MetaServerRequestCommand {
           } else {
             try (AdminClient client = connect()) {
               BucketRequestOptions.requireSupport(client, config.getOptions());
-              printReport(recovery.run(new DumpLoader(RecoverCommand.this, client, name)));
+              printReport(
+                  recovery.run(
+                      new DumpLoader(() -> connect(name, DumpLoader.SESSION), client, name)));
               BucketRequestOptions.warnAboutBatchDeletion(name, config);
             }
           }
         }
       } catch (RowStoreFailedException e) {
-        throw DumpCommand.scratchFailure(scratch, e);
+        throw DumpSnapshotRowStore.scratchFailure(scratch, e);
       }
     }
 
@@ -230,7 +242,7 @@ public final class RecoverCommand extends MetaServerRequestCommand {
         JsonObject described = new JsonObject().with("backup", chosen.name());
         JsonOutput.print(
             report
-                .addTo(DumpCommand.addTotals(described, name, dump.header(), dump.totals()))
+                .addTo(DumpTotals.addTotals(described, name, dump.header(), dump.totals()))
                 .with("trashed_inodes", trashed)
                 .with("had_read_only_keys", settings.hasReadOnlyKeys())
                 .with("former_sites", settings.getSitesList().stream().map(Site::getName).toList())

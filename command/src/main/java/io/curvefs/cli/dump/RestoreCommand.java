@@ -1,9 +1,10 @@
 package io.curvefs.cli.dump;
 
-import io.curvefs.cli.dump.BackupFileCheck.CheckedFileSystem;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.cli.support.TimeFormat;
+import io.curvefs.admin.dump.BackupFileCheck;
+import io.curvefs.admin.dump.BackupFileCheck.CheckedFileSystem;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.support.TimeFormat;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.metaserver.backup.BackupReader;

@@ -1,7 +1,4 @@
-/**
- * The {@code dump} command and its text format, and {@code load}, {@code recover} and {@code
- * restore}, which check saved metadata and bring it back.
- */
+/** The {@code dump}, {@code load}, {@code recover} and {@code restore} commands. */
 @NullMarked
 package io.curvefs.cli.dump;
 

@@ -1,10 +1,10 @@
 package io.curvefs.cli.export;
 
+import io.curvefs.admin.fs.BucketResolver;
+import io.curvefs.admin.support.InterruptibleRunner;
 import io.curvefs.cli.fs.BucketAddressingOption;
 import io.curvefs.cli.fs.BucketCredentialOptions;
 import io.curvefs.cli.fs.BucketRequestOptions;
-import io.curvefs.cli.fs.BucketResolver;
-import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;

@@ -1,5 +1,6 @@
 package io.curvefs.cli.fs;
 
+import io.curvefs.admin.fs.BucketResolver;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3Prefix;

@@ -1,7 +1,7 @@
 package io.curvefs.cli.fs;
 
 import io.curvefs.objectstore.S3Credentials;
-import io.curvefs.objectstore.s3.AwsSettings;
+import io.curvefs.objectstore.s3.credentials.AwsSettings;
 import picocli.CommandLine.Option;
 
 /** Command-line options for a bucket's credentials. */

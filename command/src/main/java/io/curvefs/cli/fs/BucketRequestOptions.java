@@ -1,8 +1,8 @@
 package io.curvefs.cli.fs;
 
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CommandTimeouts;
-import io.curvefs.cli.support.ServerVersions;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CommandTimeouts;
+import io.curvefs.admin.support.ServerVersions;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.objectstore.S3RequestOptions;

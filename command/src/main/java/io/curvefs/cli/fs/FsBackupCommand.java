@@ -1,11 +1,12 @@
 package io.curvefs.cli.fs;
 
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.admin.fs.BucketBackupClient;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CommandTimeouts;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.support.TimeFormat;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.proto.BackUpNowReply;

@@ -1,12 +1,14 @@
 package io.curvefs.cli.fs;
 
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CommandTimeouts;
-import io.curvefs.cli.support.DurationFormat;
+import io.curvefs.admin.fs.BucketBackupClient;
+import io.curvefs.admin.fs.BucketResolver;
+import io.curvefs.admin.fs.ObjectOwnershipClient;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CommandTimeouts;
+import io.curvefs.admin.support.DurationFormat;
+import io.curvefs.admin.support.ServerVersions;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
-import io.curvefs.cli.support.ServerVersions;
 import io.curvefs.cli.volume.VolumeFsCreateOptions;
-import io.curvefs.cli.volume.VolumeProvisioner;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.BucketOptions;
@@ -114,7 +116,7 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
     }
     try (AdminClient client = connect()) {
       if (onVolumes != null) {
-        System.out.println(VolumeProvisioner.create(client, request, onVolumes));
+        System.out.println(onVolumes.create(client, request));
       } else if (bucket != null) {
         createInBucket(client, request, bucket);
       }
@@ -147,26 +149,10 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
     S3Location checked =
         resolver.inRegion(requested, false, location -> createAt(client, request, location));
     System.out.println("created '" + name + "' in bucket " + named + " at " + checked.display());
-    warnAboutIgnoredSettings(client, request.build());
+    ObjectOwnershipClient.warnAboutIgnoredSettings(client, request.build());
     BucketRequestOptions.warnAboutBatchDeletion(
         name, client.route(name, CommandTimeouts.LONG).getFileSystem().getObjectStore());
     BucketBackupClient.warnAboutEarlierBackups(client, name, request.getObjectStore());
-  }
-
-  /** Warns about the requested settings that a new file system did not get. */
-  static void warnAboutIgnoredSettings(AdminClient client, CreateFsRequest request)
-      throws IOException {
-    String name = request.getName();
-    if (request.getSmallWrites()
-        && request.getObjectStore().getOptions().getSse().isEmpty()
-        && !client.route(name, CommandTimeouts.LONG).getFileSystem().hasSmallWrites()) {
-      System.err.println(
-          "curvefs: small writes are off, because a metaserver is older or has not started yet:"
-              + " once all run this version, run 'curvefs fs set "
-              + name
-              + " --small-writes on'");
-    }
-    BucketBackupClient.warnAboutInterval(client, name, request.getBackupIntervalSeconds());
   }
 
   /** The metaserver probes the bucket, because this host may have no access to it. */

@@ -1,12 +1,13 @@
 package io.curvefs.cli.fs;
 
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.admin.fs.ObjectOwnershipClient;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CommandTimeouts;
+import io.curvefs.admin.volume.HeldSpaceReport;
+import io.curvefs.admin.volume.VolumeProvisioner;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
-import io.curvefs.cli.volume.HeldSpaceReport;
-import io.curvefs.cli.volume.VolumeProvisioner;
 import io.curvefs.client.file.volume.HostHold;
-import io.curvefs.localcluster.ChildProcesses;
+import io.curvefs.client.process.ProcessExitWaiter;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.proto.CoordinateRequest;
@@ -79,7 +80,7 @@ final class FsDeleteCommand extends FileSystemArgumentCommand {
             "waiting %d s before wiping its volumes: a lost mount may still write to"
                     .formatted(writes.toSeconds() + 1)
                 + " them. If this is interrupted, 'curvefs fs create --force' can still reuse them");
-        ChildProcesses.pause(writes.toMillis());
+        ProcessExitWaiter.pause(writes.toMillis());
       }
       return VolumeProvisioner.wipe(fileSystem) ? 0 : 1;
     }

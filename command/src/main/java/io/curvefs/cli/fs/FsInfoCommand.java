@@ -1,12 +1,12 @@
 package io.curvefs.cli.fs;
 
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CommandTimeouts;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.support.SmallWritesReport;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.FileSystemStatusReport;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.cli.support.SmallWritesReport;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;

@@ -1,10 +1,10 @@
 package io.curvefs.cli.fs;
 
-import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.admin.support.CommandTimeouts;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.FileSystemStatusReport;
-import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
-import io.curvefs.client.mount.KnownClusters;
+import io.curvefs.client.control.KnownClusters;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import java.io.IOException;

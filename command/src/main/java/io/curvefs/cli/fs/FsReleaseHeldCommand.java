@@ -1,7 +1,7 @@
 package io.curvefs.cli.fs;
 
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CommandTimeouts;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;

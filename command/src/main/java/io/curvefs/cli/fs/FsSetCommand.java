@@ -1,12 +1,15 @@
 package io.curvefs.cli.fs;
 
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CommandTimeouts;
-import io.curvefs.cli.support.DurationFormat;
+import io.curvefs.admin.fs.BucketBackupClient;
+import io.curvefs.admin.fs.BucketCatchUp;
+import io.curvefs.admin.fs.SourceMovePlan;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CommandTimeouts;
+import io.curvefs.admin.support.DurationFormat;
+import io.curvefs.admin.support.SettingsWait;
+import io.curvefs.admin.support.SmallWritesReport;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.FileSystemStatusReport;
-import io.curvefs.cli.support.SettingsWait;
-import io.curvefs.cli.support.SmallWritesReport;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;

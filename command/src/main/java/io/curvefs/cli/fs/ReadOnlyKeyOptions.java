@@ -1,6 +1,6 @@
 package io.curvefs.cli.fs;
 
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.support.AdminClient;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.ServerInfo;

@@ -1,9 +1,11 @@
 package io.curvefs.cli.fs;
 
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.fs.BucketResolver;
+import io.curvefs.admin.fs.ReplicaCheck;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.ServerVersions;
+import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.cli.support.MetaServerRequestCommand;
-import io.curvefs.cli.support.ServerVersions;
-import io.curvefs.cli.support.SettingsWait;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.store.UnownedBucketMarker;
 import io.curvefs.objectstore.BucketProbe;

@@ -1,9 +1,9 @@
 package io.curvefs.cli.importing;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.admin.fs.SourceRegistryClient;
+import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.source.SourceAccessOptions;
-import io.curvefs.cli.source.SourceRegistryClient;
-import io.curvefs.cli.support.AdminClient;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.tree.ProcessStatus;
 import io.curvefs.cli.tree.TreeDestination;

@@ -1,7 +1,7 @@
 package io.curvefs.cli.importing;
 
-import io.curvefs.cli.source.SourceRegistryClient;
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.fs.SourceRegistryClient;
+import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.TerminalEscaper;

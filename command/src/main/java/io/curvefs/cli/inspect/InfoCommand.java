@@ -1,10 +1,14 @@
 package io.curvefs.cli.inspect;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.inspect.FileObjectRange;
+import io.curvefs.admin.inspect.InodeWithPaths;
+import io.curvefs.admin.inspect.SessionlessFileSystemReader;
+import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.FileSystemStatusReport;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.inspect.InodePathResolver;
 import io.curvefs.client.inspect.TaskProgressListener;

@@ -1,7 +1,11 @@
 package io.curvefs.cli.inspect;
 
+import io.curvefs.admin.inspect.FileObjectRange;
+import io.curvefs.admin.inspect.InodeWithPaths;
+import io.curvefs.admin.inspect.SourceObjectDescription;
+import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.support.JsonObject;
 import io.curvefs.cli.support.FileSystemStatusReport;
-import io.curvefs.cli.support.JsonObject;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.inspect.SourceObjectRange;
 import io.curvefs.client.text.ByteSize;

@@ -1,5 +1,7 @@
 package io.curvefs.cli.inspect;
 
+import io.curvefs.admin.inspect.FileObjectRange;
+import io.curvefs.admin.inspect.UncachedMetadataReader;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.DataObjectKey;

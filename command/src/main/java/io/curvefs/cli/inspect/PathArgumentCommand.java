@@ -1,6 +1,7 @@
 package io.curvefs.cli.inspect;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.admin.inspect.UncachedMetadataReader;
 import io.curvefs.cli.quota.AbstractQuotaCommand;
 import io.curvefs.cli.support.FileSystemOption;
 import io.curvefs.cli.support.MetaServerRequestCommand;

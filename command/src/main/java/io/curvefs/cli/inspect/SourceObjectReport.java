@@ -1,6 +1,9 @@
 package io.curvefs.cli.inspect;
 
-import io.curvefs.cli.support.JsonObject;
+import io.curvefs.admin.inspect.InodeWithPaths;
+import io.curvefs.admin.inspect.SourceObjectDescription;
+import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.support.JsonObject;
 import io.curvefs.client.inspect.SourceObjectRange;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.text.TerminalEscaper;

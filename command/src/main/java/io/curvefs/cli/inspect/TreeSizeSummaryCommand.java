@@ -1,9 +1,11 @@
 package io.curvefs.cli.inspect;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.inspect.SessionlessFileSystemReader;
+import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.JobResults;
 import io.curvefs.client.caller.JobCaller;

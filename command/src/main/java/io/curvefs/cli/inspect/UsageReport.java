@@ -1,6 +1,6 @@
 package io.curvefs.cli.inspect;
 
-import io.curvefs.cli.support.JsonObject;
+import io.curvefs.admin.support.JsonObject;
 import io.curvefs.cli.support.UserNames;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;

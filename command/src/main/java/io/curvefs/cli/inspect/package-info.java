@@ -1,7 +1,4 @@
-/**
- * The {@code info} and {@code summary} commands, and read-only queries of metadata and objects that
- * need no session.
- */
+/** The {@code info} and {@code summary} commands. */
 @NullMarked
 package io.curvefs.cli.inspect;
 

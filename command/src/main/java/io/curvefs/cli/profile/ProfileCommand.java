@@ -1,9 +1,8 @@
 package io.curvefs.cli.profile;
 
-import io.curvefs.cli.profile.AccessLogAggregator.GroupingField;
-import io.curvefs.cli.support.InterruptibleRunner;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.support.InterruptibleRunner;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.control.activity.JobActivity;
@@ -13,6 +12,10 @@ import io.curvefs.client.control.activity.TierUsage;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.runtime.metrics.ServiceTier;
+import io.curvefs.tools.profile.AccessLogAggregator;
+import io.curvefs.tools.profile.AccessLogAggregator.GroupingField;
+import io.curvefs.tools.profile.AccessLogIntervalProfiler;
+import io.curvefs.tools.profile.AccessLogTail;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStream;

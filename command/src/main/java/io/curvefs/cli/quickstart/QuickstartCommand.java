@@ -1,6 +1,9 @@
 package io.curvefs.cli.quickstart;
 
+import io.curvefs.cli.mount.UmountCommand;
 import io.curvefs.client.process.CurvefsHome;
+import io.curvefs.tools.quickstart.Quickstart;
+import io.curvefs.tools.quickstart.QuickstartPaths;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
@@ -33,7 +36,9 @@ public final class QuickstartCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
-    new Quickstart(QuickstartPaths.of(data, mount), CurvefsHome.ofThisProcess()).run();
+    new Quickstart(
+            QuickstartPaths.of(data, mount), CurvefsHome.ofThisProcess(), UmountCommand::unmount)
+        .run();
     return 0;
   }
 }

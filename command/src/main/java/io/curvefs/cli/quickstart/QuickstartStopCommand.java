@@ -1,6 +1,9 @@
 package io.curvefs.cli.quickstart;
 
+import io.curvefs.cli.mount.UmountCommand;
 import io.curvefs.client.process.CurvefsHome;
+import io.curvefs.tools.quickstart.QuickstartPaths;
+import io.curvefs.tools.quickstart.QuickstartTeardown;
 import java.nio.file.Path;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
@@ -29,7 +32,8 @@ public final class QuickstartStopCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws Exception {
-    new QuickstartTeardown(QuickstartPaths.of(data, mount)).run(purge, CurvefsHome.ofThisProcess());
+    new QuickstartTeardown(QuickstartPaths.of(data, mount), UmountCommand::unmount)
+        .run(purge, CurvefsHome.ofThisProcess());
     return 0;
   }
 }

@@ -1,7 +1,4 @@
-/**
- * The {@code quickstart} and {@code stop} commands, which run a small cluster and a mount as local
- * processes.
- */
+/** The {@code quickstart} and {@code stop} commands. */
 @NullMarked
 package io.curvefs.cli.quickstart;
 

@@ -2,9 +2,9 @@ package io.curvefs.cli.quota;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.InterruptibleRunner;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
-import io.curvefs.cli.support.InterruptibleRunner;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.meta.MetaOptions;

@@ -1,7 +1,7 @@
 package io.curvefs.cli.quota;
 
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.tree.JobResults;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.control.TreeJobHandle;

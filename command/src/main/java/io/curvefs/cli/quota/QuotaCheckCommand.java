@@ -1,10 +1,10 @@
 package io.curvefs.cli.quota;
 
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.quota.QuotaCounterVerifier.QuotaCheckResult;
 import io.curvefs.cli.quota.QuotaCounterVerifier.QuotaComparison;
 import io.curvefs.cli.quota.QuotaUsageScan.MischargedDirectory;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.usage.QuotaClient;

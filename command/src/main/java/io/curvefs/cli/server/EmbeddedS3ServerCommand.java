@@ -79,7 +79,8 @@ public final class EmbeddedS3ServerCommand implements Callable<Integer> {
             .withSimulatedLink(
                 Duration.ofMillis(latencyMillis), ByteSize.parse("--bandwidth", bandwidth));
     if (accessKey != null && secretKey != null) {
-      options = options.withKeys(S3Credentials.of(accessKey, secretKey));
+      S3Credentials.StaticKeys keys = S3Credentials.of(accessKey, secretKey);
+      options = options.withKeys(keys.accessKey(), keys.secretKey());
     } else if (accessKey != null || secretKey != null) {
       throw new IllegalArgumentException("give both --access-key and --secret-key, or neither");
     }

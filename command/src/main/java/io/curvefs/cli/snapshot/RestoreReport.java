@@ -1,8 +1,8 @@
 package io.curvefs.cli.snapshot;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.text.ByteSize;

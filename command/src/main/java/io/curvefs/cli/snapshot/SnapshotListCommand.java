@@ -1,8 +1,8 @@
 package io.curvefs.cli.snapshot;
 
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.cli.support.TimeFormat;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.support.TimeFormat;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.ByteSize;

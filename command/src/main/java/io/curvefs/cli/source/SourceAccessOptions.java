@@ -1,13 +1,14 @@
 package io.curvefs.cli.source;
 
+import io.curvefs.admin.fs.BucketResolver;
+import io.curvefs.admin.fs.SourceRegistryClient;
 import io.curvefs.cli.fs.BucketAddressingOption;
 import io.curvefs.cli.fs.BucketCredentialOptions;
-import io.curvefs.cli.fs.BucketResolver;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3Prefix;
-import io.curvefs.objectstore.s3.AwsSettings;
 import io.curvefs.objectstore.s3.SourcePolicy;
+import io.curvefs.objectstore.s3.credentials.AwsSettings;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;

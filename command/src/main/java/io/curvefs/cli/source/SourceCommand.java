@@ -1,13 +1,14 @@
 package io.curvefs.cli.source;
 
-import io.curvefs.cli.inspect.SourceCommandLines;
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.CommandTimeouts;
+import io.curvefs.admin.fs.SourceRegistryClient;
+import io.curvefs.admin.inspect.SourceCommandLines;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CommandTimeouts;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.support.SettingsWait;
+import io.curvefs.admin.support.TimeFormat;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.cli.support.SettingsWait;
-import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.text.TerminalEscaper;

@@ -1,8 +1,9 @@
 package io.curvefs.cli.source;
 
-import io.curvefs.cli.inspect.SourceMoveCheck;
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.support.SettingsWait;
+import io.curvefs.admin.fs.SourceRegistryClient;
+import io.curvefs.admin.inspect.SourceMoveCheck;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;

@@ -1,13 +1,15 @@
 package io.curvefs.cli.stats;
 
+import io.curvefs.admin.support.InterruptibleRunner;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.support.RaftStatsClient;
 import io.curvefs.cli.mount.UmountCommand;
-import io.curvefs.cli.support.InterruptibleRunner;
-import io.curvefs.cli.support.JsonOutput;
-import io.curvefs.cli.support.RaftStatsClient;
 import io.curvefs.cli.terminal.TerminalDetector;
 import io.curvefs.client.control.MountControlClient;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RpcClient;
+import io.curvefs.tools.stats.CounterSampleDelta;
+import io.curvefs.tools.stats.LiveStatsTable;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.HashMap;

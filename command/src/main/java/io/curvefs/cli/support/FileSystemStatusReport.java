@@ -1,5 +1,9 @@
 package io.curvefs.cli.support;
 
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.BackupStatusReport;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.SmallWritesReport;
 import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;

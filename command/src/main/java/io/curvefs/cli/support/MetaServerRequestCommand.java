@@ -1,11 +1,13 @@
 package io.curvefs.cli.support;
 
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.CommandTimeouts;
+import io.curvefs.client.control.KnownClusters;
 import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.control.MountSourceAddress;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.session.MetaClient;
-import io.curvefs.client.mount.KnownClusters;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.CoordinateReply;
@@ -19,8 +21,6 @@ import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
-import java.net.InetAddress;
-import java.net.UnknownHostException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -174,7 +174,7 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
           metaservers(),
           fileSystem,
           Session.newBuilder()
-              .setHost(hostName())
+              .setHost(AdminClient.hostName())
               .setMountPoint(command)
               .setReadOnly(readOnly)
               .setPid(ProcessHandle.current().pid())
@@ -186,14 +186,6 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
           new SimpleMeterRegistry());
     } catch (ErrorCodeException e) {
       throw KnownClusters.ofThisUser().explain(e, metaservers());
-    }
-  }
-
-  public static String hostName() {
-    try {
-      return InetAddress.getLocalHost().getHostName();
-    } catch (UnknownHostException e) {
-      return "unknown";
     }
   }
 }

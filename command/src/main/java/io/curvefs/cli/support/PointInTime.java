@@ -1,5 +1,6 @@
 package io.curvefs.cli.support;
 
+import io.curvefs.admin.support.TimeFormat;
 import java.time.DateTimeException;
 import java.time.Instant;
 import java.time.LocalDate;

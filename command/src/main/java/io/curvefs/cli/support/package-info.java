@@ -1,7 +1,4 @@
-/**
- * Code that the commands share: the connection to the cluster, argument parsing, help, JSON output
- * and error messages.
- */
+/** Code that the commands share: argument parsing, help and error messages. */
 @NullMarked
 package io.curvefs.cli.support;
 

@@ -1,13 +1,13 @@
 package io.curvefs.cli.trash;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.support.DurationFormat;
+import io.curvefs.admin.support.DurationFormat;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.support.TimeFormat;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.support.PointInTime;
-import io.curvefs.cli.support.TimeFormat;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.MountedTrash;
 import io.curvefs.cli.tree.TreeJobRunner;

@@ -1,10 +1,10 @@
 package io.curvefs.cli.tree;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.EmptyPathCheck;
 import io.curvefs.cli.support.JobOptions;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.cli.support.NioExceptionMessages;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.control.MountTable;

@@ -1,6 +1,6 @@
 package io.curvefs.cli.tree;
 
-import io.curvefs.cli.support.InterruptibleRunner;
+import io.curvefs.admin.support.InterruptibleRunner;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.control.TreeProtocol;
 import io.curvefs.client.job.JobReservation;

@@ -1,10 +1,12 @@
 package io.curvefs.cli.volume;
 
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.volume.PoolSetUsage;
+import io.curvefs.admin.volume.VolumeProvisioner;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.FileSystemStatusReport;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.Volume;
 import io.curvefs.proto.VolumeStorage;
@@ -39,9 +41,6 @@ public final class VolumeCommand {
           + " iscsi://[user%%password@]host[:port]/target/lun. Append '?nodiscard' to"
           + " disable discard (TRIM)";
 
-  /** The hint shown when a volume command is used on a file system in a bucket. */
-  static final String BUCKET_HINT = "see 'curvefs fs info' for its settings";
-
   private VolumeCommand() {}
 
   @Command(name = "list", description = "List the volumes of a file system.")
@@ -55,7 +54,8 @@ public final class VolumeCommand {
           FileSystemStatusReport.fetch(this, name, AdminClient.DEFAULT_TIMEOUT)
               .get(0)
               .getFileSystem();
-      VolumeStorage storage = VolumeProvisioner.require(fileSystem, BUCKET_HINT).getVolumeStorage();
+      VolumeStorage storage =
+          VolumeProvisioner.require(fileSystem, VolumeProvisioner.BUCKET_HINT).getVolumeStorage();
       if (json) {
         JsonOutput.print(storage.getVolumesList().stream().map(ListVolumes::describe).toList());
         return 0;

@@ -1,6 +1,8 @@
 package io.curvefs.cli.volume;
 
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.volume.DefragReport;
+import io.curvefs.admin.volume.VolumeProvisioner;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TerminalProgressBar;
@@ -13,9 +15,9 @@ import io.curvefs.client.file.volume.VolumeDefragmenter;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.process.ShutdownCloser;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.throttle.ByteRateLimiter;
-import io.curvefs.localcluster.ShutdownCloser;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;

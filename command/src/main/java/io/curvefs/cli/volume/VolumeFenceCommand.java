@@ -1,6 +1,8 @@
 package io.curvefs.cli.volume;
 
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.volume.HeldSpaceReport;
+import io.curvefs.admin.volume.VolumeProvisioner;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.client.file.volume.HeldSpaceClient;
 import io.curvefs.client.file.volume.HostHold;

@@ -1,5 +1,9 @@
 package io.curvefs.cli.volume;
 
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.volume.VolumeProvisioner;
+import io.curvefs.proto.CreateFsRequest;
+import java.io.IOException;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
@@ -37,4 +41,8 @@ public final class VolumeFsCreateOptions {
       names = "--force",
       description = "Format devices even if they appear to contain data; that data is lost.")
   boolean force;
+
+  public String create(AdminClient client, CreateFsRequest.Builder request) throws IOException {
+    return VolumeProvisioner.create(client, request, uris, poolSet, quarantineSeconds, force);
+  }
 }

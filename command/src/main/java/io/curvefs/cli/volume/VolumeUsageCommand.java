@@ -1,11 +1,16 @@
 package io.curvefs.cli.volume;
 
-import static io.curvefs.cli.volume.PoolSetUsage.text;
+import static io.curvefs.admin.volume.PoolSetUsage.text;
 
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
+import io.curvefs.admin.volume.BlockGroupUsageBar;
+import io.curvefs.admin.volume.BlockGroupUsageRow;
+import io.curvefs.admin.volume.HeldSpaceReport;
+import io.curvefs.admin.volume.PoolSetUsage;
+import io.curvefs.admin.volume.VolumeUsageClient;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
 import io.curvefs.proto.Volume;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
@@ -29,7 +34,7 @@ import picocli.CommandLine.Option;
       "A block group is 128 MiB of a volume; it is either assigned to one Raft group"
           + " or unassigned."
     })
-final class VolumeUsageCommand extends FileSystemArgumentCommand {
+public final class VolumeUsageCommand extends FileSystemArgumentCommand {
   @Option(names = "--groups", description = "Also show the usage of each block group.")
   private boolean groups;
 
@@ -132,7 +137,8 @@ final class VolumeUsageCommand extends FileSystemArgumentCommand {
   }
 
   /** Renders the block groups in address order, with one line for each run of unassigned ones. */
-  static List<String> printMap(List<Volume> volumes, SortedMap<Long, BlockGroupUsageRow> lines) {
+  public static List<String> printMap(
+      List<Volume> volumes, SortedMap<Long, BlockGroupUsageRow> lines) {
     List<String> picture = new ArrayList<>(List.of("", BlockGroupUsageBar.LEGEND));
     for (Volume volume : volumes) {
       long groups =

@@ -1,7 +1,7 @@
 package io.curvefs.cli.writeback;
 
-import io.curvefs.cli.support.DurationFormat;
-import io.curvefs.cli.support.InterruptibleRunner;
+import io.curvefs.admin.support.DurationFormat;
+import io.curvefs.admin.support.InterruptibleRunner;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.tree.writeback.UploadsJob;

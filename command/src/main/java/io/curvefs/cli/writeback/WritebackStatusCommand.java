@@ -1,8 +1,8 @@
 package io.curvefs.cli.writeback;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.support.JsonObject;
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.support.JsonObject;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.inspect.UsageScan;
 import io.curvefs.client.text.ByteSize;

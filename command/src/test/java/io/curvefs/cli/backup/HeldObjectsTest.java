@@ -2,7 +2,7 @@ package io.curvefs.cli.backup;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cli.check.LeakedObjectSweep;
+import io.curvefs.admin.check.LeakedObjectSweep;
 import io.curvefs.cli.inspect.InspectionFixture;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.id.InodeId;

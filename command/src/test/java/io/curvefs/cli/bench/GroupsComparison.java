@@ -8,6 +8,7 @@ import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileType;
+import io.curvefs.tools.bench.ParallelRunner;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.nio.file.Files;

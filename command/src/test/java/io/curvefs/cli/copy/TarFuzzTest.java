@@ -2,7 +2,7 @@ package io.curvefs.cli.copy;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cli.support.CompressionFormat;
+import io.curvefs.admin.support.CompressionFormat;
 import io.curvefs.client.tree.copy.CopyStreamWriter;
 import io.curvefs.proto.CopyEntry;
 import io.curvefs.testing.FuzzTarget;

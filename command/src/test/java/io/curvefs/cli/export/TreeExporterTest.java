@@ -4,7 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cli.support.JsonObject;
+import io.curvefs.admin.support.JsonObject;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.S3Credentials;

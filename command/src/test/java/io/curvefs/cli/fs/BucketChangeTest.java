@@ -2,6 +2,7 @@ package io.curvefs.cli.fs;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.admin.fs.BucketCatchUp;
 import io.curvefs.cli.inspect.InspectionFixture;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.mount.BucketLocationSupplier;

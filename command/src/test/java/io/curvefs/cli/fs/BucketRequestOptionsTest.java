@@ -2,8 +2,8 @@ package io.curvefs.cli.fs;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.inspect.InspectionFixture;
-import io.curvefs.cli.support.AdminClient;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;

@@ -3,7 +3,8 @@ package io.curvefs.cli.fs;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.fs.ObjectOwnershipClient;
+import io.curvefs.admin.support.AdminClient;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;

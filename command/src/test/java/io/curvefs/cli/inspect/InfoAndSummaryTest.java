@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.tuple;
 
 import com.google.protobuf.Parser;
+import io.curvefs.admin.inspect.InodeWithPaths;
 import io.curvefs.cli.tree.JobResults;
 import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.usage.QuotaClient;

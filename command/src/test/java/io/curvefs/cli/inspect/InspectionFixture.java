@@ -3,7 +3,11 @@ package io.curvefs.cli.inspect;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.inspect.FileObjectRange;
+import io.curvefs.admin.inspect.FileSystemMetadataClient;
+import io.curvefs.admin.inspect.SessionlessFileSystemReader;
+import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.client.cli.Curvefs;
 import io.curvefs.client.testing.LocalCluster;

@@ -3,7 +3,7 @@ package io.curvefs.cli.source;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
 
-import io.curvefs.cli.fs.BucketResolver;
+import io.curvefs.admin.fs.BucketResolver;
 import io.curvefs.cli.inspect.InspectionFixture;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.objectstore.ObjectStoreException;

@@ -1,8 +1,8 @@
 package io.curvefs.simulation.data;
 
-import io.curvefs.cli.check.LeakedObjectSweep;
-import io.curvefs.cli.inspect.FileSystemMetadataClient;
-import io.curvefs.cli.inspect.UncachedMetadataReader;
+import io.curvefs.admin.check.LeakedObjectSweep;
+import io.curvefs.admin.inspect.FileSystemMetadataClient;
+import io.curvefs.admin.inspect.UncachedMetadataReader;
 import io.curvefs.client.inspect.MetadataConnection;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.objectstore.JournalClaimMarker;

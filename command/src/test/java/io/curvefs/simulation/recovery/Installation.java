@@ -1,6 +1,6 @@
 package io.curvefs.simulation.recovery;
 
-import io.curvefs.cli.fs.ObjectOwnershipClient;
+import io.curvefs.admin.fs.ObjectOwnershipClient;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.backup.BackupReader;
 import io.curvefs.metaserver.backup.BackupWriter;

@@ -1,6 +1,6 @@
 package io.curvefs.simulation.recovery;
 
-import io.curvefs.cli.dump.SimulatedRecoverCommand;
+import io.curvefs.admin.dump.SimulatedRecoverCommand;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.simulation.Machine;
 import java.io.IOException;

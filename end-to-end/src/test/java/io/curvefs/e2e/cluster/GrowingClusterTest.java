@@ -1,6 +1,6 @@
 package io.curvefs.e2e.cluster;
 
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.support.AdminClient;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;

@@ -3,7 +3,7 @@ package io.curvefs.e2e.cluster;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import io.curvefs.cli.support.AdminClient;
+import io.curvefs.admin.support.AdminClient;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;

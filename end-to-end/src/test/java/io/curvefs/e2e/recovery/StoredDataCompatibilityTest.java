@@ -10,7 +10,6 @@ import io.curvefs.e2e.fixture.Daemon;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.localcluster.LocalClusterArguments;
-import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
 import java.io.IOException;
@@ -85,7 +84,7 @@ class StoredDataCompatibilityTest {
         EmbeddedS3Server.start(
             EmbeddedS3Options.in(ROOT.resolve("s3"), "sample")
                 .listeningOn("127.0.0.1", S3_PORT)
-                .withKeys(S3Credentials.of("sample", "sample-secret")));
+                .withKeys("sample", "sample-secret"));
     try (s3) {
       Daemon metaserver =
           Daemon.start(

@@ -1,6 +1,7 @@
 package io.curvefs.client.mount;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.control.KnownClusters;
 import io.curvefs.client.control.MountSourceAddress;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;

@@ -44,4 +44,12 @@ public record CurvefsHome(Path directory) {
   public String mountCurvefs() {
     return directory.resolve("bin/mount.curvefs").toString();
   }
+
+  /**
+   * Returns the directory for persistent mount state, which no option changes: host-wide for root,
+   * per user otherwise.
+   */
+  public static Path stateDirectory(boolean privileged, Path home) {
+    return privileged ? Path.of("/var/lib/curvefs-client") : home.resolve(".local/state/curvefs");
+  }
 }

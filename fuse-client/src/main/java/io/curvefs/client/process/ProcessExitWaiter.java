@@ -64,4 +64,13 @@ public final class ProcessExitWaiter {
       throw (IOException) new InterruptedIOException("interrupted").initCause(e);
     }
   }
+
+  public static void pause(long millis) throws IOException {
+    try {
+      TimeUnit.MILLISECONDS.sleep(millis);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw (IOException) new InterruptedIOException("interrupted").initCause(e);
+    }
+  }
 }

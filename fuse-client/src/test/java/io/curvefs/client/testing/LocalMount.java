@@ -28,6 +28,7 @@ import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.objectstore.s3.SourceBuckets;
+import io.curvefs.objectstore.testing.EmbeddedBuckets;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -200,7 +201,8 @@ public final class LocalMount implements AutoCloseable {
     objects =
         faults.apply(
             S3ObjectStore.open(
-                cluster.s3().location(LocalCluster.BUCKET), S3ConnectionLimits.DEFAULTS));
+                EmbeddedBuckets.location(cluster.s3(), LocalCluster.BUCKET),
+                S3ConnectionLimits.DEFAULTS));
     journal =
         segments == null
             ? null

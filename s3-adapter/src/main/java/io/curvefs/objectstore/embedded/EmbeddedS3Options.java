@@ -1,6 +1,5 @@
 package io.curvefs.objectstore.embedded;
 
-import io.curvefs.objectstore.S3Credentials;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -22,10 +21,17 @@ public record EmbeddedS3Options(
     Path directory,
     String host,
     int port,
-    Optional<S3Credentials.StaticKeys> keys,
+    Optional<Keys> keys,
     List<String> buckets,
     Duration latency,
     long bytesPerSecond) {
+
+  public record Keys(String accessKey, String secretKey) {
+    @Override
+    public String toString() {
+      return accessKey;
+    }
+  }
 
   public EmbeddedS3Options {
     // s3proxy returns empty listings for a relative path
@@ -53,9 +59,15 @@ public record EmbeddedS3Options(
         directory, newHost, newPort, keys, buckets, latency, bytesPerSecond);
   }
 
-  public EmbeddedS3Options withKeys(S3Credentials.StaticKeys newKeys) {
+  public EmbeddedS3Options withKeys(String accessKey, String secretKey) {
     return new EmbeddedS3Options(
-        directory, host, port, Optional.of(newKeys), buckets, latency, bytesPerSecond);
+        directory,
+        host,
+        port,
+        Optional.of(new Keys(accessKey, secretKey)),
+        buckets,
+        latency,
+        bytesPerSecond);
   }
 
   /** Returns a copy that simulates a remote store behind a network link that all requests share. */

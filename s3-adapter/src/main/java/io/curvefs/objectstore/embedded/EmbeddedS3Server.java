@@ -1,7 +1,5 @@
 package io.curvefs.objectstore.embedded;
 
-import io.curvefs.objectstore.S3Credentials;
-import io.curvefs.objectstore.S3Location;
 import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -78,12 +76,6 @@ public final class EmbeddedS3Server implements AutoCloseable {
   /** Returns the server's URL, with the port that is actually bound. */
   public String endpoint() {
     return url(options.host(), proxy.getPort());
-  }
-
-  /** Returns the location of a bucket for clients on this host. */
-  public S3Location location(String bucket) {
-    S3Credentials keys = options.keys().orElseGet(() -> S3Credentials.of("anyone", "anything"));
-    return new S3Location(bucket, endpoint(), "us-east-1", keys);
   }
 
   /** Stops the server immediately, aborting in-flight requests. Idempotent. */

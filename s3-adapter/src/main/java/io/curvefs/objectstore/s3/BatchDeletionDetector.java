@@ -3,6 +3,7 @@ package io.curvefs.objectstore.s3;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.s3.http.ErrorResponseParser;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -75,7 +76,7 @@ final class BatchDeletionDetector {
       log.warn("the test of batch deletion failed: {}", e.getMessage());
       for (Throwable cause = e; cause != null; cause = cause.getCause()) {
         if (cause instanceof AwsServiceException response) {
-          return ("HTTP " + response.statusCode() + " " + S3FailureClassifier.code(response))
+          return ("HTTP " + response.statusCode() + " " + ErrorResponseParser.code(response))
               .strip();
         }
       }

@@ -1,6 +1,7 @@
 package io.curvefs.objectstore.s3;
 
 import io.curvefs.objectstore.ObjectVersion;
+import io.curvefs.objectstore.s3.http.S3HttpResponse;
 import java.io.IOException;
 import java.util.SortedMap;
 import org.jspecify.annotations.Nullable;

@@ -2,6 +2,7 @@ package io.curvefs.objectstore.s3;
 
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.SourceObject;
+import io.curvefs.objectstore.s3.http.S3XmlParser;
 import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.time.DateTimeException;

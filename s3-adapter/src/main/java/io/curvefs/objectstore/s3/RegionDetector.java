@@ -1,6 +1,7 @@
 package io.curvefs.objectstore.s3;
 
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.s3.http.ErrorResponseParser;
 import java.io.IOException;
 import java.util.Optional;
 import java.util.regex.Pattern;
@@ -17,8 +18,6 @@ public final class RegionDetector {
     /** Returns the location that worked. */
     S3Location run(S3Location location) throws IOException;
   }
-
-  static final String HEADER = "x-amz-bucket-region";
 
   /** Precedes the right region in a message. */
   static final String ADVICE = "use --region ";
@@ -56,7 +55,7 @@ public final class RegionDetector {
       return Optional.empty();
     }
     return Optional.ofNullable(details.sdkHttpResponse())
-        .flatMap(http -> http.firstMatchingHeader(HEADER))
+        .flatMap(http -> http.firstMatchingHeader(ErrorResponseParser.REGION_HEADER))
         .filter(S3Location::isRegion)
         .or(() -> firstGroup(EXPECTED, String.valueOf(details.errorMessage())));
   }

@@ -4,6 +4,7 @@ import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.ObjectVersion;
+import io.curvefs.objectstore.s3.http.S3HttpResponse;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.HexFormat;

@@ -3,6 +3,7 @@ package io.curvefs.objectstore.s3;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.s3.http.CaBundle;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Set;

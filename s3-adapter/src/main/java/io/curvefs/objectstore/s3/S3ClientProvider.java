@@ -3,6 +3,11 @@ package io.curvefs.objectstore.s3;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.s3.credentials.CurrentCredentialsProvider;
+import io.curvefs.objectstore.s3.http.BucketUrl;
+import io.curvefs.objectstore.s3.http.CaBundle;
+import io.curvefs.objectstore.s3.http.HttpConnectionPool;
+import io.curvefs.objectstore.s3.http.HttpProxy;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Supplier;
@@ -102,7 +107,8 @@ final class S3ClientProvider {
             ? BucketUrl.fromObjectUrl(sdk.urlOfObject())
             : BucketUrl.of(location);
     HttpConnectionPool connections =
-        new HttpConnectionPool(url, proxy, trusted, limits, System::nanoTime);
+        new HttpConnectionPool(
+            url, proxy, trusted, limits.connectTimeout(), limits.stallTimeout(), System::nanoTime);
     S3HttpClient objects =
         new S3HttpClient(
             url,

@@ -1,8 +1,14 @@
 package io.curvefs.objectstore.s3;
 
+import static io.curvefs.objectstore.s3.http.ErrorResponseParser.code;
+
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.s3.credentials.AwsCredentialsException;
+import io.curvefs.objectstore.s3.credentials.AwsProfileException;
+import io.curvefs.objectstore.s3.http.CaBundle;
+import io.curvefs.objectstore.s3.http.HttpProxy;
 import java.io.IOException;
 import java.net.ConnectException;
 import java.net.NoRouteToHostException;
@@ -118,17 +124,6 @@ final class S3FailureClassifier {
     return !isOverload(status, code(response))
         && !TOKEN_CODES.contains(code(response))
         && Set.of(400, 405, 411, 501).contains(status);
-  }
-
-  /**
-   * Whether the store has rejected temporary credentials as expired.
-   *
-   * @param isPastExpiry decides for the response to a HEAD, which has no error code
-   */
-  static boolean isExpiredToken(AwsServiceException response, boolean isPastExpiry) {
-    return code(response).isEmpty()
-        ? isPastExpiry && response.statusCode() == 400
-        : Set.of("ExpiredToken", "TokenRefreshRequired").contains(code(response));
   }
 
   /** Whether a delete failed only because the object is missing, as on Google Cloud Storage. */
@@ -392,12 +387,6 @@ final class S3FailureClassifier {
     String text = String.valueOf(message).strip();
     int end = text.indexOf(". ");
     return (end < 0 ? text : text.substring(0, end)).lines().findFirst().orElse("");
-  }
-
-  static String code(AwsServiceException response) {
-    String code =
-        response.awsErrorDetails() == null ? null : response.awsErrorDetails().errorCode();
-    return code == null ? "" : code;
   }
 
   /** Returns the error code and the store's own message, as one line of bounded length. */

@@ -4,6 +4,7 @@ import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.ObjectVersion;
+import io.curvefs.objectstore.s3.http.S3HttpResponse;
 import io.curvefs.runtime.io.ChecksummedBuffers;
 import io.curvefs.runtime.io.UnitChecksums;
 import java.io.EOFException;

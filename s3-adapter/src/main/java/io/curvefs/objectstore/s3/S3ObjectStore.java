@@ -7,6 +7,7 @@ import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.PrefixListing.Position;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.s3.http.CaBundle;
 import io.curvefs.runtime.io.ChecksummedBuffers;
 import java.io.IOException;
 import java.nio.ByteBuffer;

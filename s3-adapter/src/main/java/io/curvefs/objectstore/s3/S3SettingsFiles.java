@@ -1,5 +1,7 @@
 package io.curvefs.objectstore.s3;
 
+import io.curvefs.objectstore.s3.credentials.AwsProfileFile;
+import io.curvefs.objectstore.s3.http.CaBundle;
 import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.Map;

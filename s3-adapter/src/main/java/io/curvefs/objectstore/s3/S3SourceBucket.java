@@ -4,6 +4,7 @@ import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.ObjectVersion;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.s3.http.CaBundle;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;

@@ -3,6 +3,7 @@ package io.curvefs.objectstore.s3;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.s3.http.ErrorResponseParser;
 import java.io.IOException;
 import java.net.URLConnection;
 import java.nio.ByteBuffer;
@@ -236,7 +237,7 @@ public final class S3TargetBucket implements AutoCloseable {
                             .overrideConfiguration(timeout)));
       } catch (ObjectStoreException e) {
         if (!(e.getCause() instanceof AwsServiceException response
-            && S3FailureClassifier.code(response).equals("NoSuchUpload"))) {
+            && ErrorResponseParser.code(response).equals("NoSuchUpload"))) {
           throw e;
         }
         // An earlier attempt may have succeeded and lost its response.

@@ -2,6 +2,7 @@ package io.curvefs.objectstore.s3;
 
 import io.curvefs.objectstore.s3.S3HttpClient.Request;
 import io.curvefs.objectstore.s3.S3HttpClient.ResponseHandler;
+import io.curvefs.objectstore.s3.http.S3HttpResponse;
 import java.io.ByteArrayInputStream;
 import java.io.EOFException;
 import java.io.IOException;

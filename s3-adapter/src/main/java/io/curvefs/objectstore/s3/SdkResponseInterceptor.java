@@ -2,6 +2,8 @@ package io.curvefs.objectstore.s3;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.curvefs.objectstore.s3.http.ErrorResponseParser;
+import io.curvefs.objectstore.s3.http.S3HttpResponse;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;

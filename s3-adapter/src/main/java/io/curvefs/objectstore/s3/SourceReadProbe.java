@@ -5,6 +5,8 @@ import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.ObjectVersion;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.s3.credentials.AwsProfileFile;
+import io.curvefs.objectstore.s3.http.CaBundle;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.time.Duration;

@@ -1,6 +1,7 @@
 package io.curvefs.objectstore.s3;
 
 import io.curvefs.objectstore.ObjectStoreException;
+import io.curvefs.objectstore.s3.http.ErrorResponseParser;
 import java.nio.ByteBuffer;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
@@ -43,7 +44,7 @@ enum UploadChecksum {
    */
   UploadChecksum demandedBy(AwsServiceException response) {
     String text =
-        (S3FailureClassifier.code(response) + " " + response.awsErrorDetails().errorMessage())
+        (ErrorResponseParser.code(response) + " " + response.awsErrorDetails().errorMessage())
             .toLowerCase(Locale.ROOT);
     boolean isDemand =
         response.statusCode() == 400
@@ -56,7 +57,7 @@ enum UploadChecksum {
   }
 
   static boolean isMismatch(AwsServiceException response) {
-    return MISMATCH_CODES.contains(S3FailureClassifier.code(response));
+    return MISMATCH_CODES.contains(ErrorResponseParser.code(response));
   }
 
   /** Returns the failure for a mismatch, which is retried a few times. */

@@ -8,6 +8,7 @@ import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
+import io.curvefs.objectstore.testing.EmbeddedBuckets;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.ByteBuffer;
@@ -15,7 +16,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
@@ -28,7 +28,8 @@ class EmbeddedS3ServerTest {
   @TempDir private Path directory;
 
   private static S3ObjectStore open(EmbeddedS3Server server, String bucket) {
-    return S3ObjectStore.open(server.location(bucket), S3ConnectionLimits.DEFAULTS);
+    return S3ObjectStore.open(
+        EmbeddedBuckets.location(server, bucket), S3ConnectionLimits.DEFAULTS);
   }
 
   @Test
@@ -65,15 +66,7 @@ class EmbeddedS3ServerTest {
     S3Credentials.StaticKeys right = S3Credentials.of("key", "right");
     AtomicReference<S3Credentials> now = new AtomicReference<>(right);
     EmbeddedS3Options open = EmbeddedS3Options.in(directory, "bucket");
-    EmbeddedS3Options guarded =
-        new EmbeddedS3Options(
-            open.directory(),
-            open.host(),
-            open.port(),
-            Optional.of(right),
-            open.buckets(),
-            open.latency(),
-            open.bytesPerSecond());
+    EmbeddedS3Options guarded = open.withKeys(right.accessKey(), right.secretKey());
     try (EmbeddedS3Server server = EmbeddedS3Server.start(guarded);
         S3ObjectStore store =
             S3ObjectStore.open(
@@ -90,14 +83,15 @@ class EmbeddedS3ServerTest {
   @Test
   void a_bucket_may_move_while_it_is_used(@TempDir Path elsewhere) throws Exception {
     EmbeddedS3Server old = EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "bucket"));
-    AtomicReference<S3Location> now = new AtomicReference<>(old.location("bucket"));
+    AtomicReference<S3Location> now =
+        new AtomicReference<>(EmbeddedBuckets.location(old, "bucket"));
     try (EmbeddedS3Server next = EmbeddedS3Server.start(EmbeddedS3Options.in(elsewhere, "other"));
         S3ObjectStore store = S3ObjectStore.open(now::get, S3ConnectionLimits.DEFAULTS);
         S3ObjectStore there = open(next, "other")) {
       store.putAndWait("a", List.of(ByteBuffer.allocate(1)));
       old.close();
       CompletableFuture<Void> put = store.put("b", List.of(ByteBuffer.allocate(1)));
-      now.set(next.location("other"));
+      now.set(EmbeddedBuckets.location(next, "other"));
       put.get(60, TimeUnit.SECONDS); // what waits for the old place goes to the new one
       store.delete(List.of("c"));
       store.get("b", 1, 0, 1, List.of(ByteBuffer.allocate(1)));

@@ -12,6 +12,8 @@ import io.curvefs.objectstore.ObjectStoreException.Kind;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.s3.credentials.CurrentCredentialsProvider;
+import io.curvefs.objectstore.s3.http.CaBundle;
 import io.curvefs.objectstore.testing.S3ClientChoice;
 import java.io.IOException;
 import java.net.InetAddress;

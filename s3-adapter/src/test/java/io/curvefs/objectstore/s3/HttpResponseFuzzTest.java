@@ -5,6 +5,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStoreMetrics;
+import io.curvefs.objectstore.s3.http.BlockingTcpConnection;
+import io.curvefs.objectstore.s3.http.ErrorResponseParser;
+import io.curvefs.objectstore.s3.http.HttpConnection;
+import io.curvefs.objectstore.s3.http.S3HttpResponse;
+import io.curvefs.objectstore.s3.http.TcpHttpResponse;
+import io.curvefs.objectstore.s3.http.Transport;
 import io.curvefs.objectstore.testing.MemoryBucket;
 import io.curvefs.testing.FuzzTarget;
 import java.io.IOException;

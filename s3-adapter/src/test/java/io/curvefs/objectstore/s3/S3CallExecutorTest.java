@@ -3,6 +3,7 @@ package io.curvefs.objectstore.s3;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
+import io.curvefs.objectstore.s3.http.CaBundle;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;

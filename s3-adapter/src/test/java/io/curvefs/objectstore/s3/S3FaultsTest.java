@@ -12,6 +12,7 @@ import io.curvefs.objectstore.ObjectStoreMetrics.Verb;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
+import io.curvefs.objectstore.testing.EmbeddedBuckets;
 import io.curvefs.objectstore.testing.HttpFaultProxy;
 import io.curvefs.objectstore.testing.HttpFaultProxy.Fault;
 import io.curvefs.objectstore.testing.S3ClientChoice;
@@ -93,7 +94,7 @@ class S3FaultsTest {
   }
 
   private S3ObjectStore openWithin(Duration bound, Duration stall) {
-    S3Location direct = server.location("bucket");
+    S3Location direct = EmbeddedBuckets.location(server, "bucket");
     S3Location damaged =
         new S3Location("bucket", proxy.endpoint(), direct.region(), direct.credentials());
     return S3ObjectStore.open(client().at(damaged), limits(stall, bound));

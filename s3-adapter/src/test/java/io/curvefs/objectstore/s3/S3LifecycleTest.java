@@ -9,6 +9,7 @@ import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
+import io.curvefs.objectstore.testing.EmbeddedBuckets;
 import io.curvefs.objectstore.testing.MemoryS3Server;
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -37,7 +38,8 @@ class S3LifecycleTest {
     try (EmbeddedS3Server server =
             EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "bucket"));
         S3ObjectStore store =
-            S3ObjectStore.open(server.location("bucket"), S3ConnectionLimits.DEFAULTS)) {
+            S3ObjectStore.open(
+                EmbeddedBuckets.location(server, "bucket"), S3ConnectionLimits.DEFAULTS)) {
       BucketProbe.check(store, "");
       assertThat(threads()).hasSizeGreaterThan(before);
     }

@@ -9,6 +9,7 @@ import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
+import io.curvefs.objectstore.testing.EmbeddedBuckets;
 import io.curvefs.objectstore.testing.ObjectStoreContract;
 import io.curvefs.objectstore.testing.S3ClientChoice;
 import java.nio.file.Path;
@@ -19,6 +20,7 @@ import org.slf4j.LoggerFactory;
 
 /** The contract over a real HTTP connection, with keys checked by the server. */
 class S3ObjectStoreTest extends ObjectStoreContract {
+  private static final S3Credentials.StaticKeys KEYS = S3Credentials.of("access", "secret");
 
   private final ListAppender<ILoggingEvent> warnings = new ListAppender<>();
   private EmbeddedS3Server server;
@@ -31,8 +33,9 @@ class S3ObjectStoreTest extends ObjectStoreContract {
   void start(@TempDir Path directory) throws Exception {
     warnings.start();
     rootLogger().addAppender(warnings);
-    S3Credentials.StaticKeys keys = S3Credentials.of("access", "secret");
-    server = EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "bucket").withKeys(keys));
+    server =
+        EmbeddedS3Server.start(
+            EmbeddedS3Options.in(directory, "bucket").withKeys(KEYS.accessKey(), KEYS.secretKey()));
   }
 
   @AfterAll
@@ -51,6 +54,7 @@ class S3ObjectStoreTest extends ObjectStoreContract {
 
   @Override
   protected ObjectStore open() {
-    return S3ObjectStore.open(client().at(server.location("bucket")), S3ConnectionLimits.DEFAULTS);
+    return S3ObjectStore.open(
+        client().at(EmbeddedBuckets.location(server, "bucket", KEYS)), S3ConnectionLimits.DEFAULTS);
   }
 }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.objectstore.ObjectStoreMetrics.Verb;
 import io.curvefs.objectstore.s3.S3HttpClient.Reissue;
 import io.curvefs.objectstore.s3.S3HttpClient.Request;
+import io.curvefs.objectstore.s3.http.S3HttpResponse;
 import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;

@@ -12,6 +12,9 @@ import io.curvefs.objectstore.S3Credentials;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
+import io.curvefs.objectstore.s3.http.CaBundle;
+import io.curvefs.objectstore.s3.http.CaFileParser;
+import io.curvefs.objectstore.s3.http.TlsProvider;
 import io.curvefs.objectstore.testing.S3ClientChoice;
 import io.curvefs.objectstore.testing.TlsProxy;
 import java.io.ByteArrayOutputStream;
@@ -62,7 +65,9 @@ class SecureS3Test {
 
   @BeforeAll
   void start(@TempDir Path directory) throws Exception {
-    server = EmbeddedS3Server.start(EmbeddedS3Options.in(directory, "bucket").withKeys(KEYS));
+    server =
+        EmbeddedS3Server.start(
+            EmbeddedS3Options.in(directory, "bucket").withKeys(KEYS.accessKey(), KEYS.secretKey()));
     noBundle = new CaBundle(Map.of(), directory.resolve("absent"));
     KeyStore keys = keys(directory.resolve("keys"));
     der = keys.getCertificate("s3").getEncoded();

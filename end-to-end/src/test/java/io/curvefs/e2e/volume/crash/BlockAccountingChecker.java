@@ -1,9 +1,9 @@
 package io.curvefs.e2e.volume.crash;
 
-import io.curvefs.cli.bench.MountResourceSampler;
-import io.curvefs.cli.check.FsckReport;
-import io.curvefs.localcluster.ChildProcesses;
+import io.curvefs.admin.check.FsckReport;
+import io.curvefs.client.process.ProcessExitWaiter;
 import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.tools.bench.MountResourceSampler;
 import java.io.IOException;
 import java.time.Duration;
 
@@ -49,7 +49,7 @@ record BlockAccountingChecker(CrashTestCluster cluster, CrashTestCounters findin
             when + " do not come back: " + space);
         return space;
       }
-      ChildProcesses.pause(POLL_MILLIS);
+      ProcessExitWaiter.pause(POLL_MILLIS);
     }
   }
 
@@ -61,7 +61,7 @@ record BlockAccountingChecker(CrashTestCluster cluster, CrashTestCounters findin
     awaitSettled(when);
     Deadline deadline = Deadline.in(SETTLE_TIMEOUT);
     while (true) {
-      ChildProcesses.pause(MountResourceSampler.KERNEL_CACHE_EXPIRY_MILLIS);
+      ProcessExitWaiter.pause(MountResourceSampler.KERNEL_CACHE_EXPIRY_MILLIS);
       long files = cluster.fileBlocks(mount.root());
       BlockUsageTotals space = cluster.space();
       if (files == space.used() && space.isSettled()) {

@@ -1,9 +1,9 @@
 package io.curvefs.e2e.volume.crash;
 
-import io.curvefs.cli.check.FsckReport;
-import io.curvefs.cli.support.AdminClient;
-import io.curvefs.cli.volume.PoolSetUsage;
-import io.curvefs.cli.volume.VolumeUsageClient;
+import io.curvefs.admin.check.FsckReport;
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.admin.volume.PoolSetUsage;
+import io.curvefs.admin.volume.VolumeUsageClient;
 import io.curvefs.cli.volume.defrag.Defragmenter;
 import io.curvefs.cli.volume.defrag.FragmentationTotals;
 import io.curvefs.client.file.volume.HeldSpaceClient;
@@ -11,6 +11,7 @@ import io.curvefs.client.file.volume.HostHold;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.process.ProcessExitWaiter;
 import io.curvefs.localcluster.ChildProcesses;
 import io.curvefs.localcluster.LocalClusterArguments;
 import io.curvefs.localcluster.LoopbackPorts;
@@ -202,7 +203,7 @@ final class CrashTestCluster {
           throw e;
         }
       }
-      ChildProcesses.pause(RETRY_MILLIS);
+      ProcessExitWaiter.pause(RETRY_MILLIS);
     }
   }
 

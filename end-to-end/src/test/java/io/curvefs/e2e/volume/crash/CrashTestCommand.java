@@ -1,6 +1,6 @@
 package io.curvefs.e2e.volume.crash;
 
-import io.curvefs.cli.support.JsonOutput;
+import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.SubcommandRunner;
 import java.io.IOException;
 import java.util.concurrent.Callable;

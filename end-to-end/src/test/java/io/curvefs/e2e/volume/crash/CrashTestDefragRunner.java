@@ -1,5 +1,6 @@
 package io.curvefs.e2e.volume.crash;
 
+import io.curvefs.client.process.ProcessExitWaiter;
 import io.curvefs.localcluster.ChildProcesses;
 import io.curvefs.runtime.fault.CrashPoint;
 import java.io.IOException;
@@ -38,7 +39,7 @@ record CrashTestDefragRunner(CrashTestCluster cluster, CrashTestCounters finding
       JsonNode report = JsonMapper.shared().readTree(ended.text());
       findings.filesMoved.addAndGet(report.at("/files_moved").asLong());
     }
-    ChildProcesses.pause(PAUSE_MILLIS);
+    ProcessExitWaiter.pause(PAUSE_MILLIS);
   }
 
   private String randomCrashPoint() {

@@ -1,7 +1,7 @@
 package io.curvefs.e2e.volume.crash;
 
 import io.curvefs.client.control.MountControlClient;
-import io.curvefs.localcluster.ChildProcesses;
+import io.curvefs.client.process.ProcessExitWaiter;
 import io.curvefs.localcluster.ForcedUnmount;
 import io.curvefs.runtime.fault.CrashPointFile;
 import io.curvefs.runtime.rpc.Deadline;
@@ -78,7 +78,7 @@ final class CrashTestMount implements KillableProcess {
       if (isAlive()) {
         return;
       }
-      ChildProcesses.pause(POLL_MILLIS);
+      ProcessExitWaiter.pause(POLL_MILLIS);
     }
     throw new IOException(name() + " died and was not restarted: --keep preserves its log");
   }

@@ -1,6 +1,6 @@
 package io.curvefs.e2e.volume.crash;
 
-import io.curvefs.cli.bench.BenchOptionValidator;
+import io.curvefs.tools.bench.BenchOptionValidator;
 
 /**
  * Parameters of the crash test.

@@ -1,8 +1,8 @@
 package io.curvefs.e2e.volume.crash;
 
-import io.curvefs.cli.bench.ParallelRunner;
 import io.curvefs.runtime.fault.CrashPoint;
 import io.curvefs.runtime.io.DirectoryTrees;
+import io.curvefs.tools.bench.ParallelRunner;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

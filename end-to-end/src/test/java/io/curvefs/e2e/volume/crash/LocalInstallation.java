@@ -2,10 +2,10 @@ package io.curvefs.e2e.volume.crash;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.process.CurvefsHome;
+import io.curvefs.client.process.ShutdownCloser;
 import io.curvefs.localcluster.ChildProcesses;
 import io.curvefs.localcluster.ForcedUnmount;
 import io.curvefs.localcluster.LocalClusterArguments;
-import io.curvefs.localcluster.ShutdownCloser;
 import io.curvefs.runtime.io.DirectoryTrees;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -1,6 +1,6 @@
 package io.curvefs.e2e.volume.crash;
 
-import io.curvefs.localcluster.ChildProcesses;
+import io.curvefs.client.process.ProcessExitWaiter;
 import io.curvefs.runtime.fault.CrashPoint;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -48,7 +48,7 @@ record ProcessKiller(
   /** Pauses for up to {@code pauseMillis} before each kill. */
   void run(int kills, int pauseMillis) throws IOException {
     for (int left = kills; left > 0; ) {
-      ChildProcesses.pause(random.nextInt(pauseMillis));
+      ProcessExitWaiter.pause(random.nextInt(pauseMillis));
       left -= kill(left);
     }
   }
@@ -87,7 +87,7 @@ record ProcessKiller(
     }
     long until = System.nanoTime() + CRASH_WAIT_MILLIS * 1_000_000L;
     while (chosen.stream().allMatch(KillableProcess::isAlive) && System.nanoTime() - until < 0) {
-      ChildProcesses.pause(POLL_MILLIS);
+      ProcessExitWaiter.pause(POLL_MILLIS);
     }
     Map<KillableProcess, Optional<CrashPoint>> dead = new LinkedHashMap<>();
     for (KillableProcess one : chosen) {

@@ -1,7 +1,7 @@
 package io.curvefs.e2e.volume.crash;
 
-import io.curvefs.cli.bench.ParallelRunner;
-import io.curvefs.localcluster.ChildProcesses;
+import io.curvefs.client.process.ProcessExitWaiter;
+import io.curvefs.tools.bench.ParallelRunner;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -69,7 +69,7 @@ final class RandomChangeCrashScenario {
             try {
               killTask.run(thread);
               while (System.nanoTime() - end < 0) {
-                ChildProcesses.pause(POLL_MILLIS);
+                ProcessExitWaiter.pause(POLL_MILLIS);
               }
             } finally {
               killing.decrementAndGet();

@@ -1,6 +1,6 @@
 package io.curvefs.e2e.volume.crash;
 
-import io.curvefs.localcluster.ChildProcesses;
+import io.curvefs.client.process.ProcessExitWaiter;
 import io.curvefs.runtime.libc.Errno;
 import java.io.IOException;
 import java.nio.file.AtomicMoveNotSupportedException;
@@ -266,7 +266,7 @@ final class RandomFileMutator {
     for (int tries = 0; tries < RETRY_MAX; tries++) {
       mount.awaitAlive();
       if (tries > 0) {
-        ChildProcesses.pause(RETRY_MILLIS);
+        ProcessExitWaiter.pause(RETRY_MILLIS);
       }
       try {
         resyncModel(mount);

@@ -1,6 +1,6 @@
 package io.curvefs.e2e.volume.crash;
 
-import io.curvefs.localcluster.ChildProcesses;
+import io.curvefs.client.process.ProcessExitWaiter;
 import io.curvefs.runtime.libc.Errno;
 import io.curvefs.runtime.rpc.Deadline;
 import java.io.IOException;
@@ -64,7 +64,7 @@ record SparseTruncateScenario(
         findings.leaked(now.used() - before + now.quarantined(), "after the truncate: " + now);
         break;
       }
-      ChildProcesses.pause(POLL_MILLIS);
+      ProcessExitWaiter.pause(POLL_MILLIS);
       now = cluster.space();
     }
     TruncateMeasurement result =
@@ -101,7 +101,7 @@ record SparseTruncateScenario(
       if (deadline.hasPassed()) {
         throw new IOException("the volume is too small: use a larger --volume-mib");
       }
-      ChildProcesses.pause(POLL_MILLIS);
+      ProcessExitWaiter.pause(POLL_MILLIS);
     }
   }
 }

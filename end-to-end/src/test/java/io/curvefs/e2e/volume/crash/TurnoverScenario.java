@@ -1,7 +1,7 @@
 package io.curvefs.e2e.volume.crash;
 
 import io.curvefs.cli.volume.defrag.FragmentationTotals;
-import io.curvefs.localcluster.ChildProcesses;
+import io.curvefs.client.process.ProcessExitWaiter;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
@@ -40,7 +40,7 @@ record TurnoverScenario(
     long blocks = (full - files.bytes()) / VolumeLayout.BLOCK_BYTES;
     Deadline deadline = Deadline.in(FREE_TIMEOUT);
     while (cluster.space().free() < blocks && !deadline.hasPassed()) {
-      ChildProcesses.pause(POLL_MILLIS);
+      ProcessExitWaiter.pause(POLL_MILLIS);
     }
     files.growTo(full, killers, kills);
   }

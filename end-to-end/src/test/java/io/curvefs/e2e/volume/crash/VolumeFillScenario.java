@@ -1,11 +1,11 @@
 package io.curvefs.e2e.volume.crash;
 
-import static io.curvefs.cli.bench.BenchDataGenerator.PIECE_BYTES;
+import static io.curvefs.tools.bench.BenchDataGenerator.PIECE_BYTES;
 
-import io.curvefs.cli.bench.BenchDataGenerator;
-import io.curvefs.cli.bench.ParallelRunner;
-import io.curvefs.localcluster.ChildProcesses;
+import io.curvefs.client.process.ProcessExitWaiter;
 import io.curvefs.runtime.libc.Errno;
+import io.curvefs.tools.bench.BenchDataGenerator;
+import io.curvefs.tools.bench.ParallelRunner;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -284,7 +284,7 @@ final class VolumeFillScenario {
         if (tries == RETRY_MAX) {
           throw e;
         }
-        ChildProcesses.pause(RETRY_MILLIS); // a dying process outlives its mount briefly
+        ProcessExitWaiter.pause(RETRY_MILLIS); // a dying process outlives its mount briefly
       }
     }
   }

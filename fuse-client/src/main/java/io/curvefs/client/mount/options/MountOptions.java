@@ -1,6 +1,7 @@
 package io.curvefs.client.mount.options;
 
 import io.curvefs.client.meta.MetaOptions;
+import io.curvefs.client.process.CurvefsHome;
 import io.curvefs.objectstore.s3.SourcePolicy;
 import io.curvefs.proto.WritebackMode;
 import io.curvefs.runtime.auth.TokenSource;
@@ -113,14 +114,6 @@ public record MountOptions(
   }
 
   /**
-   * Returns the directory for persistent mount state, which no option changes: host-wide for root,
-   * per user otherwise.
-   */
-  public static Path stateDirectory(boolean privileged, Path home) {
-    return privileged ? Path.of("/var/lib/curvefs-client") : home.resolve(".local/state/curvefs");
-  }
-
-  /**
    * Parses the argument of {@code -o}.
    *
    * @param text comma-separated options; empty for all defaults
@@ -178,7 +171,8 @@ public record MountOptions(
             allowOther(given, privileged),
             isOn(MountOptionCatalog.LOCAL_LOCKS, given),
             !isOn(MountOptionCatalog.NO_ACL, given),
-            WritebackOptions.from(given, diskCache.directories(), stateDirectory(privileged, home)),
+            WritebackOptions.from(
+                given, diskCache.directories(), CurvefsHome.stateDirectory(privileged, home)),
             passed,
             MountOptionCatalog.METRICS.isSetIn(given)
                 ? MountOptionCatalog.METRICS.valueIn(given)
@@ -205,7 +199,7 @@ public record MountOptions(
    */
   public WritebackOptions writebackWithHome(Path home) {
     List<Path> cache = DiskCacheOptions.from(given, cacheDefault(false, home)).directories();
-    return WritebackOptions.from(given, cache, stateDirectory(false, home));
+    return WritebackOptions.from(given, cache, CurvefsHome.stateDirectory(false, home));
   }
 
   /** {@code rw} does not override these, because mount(8) passes it whenever it sees no ro. */

@@ -1,0 +1,104 @@
+package io.curvefs.admin.cluster;
+
+import io.curvefs.admin.support.AdminClient;
+import io.curvefs.cli.terminal.TerminalProgressBar;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.DrainServerReply;
+import io.curvefs.proto.DrainServerRequest;
+import io.curvefs.proto.RemoveServer;
+import java.io.IOException;
+import java.util.concurrent.TimeUnit;
+
+/** Asks the cluster to drain a metaserver, and shows the progress. */
+public record DrainProgressWatcher(AdminClient client, int id) {
+  private static final long POLL_MILLIS = 500;
+
+  /** The cluster aborts a replica copy that stalls for two minutes, and restarts it later. */
+  private static final long STUCK_NANOS = TimeUnit.MINUTES.toNanos(10);
+
+  /** Time without progress after which a new obstacle is printed; shorter waits are normal. */
+  private static final long NEW_PROBLEM_NANOS = TimeUnit.SECONDS.toNanos(3);
+
+  private static final long REMINDER_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+  public void cancel() throws IOException {
+    send(DrainServerRequest.newBuilder().setKeep(true));
+  }
+
+  /**
+   * Drains the server, and returns once it has been removed from the cluster.
+   *
+   * @param isLost the server has failed for good; the request is rejected if it still responds
+   */
+  public void drain(boolean isLost) throws IOException, InterruptedException {
+    DrainServerRequest.Builder request = DrainServerRequest.newBuilder().setLost(isLost);
+    DrainServerReply reply = send(request);
+    int replicas = reply.getReplicas();
+    int least = replicas;
+    long progress = System.nanoTime();
+    String reported = "";
+    long reportedAt = progress;
+    try (TerminalProgressBar bar =
+        TerminalProgressBar.ofSteps("server " + id, Math.max(1, replicas))) {
+      while (!reply.getRemoved()) {
+        if (reply.getReplicas() < least) {
+          least = reply.getReplicas();
+          progress = System.nanoTime();
+        } else if (System.nanoTime() - progress > STUCK_NANOS) {
+          throw new IOException(
+              "metaserver "
+                  + id
+                  + " still has "
+                  + reply.getReplicas()
+                  + " replicas, and none has moved for ten minutes"
+                  + (reply.getProblem().isEmpty() ? "" : ": " + reply.getProblem())
+                  + "; the cluster keeps retrying, see 'curvefs balance history'");
+        }
+        long now = System.nanoTime();
+        String waiting = waitingMessage(reply);
+        boolean isNews = !reply.getProblem().isEmpty() && !waiting.equals(reported);
+        if (now - Math.max(progress, reportedAt) > (isNews ? NEW_PROBLEM_NANOS : REMINDER_NANOS)) {
+          System.err.println((bar.isShown() ? "\n" : "") + waiting);
+          reported = waiting;
+          reportedAt = now;
+        }
+        bar.show(
+            Math.max(0, replicas - reply.getReplicas()),
+            reply.getProblem().isEmpty() ? "replicas moved" : reply.getProblem());
+        TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+        reply = send(request);
+      }
+    }
+  }
+
+  private String waitingMessage(DrainServerReply reply) {
+    return "curvefs: waiting for metaserver %d to drain (replicas left: %d): %s"
+        .formatted(
+            id,
+            reply.getReplicas(),
+            reply.getProblem().isEmpty()
+                ? "replicas are being copied; see 'curvefs balance status'"
+                : reply.getProblem());
+  }
+
+  private DrainServerReply send(DrainServerRequest.Builder request) throws IOException {
+    try {
+      return client
+          .callCoordinator(
+              CoordinateRequest.newBuilder().setDrainServer(request.setId(id)),
+              AdminClient.DEFAULT_TIMEOUT)
+          .getDrain();
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.BAD_REQUEST || request.getKeep()) {
+        throw e;
+      }
+      // Older metaservers cannot drain; they can only remove a server that has no replicas.
+      client.callCoordinator(
+          CoordinateRequest.newBuilder().setRemoveServer(RemoveServer.newBuilder().setId(id)),
+          AdminClient.DEFAULT_TIMEOUT);
+      return DrainServerReply.newBuilder().setRemoved(true).build();
+    }
+  }
+}

@@ -1,0 +1,106 @@
+package io.curvefs.admin.dump;
+
+import io.curvefs.metaserver.store.UnownedBucketMarker;
+import io.curvefs.proto.BucketOptions;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.ObjectStoreConfig;
+import io.curvefs.proto.Timestamp;
+import io.curvefs.slice.ImportSources;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The first line of a dump.
+ *
+ * @param uuid the prefix of the file system's objects
+ * @param cluster the UUID of the source cluster
+ * @param time the point in time that the dump captures
+ * @param bucket null for a file system on volumes
+ * @param nextSession higher than every session ID of the source cluster
+ * @param release the ID of the release of its objects; null if the file system still owned them
+ * @param sources the import sources
+ * @param writebackRetentionSeconds null for the default
+ */
+public record DumpHeader(
+    String name,
+    String uuid,
+    String cluster,
+    Timestamp time,
+    @Nullable DumpedBucket bucket,
+    int trashSeconds,
+    boolean smallWrites,
+    int backupIntervalSeconds,
+    int nextSession,
+    @Nullable String release,
+    List<DumpedSource> sources,
+    @Nullable Integer writebackRetentionSeconds) {
+  /** The latest version of the dump format, which adds files with pending marks. */
+  static final int VERSION_MAX = 6;
+
+  public DumpHeader {
+    sources = List.copyOf(sources);
+  }
+
+  public static DumpHeader of(
+      FileSystem fileSystem, String cluster, Timestamp time, int nextSession) {
+    UnownedBucketMarker parked = UnownedBucketMarker.of(fileSystem);
+    ObjectStoreConfig store = fileSystem.getObjectStore();
+    return new DumpHeader(
+        fileSystem.getName(),
+        fileSystem.getUuid(),
+        cluster,
+        time,
+        fileSystem.hasVolumeStorage()
+            ? null
+            : new DumpedBucket(
+                parked == null ? store.getBucket() : parked.bucket(),
+                store.getEndpoint(),
+                store.getRegion(),
+                store.getVirtualHost(),
+                store.getOptions()),
+        fileSystem.getTrashSeconds(),
+        fileSystem.getSmallWrites().getEnabled(),
+        fileSystem.getBackupIntervalSeconds(),
+        nextSession,
+        parked != null && parked.reason() == UnownedBucketMarker.Reason.RELEASED
+            ? parked.token()
+            : null,
+        fileSystem.getSourcesList().stream().map(DumpedSource::of).toList(),
+        fileSystem.hasWritebackRetentionSeconds()
+            ? Integer.valueOf(fileSystem.getWritebackRetentionSeconds())
+            : null);
+  }
+
+  /** Returns the sources whose keys must be given again after a load into this bucket. */
+  public List<DumpedSource> sourcesWithoutKeys(ObjectStoreConfig store) {
+    return sources.stream().filter(source -> source.needsKeys(store)).toList();
+  }
+
+  /** Returns the earliest version that can hold this header, so that older releases can load it. */
+  int version() {
+    if (sources.stream().map(DumpedSource::toSource).anyMatch(ImportSources::needsStoredId)) {
+      return 5;
+    }
+    if (sources.stream().anyMatch(source -> source.bucket().hasOptions())) {
+      return 4;
+    }
+    if (bucket != null && bucket.hasOptions()) {
+      return 3;
+    }
+    return sources.isEmpty() ? 1 : 2;
+  }
+
+  /** The location of the objects. It never includes access keys. */
+  public record DumpedBucket(
+      String name, String endpoint, String region, boolean virtualHost, BucketOptions options) {
+
+    /** Creates a location without options. */
+    public DumpedBucket(String name, String endpoint, String region, boolean virtualHost) {
+      this(name, endpoint, region, virtualHost, BucketOptions.getDefaultInstance());
+    }
+
+    boolean hasOptions() {
+      return !options.equals(BucketOptions.getDefaultInstance());
+    }
+  }
+}

@@ -1,0 +1,105 @@
+package io.curvefs.admin.support;
+
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.proto.ConfirmSettingsRequest;
+import io.curvefs.proto.CoordinateReply;
+import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.UnconfirmedHosts;
+import io.curvefs.runtime.flow.ExponentialBackoff;
+import io.curvefs.runtime.rpc.Deadline;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.function.Consumer;
+
+/**
+ * Waits until the settings that a command has stored are in force, or warns who has not confirmed
+ * them. A warning does not fail the command, because the change is stored and reaches them later.
+ */
+public record SettingsWait(AdminClient client, Consumer<String> warn) {
+  /** How long the hosts that send heartbeats may take. */
+  private static final Duration WAIT_MAX = Duration.ofSeconds(30);
+
+  /** How long the other hosts may take. */
+  private static final Duration WAIT_MIN = Duration.ofSeconds(1);
+
+  private static final ExponentialBackoff PAUSE_MILLIS = new ExponentialBackoff(5, 200);
+
+  /** Creates a wait that warns on standard error. */
+  public SettingsWait(AdminClient client) {
+    this(client, warning -> System.err.println("curvefs: warning: " + warning));
+  }
+
+  /**
+   * Waits for a setting that only the metaservers use.
+   *
+   * @return whether all have confirmed it
+   */
+  @CanIgnoreReturnValue
+  public boolean forServers(String fileSystem) throws IOException {
+    return await(fileSystem, false);
+  }
+
+  /**
+   * Waits for the metaservers and then for the mounts, which thus meet no outdated server.
+   *
+   * @param fileSystem empty for the mounts of all file systems
+   * @return whether all have confirmed the setting
+   */
+  @CanIgnoreReturnValue
+  public boolean forServersAndMounts(String fileSystem) throws IOException {
+    return await(fileSystem, true);
+  }
+
+  private boolean await(String fileSystem, boolean mounts) throws IOException {
+    ConfirmSettingsRequest.Builder request =
+        ConfirmSettingsRequest.newBuilder().setFileSystem(fileSystem);
+    try {
+      boolean servers = awaitRound(request.clone());
+      return (!mounts || awaitRound(request.setMounts(true))) && servers;
+    } catch (ErrorCodeException e) {
+      // A coordinator of release 0.5 rejects an unknown request with one of these codes.
+      boolean isOlder =
+          e.errorCode() == ErrorCode.BAD_REQUEST || e.errorCode() == ErrorCode.NOT_GRANTED;
+      warn.accept(
+          "the change is stored, but may take 10 s to reach all hosts, because it cannot be confirmed: "
+              + (isOlder ? "the metaservers run an older version" : e.getMessage()));
+      return false;
+    }
+  }
+
+  private boolean awaitRound(ConfirmSettingsRequest.Builder request) throws IOException {
+    Deadline earliest = Deadline.in(client.scheduler(), WAIT_MIN);
+    Deadline latest = Deadline.in(client.scheduler(), WAIT_MAX);
+    UnconfirmedHosts hosts;
+    try (ProgressLine progress = new ProgressLine()) {
+      for (int polls = 0; ; polls++) {
+        CoordinateReply reply =
+            client.callCoordinator(
+                CoordinateRequest.newBuilder().setConfirmSettings(request),
+                CommandTimeouts.SHORT_TIMEOUT);
+        request.setRound(reply.getSettingsRound());
+        hosts = reply.getUnconfirmed();
+        if (hosts.getCount() == 0) {
+          return true;
+        }
+        if ((hosts.getResponding() ? latest : earliest).hasPassed()) {
+          break;
+        }
+        progress.show("waiting for " + list(hosts, 1));
+        client.pause(Duration.ofMillis(PAUSE_MILLIS.delay(polls)));
+      }
+    }
+    warn.accept(
+        "the change is stored, but not yet confirmed by "
+            + list(hosts, hosts.getDescriptionsCount()));
+    return false;
+  }
+
+  private static String list(UnconfirmedHosts hosts, int shown) {
+    return String.join(", ", hosts.getDescriptionsList().subList(0, shown))
+        + (hosts.getCount() > shown ? " and " + (hosts.getCount() - shown) + " more" : "");
+  }
+}

@@ -1,0 +1,5 @@
+/** Formats block volumes, and reports their usage. */
+@NullMarked
+package io.curvefs.admin.volume;
+
+import org.jspecify.annotations.NullMarked;
