@@ -12,11 +12,18 @@
     <module>proto</module>
     <module>runtime</module>
     <module>space-allocator</module>
+    <module>command/s3-server</module>
     <module>s3-adapter</module>
     <module>cache</module>
     <module>metaserver</module>
+    <module>fuse-client/core</module>
+    <module>fuse-client/volumes</module>
+    <module>fuse-client/control</module>
+    <module>fuse-client/jobs</module>
     <module>fuse-client</module>
     <module>csi</module>
+    <module>command/admin</module>
+    <module>command/tools</module>
     <module>command</module>
     <module>end-to-end</module>
   </modules>
@@ -115,6 +122,22 @@
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-fuse-client</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-csi</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-command</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-core</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-volumes</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-control</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-jobs</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-admin</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-tools</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-server</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-core</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-volumes</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-control</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-jobs</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-admin</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-tools</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-metaserver</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-csi</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-command</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
 
       <dependency><groupId>com.google.protobuf</groupId><artifactId>protobuf-java</artifactId><version>${protobuf.version}</version></dependency>
       <!-- With a Netty of its own under other names, and without protobuf: the versions of both stay ours. -->
@@ -158,6 +181,7 @@
           <exclusion><groupId>com.github.openstack4j.core.connectors</groupId><artifactId>*</artifactId></exclusion>
           <exclusion><groupId>org.apache.sshd</groupId><artifactId>*</artifactId></exclusion>
           <exclusion><groupId>software.amazon.awssdk</groupId><artifactId>sts</artifactId></exclusion>
+          <exclusion><groupId>software.amazon.awssdk</groupId><artifactId>netty-nio-client</artifactId></exclusion>
           <exclusion><groupId>ch.qos.logback</groupId><artifactId>*</artifactId></exclusion>
           <exclusion><groupId>args4j</groupId><artifactId>*</artifactId></exclusion>
         </exclusions>

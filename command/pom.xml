@@ -20,14 +20,21 @@
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-space-allocator</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-space-allocator</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-metaserver</artifactId></dependency>
-    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-metaserver</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-metaserver</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-fuse-client</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-fuse-client</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-csi</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-tools</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-server</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-core</artifactId><type>test-jar</type><scope>test</scope></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-volumes</artifactId><type>test-jar</type><scope>test</scope></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-control</artifactId><type>test-jar</type><scope>test</scope></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-jobs</artifactId><type>test-jar</type><scope>test</scope></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-admin</artifactId><type>test-jar</type><scope>test</scope></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-tools</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>tools.jackson.core</groupId><artifactId>jackson-databind</artifactId></dependency>
     <dependency><groupId>info.picocli</groupId><artifactId>picocli</artifactId></dependency>
     <dependency><groupId>org.apache.commons</groupId><artifactId>commons-compress</artifactId></dependency>
-    <dependency><groupId>me.tongfei</groupId><artifactId>progressbar</artifactId></dependency>
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><scope>compile</scope></dependency>
   </dependencies>
   <build>

@@ -19,6 +19,20 @@
         <groupId>org.xolstice.maven.plugins</groupId><artifactId>protobuf-maven-plugin</artifactId>
         <executions><execution><goals><goal>compile</goal></goals></execution></executions>
       </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId><artifactId>maven-jar-plugin</artifactId>
+        <executions>
+          <execution>
+            <goals><goal>test-jar</goal></goals>
+            <!-- All tests: end-to-end can run them among its own. How they log is said there. -->
+            <configuration><excludes><exclude>logback-test.xml</exclude></excludes></configuration>
+          </execution>
+        </executions>
+      </plugin>
     </plugins>
   </build>
+  <profiles>
+    <!-- The end-to-end tests begin at once, and these run among them: see there. -->
+    <profile><id>together</id><properties><skipTests>true</skipTests></properties></profile>
+  </profiles>
 </project>

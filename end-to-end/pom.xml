@@ -17,8 +17,9 @@
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-space-allocator</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>com.tngtech.archunit</groupId><artifactId>archunit-junit5</artifactId></dependency>
-    <!-- BenchmarkSuitesTest runs its FleetDriver. -->
+    <!-- BenchmarkSuitesTest runs programs among their tests. -->
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-fuse-client</artifactId><type>test-jar</type><scope>test</scope></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-core</artifactId><type>test-jar</type><scope>test</scope></dependency>
   </dependencies>
   <build>
     <plugins>
@@ -29,16 +30,18 @@
     </plugins>
   </build>
   <profiles>
-    <!-- Runs the tests of metaserver, fuse-client and command too, in the same JVMs: all wait a lot, and fill each other's gaps. -->
+    <!-- Runs the tests of metaserver and of all modules above it too, in the same JVMs: all wait a lot, and fill each other's gaps. -->
     <profile>
       <id>together</id>
       <dependencies>
-        <dependency>
-          <groupId>io.curvefs</groupId><artifactId>curvefs-command</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope>
-        </dependency>
-        <dependency>
-          <groupId>io.curvefs</groupId><artifactId>curvefs-metaserver</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope>
-        </dependency>
+        <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-metaserver</artifactId><type>test-jar</type><scope>test</scope></dependency>
+        <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-volumes</artifactId><type>test-jar</type><scope>test</scope></dependency>
+        <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-control</artifactId><type>test-jar</type><scope>test</scope></dependency>
+        <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-jobs</artifactId><type>test-jar</type><scope>test</scope></dependency>
+        <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-admin</artifactId><type>test-jar</type><scope>test</scope></dependency>
+        <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-tools</artifactId><type>test-jar</type><scope>test</scope></dependency>
+        <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-csi</artifactId><type>test-jar</type><scope>test</scope></dependency>
+        <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-command</artifactId><type>test-jar</type><scope>test</scope></dependency>
       </dependencies>
       <build>
         <plugins>
@@ -49,6 +52,13 @@
                 <dependency>io.curvefs:curvefs-fuse-client:test-jar:*</dependency>
                 <dependency>io.curvefs:curvefs-command:test-jar:*</dependency>
                 <dependency>io.curvefs:curvefs-metaserver:test-jar:*</dependency>
+                <dependency>io.curvefs:curvefs-client-core:test-jar:*</dependency>
+                <dependency>io.curvefs:curvefs-client-volumes:test-jar:*</dependency>
+                <dependency>io.curvefs:curvefs-client-control:test-jar:*</dependency>
+                <dependency>io.curvefs:curvefs-client-jobs:test-jar:*</dependency>
+                <dependency>io.curvefs:curvefs-admin:test-jar:*</dependency>
+                <dependency>io.curvefs:curvefs-tools:test-jar:*</dependency>
+                <dependency>io.curvefs:curvefs-csi:test-jar:*</dependency>
               </dependenciesToScan>
             </configuration>
           </plugin>

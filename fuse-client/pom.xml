@@ -10,21 +10,20 @@
     <test.forks>4</test.forks>
   </properties>
   <dependencies>
-    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-jobs</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-volumes</artifactId></dependency>
+    <dependency><groupId>com.github.serceman</groupId><artifactId>jnr-fuse</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-core</artifactId><type>test-jar</type><scope>test</scope></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-volumes</artifactId><type>test-jar</type><scope>test</scope></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-control</artifactId><type>test-jar</type><scope>test</scope></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-jobs</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId><type>test-jar</type><scope>test</scope></dependency>
-    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId><type>test-jar</type><scope>test</scope></dependency>
-    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-cache</artifactId></dependency>
-    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-space-allocator</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-space-allocator</artifactId><type>test-jar</type><scope>test</scope></dependency>
-    <!-- Tests mount what a metaserver beside them keeps. -->
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-metaserver</artifactId><scope>test</scope></dependency>
-    <dependency><groupId>com.github.ben-manes.caffeine</groupId><artifactId>caffeine</artifactId></dependency>
-    <dependency><groupId>com.github.serceman</groupId><artifactId>jnr-fuse</artifactId></dependency>
-    <dependency><groupId>tools.jackson.core</groupId><artifactId>jackson-databind</artifactId></dependency>
-    <dependency><groupId>io.micrometer</groupId><artifactId>micrometer-core</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-server</artifactId><scope>test</scope></dependency>
   </dependencies>
   <build>
     <plugins>

@@ -13,6 +13,7 @@
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId><type>test-jar</type><scope>test</scope></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-server</artifactId><scope>test</scope></dependency>
     <dependency><groupId>com.alipay.sofa</groupId><artifactId>jraft-core</artifactId></dependency>
     <dependency><groupId>org.rocksdb</groupId><artifactId>rocksdbjni</artifactId></dependency>
     <!-- What JRaft's bolt needs of Netty, in place of its netty-all. -->

@@ -47,4 +47,4 @@ jobs:
           name: logs-${{ inputs.name }}
           path: |
             target/test.log
-            */target/surefire-reports
+            **/target/surefire-reports

@@ -14,7 +14,9 @@ SMOKE = ""
 
 
 def add_options(parser: Parser) -> None:
-    modules = {path.relative_to(HOME).parts[0] for path in HOME.glob("*/src/test/**/*Benchmark.java")}
+    # The class path of a module includes the tests of the modules in its folder.
+    sources = [path for module in ("*", "*/*") for path in HOME.glob(f"{module}/src/test/**/*Benchmark.java")]
+    modules = {path.relative_to(HOME).parts[0] for path in sources}
     parser.add_argument("module", type=os.path.normpath, choices=sorted(modules))
     parser.add_argument("jmh", nargs=REMAINDER, help="all arguments after the module go to JMH")
 

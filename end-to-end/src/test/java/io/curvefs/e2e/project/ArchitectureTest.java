@@ -38,7 +38,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import org.jspecify.annotations.NullMarked;
 
-/** The allowed dependencies between packages, as docs/internals/architecture.md describes them. */
+/** The rules for dependencies between packages that the Maven modules do not enforce. */
 @AnalyzeClasses(
     packages = "io.curvefs",
     importOptions = {
@@ -84,7 +84,6 @@ class ArchitectureTest {
   private static final String BITMAP = "io.curvefs.space.allocator.Bitmap([$].*)?";
   private static final String CACHE = "io.curvefs.cache..";
   private static final String METASERVER = "io.curvefs.metaserver..";
-  private static final String CLIENT = "io.curvefs.client..";
   private static final String PAGE_CACHE = "io.curvefs.client.pagecache..";
   private static final String CSI = "io.curvefs.csi..";
   private static final String OURS = "io.curvefs..";
@@ -94,9 +93,7 @@ class ArchitectureTest {
   };
 
   /** The packages of the module {@code command}. */
-  private static final String[] COMMAND = {
-    "io.curvefs.cli..", "io.curvefs.client.cli", "io.curvefs.localcluster.."
-  };
+  private static final String[] COMMAND = {"io.curvefs.cli..", "io.curvefs.client.cli"};
 
   /** Subcommands and their nested classes, as opposed to the logic that shares their packages. */
   private static final DescribedPredicate<JavaClass> COMMAND_CLASSES =
@@ -112,11 +109,6 @@ class ArchitectureTest {
           CACHE);
 
   @ArchTest
-  static final ArchRule contractDependsOnNoOtherModule = mayDependOnlyOn(CONTRACT, CONTRACT);
-
-  @ArchTest static final ArchRule runtimeDependsOnlyOnTheContract = mayDependOnlyOn(SHARED, SHARED);
-
-  @ArchTest
   static final ArchRule requestsReadNoProcessState =
       noClasses()
           .that()
@@ -125,16 +117,13 @@ class ArchitectureTest {
               "io.curvefs.client.vfs..",
               "io.curvefs.client.activity..",
               "io.curvefs.client.job..",
+              "io.curvefs.client.caller..",
               "io.curvefs.client.tree..",
               "io.curvefs.client.warmup..")
           .should()
           .dependOnClassesThat()
           .belongToAnyOf(ProcessHandle.class)
           .because("it reads /proc/PID/stat, whose lock a caller in execve(2) holds");
-
-  @ArchTest
-  static final ArchRule objectStoreDependsOnlyOnSharedModules =
-      mayDependOnlyOn(new String[] {OBJECT_STORE}, join(SHARED, OBJECT_STORE));
 
   @ArchTest
   static final ArchRule volumeFormatDependsOnlyOnDevicesAndSharedModules =
@@ -164,14 +153,6 @@ class ArchitectureTest {
               "io.curvefs.space.device.iscsi..");
 
   @ArchTest
-  static final ArchRule cacheDependsOnlyOnSharedModules =
-      mayDependOnlyOn(new String[] {CACHE}, join(SHARED, CACHE));
-
-  @ArchTest
-  static final ArchRule spaceDependsOnlyOnSharedModules =
-      mayDependOnlyOn(new String[] {SPACE}, join(SHARED, SPACE));
-
-  @ArchTest
   static final ArchRule volumeAddressTypesAreSelfContained =
       mayDependOnlyOn(new String[] {"io.curvefs.space"}, new String[] {"io.curvefs.space"});
 
@@ -196,10 +177,6 @@ class ArchitectureTest {
           .should()
           .dependOnClassesThat()
           .resideInAnyPackage("io.curvefs.space.allocator..");
-
-  @ArchTest
-  static final ArchRule metaserverDoesNotDependOnClientOrCache =
-      mayDependOnlyOn(new String[] {METASERVER}, join(SHARED, METASERVER, OBJECT_STORE, SPACE));
 
   @ArchTest
   static final ArchRule balancingPolicyDependsOnlyOnIds =
@@ -231,27 +208,14 @@ class ArchitectureTest {
                               "io.curvefs.cli.backup",
                               "io.curvefs.cli.dump",
                               "io.curvefs.cli.fs",
-                              "io.curvefs.cli.cluster"))))
+                              "io.curvefs.cli.cluster",
+                              "io.curvefs.admin.backup",
+                              "io.curvefs.admin.dump",
+                              "io.curvefs.admin.fs",
+                              "io.curvefs.admin.cluster"))))
           .should()
           .dependOnClassesThat()
           .resideInAPackage(METASERVER);
-
-  @ArchTest
-  static final ArchRule mountDoesNotDependOnCommands =
-      noClasses()
-          .that(resideInAPackage(CLIENT).and(not(resideInAnyPackage(COMMAND))))
-          .should()
-          .dependOnClassesThat()
-          .resideInAnyPackage(COMMAND);
-
-  @ArchTest
-  static final ArchRule csiDriverDoesNotDependOnCommands =
-      noClasses()
-          .that()
-          .resideInAPackage(CSI)
-          .should()
-          .dependOnClassesThat()
-          .resideInAnyPackage(COMMAND);
 
   @ArchTest
   static final ArchRule onlyItsCommandUsesTheCsiDriver = only(CSI, CSI, "io.curvefs.cli.csi");
@@ -290,7 +254,9 @@ class ArchitectureTest {
               "io.curvefs.cli.bench..",
               "io.curvefs.localcluster..",
               "io.curvefs.client.process..",
-              "io.curvefs.cli.quickstart..")
+              "io.curvefs.cli.quickstart..",
+              "io.curvefs.tools.bench..",
+              "io.curvefs.tools.quickstart..")
           .should()
           .dependOnClassesThat()
           .resideInAnyPackage(
@@ -301,7 +267,7 @@ class ArchitectureTest {
               "io.curvefs.client.fuse..");
 
   @ArchTest
-  static final ArchRule vfsDoesNotDependOnPathsOrFuse =
+  static final ArchRule vfsDoesNotDependOnPaths =
       noClasses()
           .that()
           .resideInAnyPackage(
@@ -311,10 +277,10 @@ class ArchitectureTest {
               "io.curvefs.client.file.prefetch..")
           .should()
           .dependOnClassesThat()
-          .resideInAnyPackage("java.nio.file..", "jnr..", "ru.serce..", "io.curvefs.client.fuse..");
+          .resideInAnyPackage("java.nio.file..");
 
   @ArchTest
-  static final ArchRule pageCacheDoesNotDependOnTheVfsOrFuse =
+  static final ArchRule pageCacheDoesNotDependOnTheVfs =
       mayDependOnlyOn(
           new String[] {PAGE_CACHE},
           join(
@@ -329,40 +295,30 @@ class ArchitectureTest {
       onlyCalledBy(Kernel.class, "dropPages|raiseLength|syncPages", "PageCache|KernelNotifier");
 
   @ArchTest
-  static final ArchRule warmupDoesNotDependOnFuseOrCommands =
+  static final ArchRule warmupDoesNotDependOnTheStoreOrTheVfs =
       noClasses()
           .that()
-          .resideInAnyPackage("io.curvefs.client.warmup..", "io.curvefs.client.job..")
+          .resideInAnyPackage(
+              "io.curvefs.client.warmup..", "io.curvefs.client.job..", "io.curvefs.client.caller..")
           .should()
           .dependOnClassesThat()
-          .resideInAnyPackage(
-              OBJECT_STORE,
-              "io.curvefs.client.vfs..",
-              "io.curvefs.client.fuse..",
-              "io.curvefs.client.mount..",
-              "io.curvefs.cli..",
-              "jnr..");
+          .resideInAnyPackage(OBJECT_STORE, "io.curvefs.client.vfs..");
 
   @ArchTest
-  static final ArchRule defragmentationDoesNotDependOnFuseCommandsOrDevices =
+  static final ArchRule defragmentationDoesNotDependOnStoresOrDevices =
       noClasses()
           .that()
           .resideInAPackage("io.curvefs.cli.volume.defrag..")
           .should()
           .dependOnClassesThat(
               resideInAnyPackage(
-                      OBJECT_STORE,
-                      DEVICE,
-                      "io.curvefs.client.file.object..",
-                      "io.curvefs.client.file.writeback..",
-                      "io.curvefs.client.vfs..",
-                      "io.curvefs.client.fuse..",
-                      "io.curvefs.client.mount..",
-                      "io.curvefs.cli.bench..",
-                      "io.curvefs.cli.support..",
-                      "io.curvefs.cli.volume",
-                      "jnr..")
-                  .or(COMMAND_CLASSES));
+                  OBJECT_STORE,
+                  DEVICE,
+                  "io.curvefs.client.file.object..",
+                  "io.curvefs.client.file.writeback..",
+                  "io.curvefs.client.vfs..",
+                  "io.curvefs.admin.support..",
+                  "io.curvefs.admin.volume"));
 
   @ArchTest
   static final ArchRule trashAndQuotaLogicDoesNotDependOnFuseCommandsOrFileData =
@@ -386,17 +342,10 @@ class ArchitectureTest {
                       "io.curvefs.client.fuse..",
                       "io.curvefs.client.mount..",
                       "io.curvefs.cli.support..",
+                      "io.curvefs.admin.support..",
+                      "io.curvefs.client.control..",
                       "jnr..")
                   .or(COMMAND_CLASSES));
-
-  @ArchTest
-  static final ArchRule treeJobsDoNotDependOnFuseOrTheMountProcess =
-      noClasses()
-          .that()
-          .resideInAPackage("io.curvefs.client.tree..")
-          .should()
-          .dependOnClassesThat()
-          .resideInAnyPackage("io.curvefs.client.fuse..", "io.curvefs.client.mount..", "jnr..");
 
   /** Copies and imports add data to files; {@code control} passes the VFS to them. */
   @ArchTest
@@ -404,7 +353,10 @@ class ArchitectureTest {
       noClasses()
           .that()
           .resideInAnyPackage(
-              "io.curvefs.client.tree..", "io.curvefs.client.job..", "io.curvefs.client.quota..")
+              "io.curvefs.client.tree..",
+              "io.curvefs.client.job..",
+              "io.curvefs.client.caller..",
+              "io.curvefs.client.quota..")
           .and()
           .resideOutsideOfPackages(
               "io.curvefs.client.tree.copy..",
@@ -433,7 +385,7 @@ class ArchitectureTest {
   static final ArchRule commandsRunParallelWorkOnAWorkerPool =
       noClasses()
           .that(
-              resideInAPackage("io.curvefs.cli..")
+              resideInAnyPackage("io.curvefs.cli..", "io.curvefs.admin..", "io.curvefs.tools..")
                   .and(not(nameMatching(".*[.](WorkerPool|FailFastTasks|ParallelRunner)"))))
           .should()
           .dependOnClassesThat()
@@ -594,11 +546,12 @@ class ArchitectureTest {
   @ArchTest
   static final ArchRule accessLogAndProfilerAreSelfContained =
       noClasses()
-          .that(logicIn("io.curvefs.client.accesslog..", "io.curvefs.cli.profile.."))
+          .that(logicIn("io.curvefs.client.accesslog..", "io.curvefs.tools.profile.."))
           .should()
           .dependOnClassesThat(
               resideInAPackage(OURS)
-                  .and(not(logicIn("io.curvefs.client.accesslog..", "io.curvefs.cli.profile.."))));
+                  .and(
+                      not(logicIn("io.curvefs.client.accesslog..", "io.curvefs.tools.profile.."))));
 
   @ArchTest
   static final ArchRule purePackagesUseNoIoThreadsClockOrRandomness =
@@ -611,7 +564,7 @@ class ArchitectureTest {
                   "io.curvefs.space",
                   "io.curvefs.space.allocator..",
                   "io.curvefs.cache.readahead..",
-                  "io.curvefs.cli.stats..",
+                  "io.curvefs.tools.stats..",
                   "io.curvefs.metaserver.balance..",
                   "io.curvefs.metaserver.state..",
                   "io.curvefs.metaserver.operation.."))
@@ -671,8 +624,9 @@ class ArchitectureTest {
           "io.curvefs.client.fuse.jnr..",
           "io.curvefs.runtime.time..",
           "io.curvefs.client.mount..",
+          "io.curvefs.client.control",
           "io.curvefs.client.state..",
-          "io.curvefs.cli.bench..");
+          "io.curvefs.tools.bench..");
 
   @ArchTest
   static final ArchRule onlyCommandsAndTheirOptionsUsePicocli =

@@ -67,7 +67,8 @@ class JsonStyleTest {
   void the_page_lists_the_earlier_keys_that_the_code_knows_each_with_one_in_the_style()
       throws IOException {
     Map<String, String> known = new TreeMap<>();
-    Path source = Path.of("command/src/main/java/io/curvefs/cli/support/LegacyJsonKeys.java");
+    Path source =
+        Path.of("command/admin/src/main/java/io/curvefs/admin/support/LegacyJsonKeys.java");
     Pattern.compile("\\(\"(\\w+)\", \"(\\w+)\"")
         .matcher(Files.readString(Checkout.HOME.resolve(source)))
         .results()
@@ -81,7 +82,11 @@ class JsonStyleTest {
   @Test
   void no_source_writes_a_key_of_another_style_but_the_earlier_ones() throws IOException {
     for (String sources :
-        List.of("command/src/main/java", "end-to-end/src/test/java/io/curvefs/e2e/volume/crash")) {
+        List.of(
+            "command/src/main/java",
+            "command/admin/src/main/java",
+            "command/tools/src/main/java",
+            "end-to-end/src/test/java/io/curvefs/e2e/volume/crash")) {
       try (Stream<Path> files = Files.walk(Checkout.HOME.resolve(sources))) {
         for (Path file : files.filter(Files::isRegularFile).toList()) {
           String source = Files.readString(file);

@@ -20,7 +20,8 @@ class TestConventionsTest {
 
   @Test
   void no_test_inspects_stack_frames() {
-    String found = Shell.bash(Checkout.HOME, "grep -rlzP '" + STACK_FRAMES + "' */src/test/java");
+    String found =
+        Shell.bash(Checkout.HOME, "grep -rlzP '" + STACK_FRAMES + "' {*,*/*}/src/test/java");
 
     assertThat(found.lines().map(path -> path.substring(path.lastIndexOf('/') + 1)))
         .as("a rename breaks a match of stack frames: use a gate, a counter or BlockedThreads")
@@ -40,7 +41,7 @@ class TestConventionsTest {
     assertThat(listed)
         .as("the classes in .ci/long-parts")
         .containsExactlyInAnyOrderElementsOf(
-            Set.copyOf(classes("grep -rlE '^ *@Tag[(]\"long\"' */src/test/java")));
+            Set.copyOf(classes("grep -rlE '^ *@Tag[(]\"long\"' {*,*/*}/src/test/java")));
   }
 
   @Test
