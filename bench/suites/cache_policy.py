@@ -17,6 +17,9 @@ An epoch takes ten hours, and its reads are given as random or sequential. Rows 
   workers         8 and 32 workers read ranges of a listing in order, on a mount with a heap of 21 GiB
   mapped          a program reads tensors of 8 MiB from files of 4 GiB, at up to 2 GB/s; the target is release 0.6
   parquet         one column of ten
+  lmdb            shuffled images of 110 KB whose pages fault one by one, from the store and from memcached
+  videos          a decoder reads the first 100 KB of files of 30 MiB, or also their index and a clip
+  streams         the same files are read whole
   neighbours      a scan or a checkpoint of 2 TiB during the third epoch
 """
 
@@ -27,7 +30,10 @@ from harness.host import progress
 from harness.options import Parser
 
 SMOKE = ""
-PARTS = "samples,larger,larger-samples,small-files,ranks,new-model,tokens,workers,mapped,parquet,neighbours"
+PARTS = (
+    "samples,larger,larger-samples,small-files,ranks,new-model,tokens,workers,mapped,parquet,"
+    "lmdb,videos,streams,neighbours"
+)
 JVM = "-Xms3g", "-Xmx3g", "-XX:+UseSerialGC", "-XX:+UseTransparentHugePages", "-Xlog:disable", "-XX:-PrintWarnings"
 
 

@@ -28,10 +28,17 @@ public interface BlockCache extends AutoCloseable {
    * the loading thread was interrupted, only that thread fails, and another one loads for the rest.
    *
    * @param offset 0 or more; {@code offset + dst.remaining()} is at most {@code id.length()}
+   * @param extraBytes how far a range from the source may be extended, for the next reads
    * @throws IOException if the source fails or no memory becomes free in time; the position of
    *     {@code dst} is then unchanged, and its contents past the position are undefined
    */
-  void read(ReadMode mode, SliceBlockId id, int offset, ByteBuffer dst) throws IOException;
+  void read(ReadMode mode, SliceBlockId id, int offset, ByteBuffer dst, int extraBytes)
+      throws IOException;
+
+  /** Reads without extra bytes. */
+  default void read(ReadMode mode, SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
+    read(mode, id, offset, dst, 0);
+  }
 
   /** Reads a whole block without copying it. The caller must release the result. */
   PagedBytes read(SliceBlockId id) throws IOException;

@@ -13,8 +13,8 @@ public enum ReadMode {
   STREAM,
 
   /**
-   * Only the range, which is not cached. A block is loaded whole if it is missed repeatedly, or for
-   * other hosts if memcached can keep it.
+   * Only the range. Data that arrives with it is kept briefly for the next reads. A block is loaded
+   * whole if it is missed repeatedly, or for other hosts if memcached can keep it.
    */
   RANGE
 }

@@ -32,7 +32,8 @@ record UncachedBlockReader(CacheMissBlockLoader source, @Nullable SharedCacheAcc
   }
 
   @Override
-  public void read(ReadMode mode, SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
+  public void read(ReadMode mode, SliceBlockId id, int offset, ByteBuffer dst, int extraBytes)
+      throws IOException {
     if (!(id.origin() instanceof SliceBlockId.InRemoteJournal)) {
       source.load(id, offset, dst.remaining(), List.of(dst));
       return;

@@ -8,6 +8,9 @@ public final class SimulatedTraffic {
   /** The reads whose data was neither cached nor prefetched. */
   public long misses;
 
+  /** How often a reader waited for the store: its serial round trips. */
+  public long storeWaits;
+
   public long storeRequests;
   public long storeBytes;
   public long memcachedBytes;
@@ -25,6 +28,7 @@ public final class SimulatedTraffic {
     reads = 0;
     readBytes = 0;
     misses = 0;
+    storeWaits = 0;
     storeRequests = 0;
     storeBytes = 0;
     memcachedBytes = 0;

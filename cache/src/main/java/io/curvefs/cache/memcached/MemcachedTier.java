@@ -29,6 +29,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BooleanSupplier;
+import java.util.function.ObjIntConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -242,10 +243,13 @@ public final class MemcachedTier implements SharedCacheAccess, AutoCloseable {
    * Fills {@code dst} with the block's data at {@code offset}, or leaves it unchanged on a miss.
    * Whole parts are transferred, because only they can be verified.
    *
+   * @param surplus borrows the parts and gets their offset, if they extend past the range
    * @return bytes transferred, 0 on a miss
    * @throws IOException only when interrupted
    */
-  public int readRange(SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
+  public int readRange(
+      SliceBlockId id, int offset, ByteBuffer dst, ObjIntConsumer<PagedBytes> surplus)
+      throws IOException {
     int length = dst.remaining();
     Objects.checkFromIndexSize(offset, length, id.length());
     if (length == 0) {
@@ -257,9 +261,14 @@ public final class MemcachedTier implements SharedCacheAccess, AutoCloseable {
     if (content == null) {
       return 0;
     }
-    content.copyTo(offset - first * MemcachedPartLayout.BYTES, dst, length);
+    int start = first * MemcachedPartLayout.BYTES;
+    content.copyTo(offset - start, dst, length);
     TierTrace.current().served(ServiceTier.MEMCACHED, length);
     int transferred = content.length();
+    if (start + transferred > offset + length) {
+      content.setOrigin(ServiceTier.MEMCACHED);
+      surplus.accept(content, start);
+    }
     content.release();
     return transferred;
   }

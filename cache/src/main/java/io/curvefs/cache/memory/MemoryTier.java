@@ -9,6 +9,7 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -32,10 +33,17 @@ import org.jspecify.annotations.Nullable;
 public final class MemoryTier implements AutoCloseable {
   private static final int UNUSED_PERIODS = 2;
 
+  /** Ranges borrow unused pages, up to this fraction of the tier's size. */
+  private static final int RANGES_PART = 8;
+
+  private static final long RANGES_BYTES_MIN = 2L << 20;
+  private static final long RANGES_BYTES_MAX = 256L << 20;
+
   private final PagePool pool;
   private final long bytesMax;
   private final ReadAheadBuffer readAhead;
   private final LruBlockSegment recent;
+  private final RecentRanges ranges;
   private final Cache<SliceBlockId, PagedBytes> frequent;
   private final Policy.Eviction<SliceBlockId, PagedBytes> frequentEviction;
   private final PagePool.PageReclaimer reclaimer =
@@ -77,6 +85,8 @@ public final class MemoryTier implements AutoCloseable {
     this.frequentEviction = frequent.policy().eviction().orElseThrow();
     this.recent = new LruBlockSegment(bytesMax / 2, this::addToFrequent);
     this.readAhead = new ReadAheadBuffer(aheadBytesMax, nanoTime, this::addToRecent);
+    long rangeBytes = Math.max(RANGES_BYTES_MIN, (bytesMax + aheadBytesMax) / RANGES_PART);
+    this.ranges = new RecentRanges(Math.min(RANGES_BYTES_MAX, rangeBytes));
     pool.addReclaimer(reclaimer);
   }
 
@@ -94,6 +104,24 @@ public final class MemoryTier implements AutoCloseable {
       content.traceRead(bytesWanted, false);
     }
     return content;
+  }
+
+  /** Fills {@code dst} from a range of {@link #putRange}, if possible. Only hits are counted. */
+  public boolean readRange(SliceBlockId id, int offset, ByteBuffer dst) {
+    int length = dst.remaining();
+    boolean isHit = ranges.read(id, offset, dst);
+    if (isHit) {
+      counters.recordRead(true, length);
+    }
+    return isHit;
+  }
+
+  /** Briefly keeps a range that starts at {@code offset}. The tier takes its own reference. */
+  public void putRange(SliceBlockId id, int offset, PagedBytes content) {
+    ranges.add(id, offset, content);
+    if (closed || pool.shortage() > 0) {
+      ranges.shrinkTo(0);
+    }
   }
 
   /** Like {@link #read}, but not counted; for rechecking after a miss. */
@@ -193,7 +221,8 @@ public final class MemoryTier implements AutoCloseable {
    * are freed later.
    */
   public void reclaim(long bytes) {
-    long freed = reclaimCached(bytes);
+    long freed = ranges.shrinkTo(0);
+    freed += reclaimCached(bytes - freed);
     while (freed < bytes && readAhead.releaseOldest(Duration.ZERO)) {
       freed += reclaimCached(bytes - freed);
     }
@@ -253,12 +282,16 @@ public final class MemoryTier implements AutoCloseable {
   }
 
   public void invalidate(SliceBlockId id) {
+    if (ranges.contains(id)) {
+      ranges.shrinkTo(0);
+    }
     readAhead.release(id);
     recent.remove(id, (same, content) -> releaseContent(content));
     frequent.invalidate(id);
   }
 
   public void clear() {
+    ranges.shrinkTo(0);
     while (readAhead.releaseOldest(Duration.ZERO)) {}
     frequent.invalidateAll();
     while (recent.evictOldest((id, content) -> releaseContent(content))) {}

@@ -15,6 +15,9 @@ import org.jspecify.annotations.Nullable;
  * fetches the rest of a file that fits in memory. In a columnar file, {@link ColumnRunLimit} limits
  * both.
  *
+ * <p>A run that is too short for whole blocks is read in ranges. They are extended if the kernel
+ * does not read ahead itself.
+ *
  * <p>Not thread-safe: the owner of the open file must synchronize access.
  *
  * <p>All handles of a file share its runs, because the page cache distributes one stream's requests
@@ -25,6 +28,15 @@ public final class ReadAheadPlanner {
   static final long WINDOW_INITIAL = BLOCK_BYTES;
   private static final long GUESS_BYTES_MAX = 4 * BLOCK_BYTES;
   private static final int GROWTH = 8;
+
+  /** The largest page size. The kernel's own read-ahead never repeats so small a request. */
+  private static final long PAGE_BYTES_MAX = 64L << 10;
+
+  private static final long EXTRA_BYTES_MAX = 512L << 10;
+  private static final int EXTRA_LENGTHS = 3;
+
+  /** A single read of this size justifies its block. */
+  private static final long BLOCK_READ_BYTES_MIN = BLOCK_BYTES / 8;
 
   /** A run is prefetched by at most this multiple of its length, in case it ends soon. */
   static final int LENGTHS_AHEAD_MAX = 6;
@@ -68,13 +80,39 @@ public final class ReadAheadPlanner {
 
   private @Nullable ColumnRunLimit columns;
 
+  /** What is known about the run from the start of the file. */
+  private enum FirstRun {
+    NONE,
+    HEADER,
+    PRESUMED_STREAM,
+    STREAM
+  }
+
+  private final StreamPredictor predictor;
+  private FirstRun firstRun = FirstRun.NONE;
+
+  /** The streaks of small reads outside streams, and their total length. */
+  private long streaks;
+
+  private long streakBytes;
+
+  /** Creates a planner that takes a short run from the start of its file for a stream. */
+  public ReadAheadPlanner() {
+    this(beganLarge -> true);
+  }
+
+  public ReadAheadPlanner(StreamPredictor predictor) {
+    this.predictor = predictor;
+  }
+
   /**
    * The read-ahead decision for one read.
    *
    * @param ahead ranges to fetch in the background
+   * @param extraBytes how much to fetch after the read in the same request, if it fetches a range
    */
-  public record ReadAheadAdvice(List<FileRange> ahead, ReadPattern pattern) {
-    static final ReadAheadAdvice NONE = new ReadAheadAdvice(List.of(), ReadPattern.RANDOM);
+  public record ReadAheadAdvice(List<FileRange> ahead, ReadPattern pattern, int extraBytes) {
+    static final ReadAheadAdvice NONE = new ReadAheadAdvice(List.of(), ReadPattern.RANDOM, 0);
   }
 
   /**
@@ -134,13 +172,20 @@ public final class ReadAheadPlanner {
     }
     if (!run.isSequential()) {
       candidates.add(run);
-      return mayFetchAll(fileLength, limits)
-          ? onJump(offset, end, fileLength, limits)
-          : ReadAheadAdvice.NONE;
+      ReadAheadAdvice jump =
+          mayFetchAll(fileLength, limits)
+              ? onJump(offset, end, fileLength, limits)
+              : ReadAheadAdvice.NONE;
+      return jump.pattern() == ReadPattern.RANDOM ? inRanges(run, readBytes, limits) : jump;
     }
     streams.add(run);
-    if (columns != null && columns.isTooShortToStream(run)) {
-      return ReadAheadAdvice.NONE;
+    if (run.start == 0 && columns == null && fileLength > BLOCK_BYTES) {
+      classifyFirstRun(run, offset == 0 ? readBytes : 0);
+    }
+    if (columns != null
+        ? columns.isTooShortToStream(run)
+        : run.start == 0 && firstRun == FirstRun.HEADER) {
+      return inRanges(run, readBytes, limits);
     }
     List<FileRange> ahead = ahead(run, fileLength, limits);
     if (fileLength <= limits.wholeFileBytes) {
@@ -151,7 +196,50 @@ public final class ReadAheadPlanner {
         ahead.addAll(scan.spend(fileLength));
       }
     }
-    return new ReadAheadAdvice(ahead, run.isLong() ? ReadPattern.LONG_RUN : ReadPattern.SHORT_RUN);
+    return new ReadAheadAdvice(
+        ahead, run.isLong() ? ReadPattern.LONG_RUN : ReadPattern.SHORT_RUN, 0);
+  }
+
+  /**
+   * @param firstReadBytes the length of the latest read if it began the file, or else 0
+   */
+  private void classifyFirstRun(SequentialReadRun run, long firstReadBytes) {
+    if (firstRun == FirstRun.STREAM) {
+      return;
+    }
+    if (run.isLong()) {
+      firstRun = FirstRun.STREAM;
+      predictor.onStream();
+    } else if (firstRun != FirstRun.PRESUMED_STREAM) {
+      boolean getsBlock =
+          firstReadBytes >= BLOCK_READ_BYTES_MIN
+              || predictor.presumesStream(firstReadBytes >= SequentialReadRun.FROM_START_BYTES);
+      firstRun = getsBlock ? FirstRun.PRESUMED_STREAM : FirstRun.HEADER;
+    }
+  }
+
+  /** Records that the last handle of the file was closed. */
+  public void onClose() {
+    if (firstRun == FirstRun.HEADER || firstRun == FirstRun.PRESUMED_STREAM) {
+      predictor.onHeader();
+    }
+  }
+
+  /**
+   * Extends a streak of small reads to 1.5 times the file's average streak, because records are of
+   * similar sizes, and at least by a few times its own length.
+   */
+  private ReadAheadAdvice inRanges(SequentialReadRun run, long readBytes, ReadAheadLimits limits) {
+    if (readBytes > PAGE_BYTES_MAX || run.streakBytes == readBytes) {
+      return ReadAheadAdvice.NONE;
+    }
+    long expected = streakBytes / Math.max(1, streaks) * 3 / 2;
+    boolean isNew = run.streakBytes == 2 * readBytes;
+    streaks += isNew ? 1 : 0;
+    streakBytes += isNew ? run.streakBytes : readBytes;
+    long wanted = Math.max(expected - run.streakBytes, EXTRA_LENGTHS * run.streakBytes);
+    long extra = Math.min(wanted, Math.min(EXTRA_BYTES_MAX, limits.windowBytes));
+    return new ReadAheadAdvice(List.of(), ReadPattern.RANDOM, (int) (extra - extra % readBytes));
   }
 
   private boolean mayFetchAll(long fileLength, ReadAheadLimits limits) {
@@ -173,7 +261,7 @@ public final class ReadAheadPlanner {
       return ReadAheadAdvice.NONE;
     }
     guess = expected;
-    return new ReadAheadAdvice(List.of(expected), ReadPattern.LONG_RUN);
+    return new ReadAheadAdvice(List.of(expected), ReadPattern.LONG_RUN, 0);
   }
 
   /**
@@ -222,6 +310,7 @@ public final class ReadAheadPlanner {
     if (run.lastRead == 0 && (nearest.isSequential() || nearest.distance(from, to) == 0)) {
       longestPause = Math.max(longestPause, Math.min(reads - nearest.lastRead, 4L * STREAMS_MAX));
     }
+    nearest.shareStreak(run);
     SequentialReadRun longer = run.covered > nearest.covered ? run : nearest;
     longer.absorb(longer == run ? nearest : run);
     longer.lastRead = reads;

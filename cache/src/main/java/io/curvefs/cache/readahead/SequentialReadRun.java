@@ -13,7 +13,7 @@ final class SequentialReadRun {
   /** A read this close to an end continues the run: the kernel's requests arrive out of order. */
   static final long NEAR_BYTES = 512L << 10;
 
-  /** Reading this much from the start of a file indicates more than a header read. */
+  /** From the start of a file, this much may begin a stream; see {@link StreamPredictor}. */
   static final long FROM_START_BYTES = 128L << 10;
 
   /** Anything shorter may be a record in a large file. */
@@ -48,6 +48,12 @@ final class SequentialReadRun {
 
   @Nullable SequentialReadRun nextByEnd;
 
+  /** The bytes of the latest reads that were adjacent and equally long, as page faults are. */
+  long streakBytes;
+
+  private long streakEnd;
+  private long streakReadBytes;
+
   private int reads = 1;
 
   SequentialReadRun(long start, long end) {
@@ -56,6 +62,20 @@ final class SequentialReadRun {
     this.covered = end - start;
     this.requestedStart = start;
     this.requestedEnd = end;
+    this.streakBytes = end - start;
+    this.streakReadBytes = end - start;
+    this.streakEnd = end;
+  }
+
+  /** Gives this run and the one that has the file's latest read the same streak, for a merge. */
+  void shareStreak(SequentialReadRun latest) {
+    if (streakEnd == latest.streakEnd - latest.streakBytes
+        && streakReadBytes == latest.streakReadBytes) {
+      latest.streakBytes += streakBytes;
+    }
+    streakBytes = latest.streakBytes;
+    streakEnd = latest.streakEnd;
+    streakReadBytes = latest.streakReadBytes;
   }
 
   /** Returns the gap between a range and the end of the run that it would continue. */

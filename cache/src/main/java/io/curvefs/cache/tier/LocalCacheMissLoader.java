@@ -6,14 +6,19 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.memcached.DownloadLeases.NoLease;
 import io.curvefs.cache.memcached.MemcachedAdmission.Source;
 import io.curvefs.cache.memcached.MemcachedTier;
+import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.page.PagedBytes;
+import io.curvefs.cache.page.PagesExhaustedException;
 import io.curvefs.runtime.metrics.ServiceTier;
 import io.curvefs.runtime.metrics.TierTrace;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.LongAdder;
@@ -22,6 +27,7 @@ import org.jspecify.annotations.Nullable;
 /** Loads what this host does not have: from memcached, else from the source. Thread-safe. */
 final class LocalCacheMissLoader {
   private final PagePool pool;
+  private final MemoryTier memory;
   private final @Nullable MemcachedTier memcached;
   private final CacheMissBlockLoader source;
   private final TieredCacheOptions options;
@@ -33,14 +39,25 @@ final class LocalCacheMissLoader {
   /** Range reads that load whole blocks take at most a quarter of the pool, so hits get pages. */
   private final Semaphore widenedBytes;
 
+  /** Extended ranges in flight. Reads inside one are not extended, or each would fetch it again. */
+  private final Set<ExtendedRange> extending = ConcurrentHashMap.newKeySet();
+
+  private record ExtendedRange(SliceBlockId id, int start, int end) {
+    boolean overlaps(ExtendedRange other) {
+      return id.equals(other.id) && start < other.end && other.start < end;
+    }
+  }
+
   LocalCacheMissLoader(
       PagePool pool,
+      MemoryTier memory,
       @Nullable MemcachedTier memcached,
       CacheMissBlockLoader source,
       TieredCacheOptions options,
       BackgroundFetchScheduler scheduler,
       ReadPolicy policy) {
     this.pool = pool;
+    this.memory = memory;
     this.memcached = memcached;
     this.source = source;
     this.options = options;
@@ -55,7 +72,11 @@ final class LocalCacheMissLoader {
   private boolean readRangeFromMemcached(SliceBlockId id, int offset, ByteBuffer dst)
       throws IOException {
     int length = dst.remaining();
-    int transferred = memcached == null ? 0 : memcached.readRange(id, offset, dst);
+    int transferred =
+        memcached == null
+            ? 0
+            : memcached.readRange(
+                id, offset, dst, (parts, start) -> memory.putRange(id, start, parts));
     if (transferred > length) {
       policy.countMissed(id, transferred - length); // what travels is what counts
     }
@@ -66,15 +87,22 @@ final class LocalCacheMissLoader {
    * Reads a range from memcached, or else from the source. A range cannot be stored in memcached,
    * so one range of each block, or any from a distant source, loads the whole block for all hosts.
    *
+   * @param extraBytes how far to extend a range from the source
    * @param wholeBlock loads the block through the tiers
    */
-  void loadRange(SliceBlockId id, int offset, ByteBuffer dst, SingleFlight.BlockLoader wholeBlock)
+  void loadRange(
+      SliceBlockId id,
+      int offset,
+      ByteBuffer dst,
+      int extraBytes,
+      SingleFlight.BlockLoader wholeBlock)
       throws IOException {
     if (readRangeFromMemcached(id, offset, dst)) {
       return;
     }
     requireUploaded(id);
-    if (sharesWholeBlock(id, offset, dst.remaining()) && acquireWidenedBytes(id)) {
+    int length = Math.min(dst.remaining() + extraBytes, id.length() - offset);
+    if (sharesWholeBlock(id, offset, length) && acquireWidenedBytes(id)) {
       try {
         PagedBytes content = wholeBlock.load();
         try {
@@ -86,7 +114,40 @@ final class LocalCacheMissLoader {
         widenedBytes.release(id.length());
       }
     } else if (!awaitOtherHost(id) || !readRangeFromMemcached(id, offset, dst)) {
-      loadRangeFromSource(id, offset, dst);
+      if (length == dst.remaining() || !tryLoadExtended(id, offset, length, dst)) {
+        loadRangeFromSource(id, offset, dst);
+      }
+    }
+  }
+
+  /** Fills {@code dst} from a longer range, and keeps that for the next reads. */
+  private boolean tryLoadExtended(SliceBlockId id, int offset, int length, ByteBuffer dst)
+      throws IOException {
+    ExtendedRange range = new ExtendedRange(id, offset, offset + length);
+    if (!policy.mayExtendRange(id)
+        || extending.stream().anyMatch(range::overlaps)
+        || !extending.add(range)) {
+      return false;
+    }
+    try {
+      PagedBytes content =
+          PagedBytes.fill(
+              pool, length, Duration.ZERO, into -> source.load(id, offset, length, into));
+      try {
+        countLoad(length);
+        policy.countMissed(id, length - dst.remaining());
+        content.setOrigin(ServiceTier.STORE);
+        content.traceRead(dst.remaining(), true);
+        content.copyTo(0, dst, dst.remaining());
+        memory.putRange(id, offset, content);
+        return true;
+      } finally {
+        content.release();
+      }
+    } catch (PagesExhaustedException e) {
+      return false; // the read alone needs no pages
+    } finally {
+      extending.remove(range);
     }
   }
 

@@ -191,6 +191,11 @@ final class ReadPolicy {
     return offset <= chosen && chosen < offset + length;
   }
 
+  /** An extended range takes pages while it waits for the store, and must leave some for hits. */
+  boolean mayExtendRange(SliceBlockId id) {
+    return tiers.hasPlentyOfPages(id);
+  }
+
   /** Counts bytes that were transferred in addition to a missed range. */
   void countMissed(SliceBlockId id, int length) {
     memoryMisses.add(id, length);

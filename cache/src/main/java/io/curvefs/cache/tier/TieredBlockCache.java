@@ -97,7 +97,8 @@ public final class TieredBlockCache implements BlockCache {
             options.prefetchThreads() + options.prefetchQueueMax(),
             this::fetchAhead,
             Prefetcher.STOP_TIMEOUT);
-    this.remote = new LocalCacheMissLoader(pool, memcached, source, options, scheduler, policy);
+    this.remote =
+        new LocalCacheMissLoader(pool, memory, memcached, source, options, scheduler, policy);
     this.warmups =
         new TieredWarmupCache(memory, disk, memcached, remote, options, flights, scheduler, policy);
   }
@@ -124,10 +125,12 @@ public final class TieredBlockCache implements BlockCache {
   }
 
   @Override
-  public void read(ReadMode mode, SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
+  public void read(ReadMode mode, SliceBlockId id, int offset, ByteBuffer dst, int extraBytes)
+      throws IOException {
     int length = dst.remaining();
     Objects.checkFromIndexSize(offset, length, id.length());
-    if (copy(memory.read(id, offset, length), offset, dst)) {
+    if ((mode == ReadMode.RANGE && memory.readRange(id, offset, dst))
+        || copy(memory.read(id, offset, length), offset, dst)) {
       return;
     }
     // The load for a WHOLE read finds a block in flight itself, and also puts it into memory.
@@ -149,7 +152,7 @@ public final class TieredBlockCache implements BlockCache {
       }
       case RANGE -> {
         if (diskFirst || !readRangeFromDisk(id, offset, dst)) {
-          remote.loadRange(id, offset, dst, () -> loadOrJoin(id, offset, length));
+          remote.loadRange(id, offset, dst, extraBytes, () -> loadOrJoin(id, offset, length));
         }
       }
     }

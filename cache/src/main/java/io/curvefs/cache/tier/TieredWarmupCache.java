@@ -112,6 +112,7 @@ final class TieredWarmupCache implements WarmupCacheAccess {
   @Override
   public void recordPresent(SliceBlockId id, PersistentCacheTier tier, WarmupHold hold) {
     if (tier == PersistentCacheTier.MEMCACHED && memcached != null) {
+      policy.resetMisses(id);
       memcached.recordPresent(id, hold.job());
     }
   }
@@ -138,6 +139,7 @@ final class TieredWarmupCache implements WarmupCacheAccess {
   /** Stores a block in memcached, which cannot hold blocks and evicts by LRU. */
   private int storeInMemcached(MemcachedTier to, SliceBlockId id, int job, Runnable whileLoaded)
       throws IOException {
+    policy.resetMisses(id); // no longer expected: ranges will be read from memcached
     to.requireSpace(id, job); // avoid a wasted object store request
     try (CrossHostDownload download = new CrossHostDownload(id, to, scheduler, options)) {
       loadAndStore(

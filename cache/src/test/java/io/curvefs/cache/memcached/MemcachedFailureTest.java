@@ -471,7 +471,7 @@ class MemcachedFailureTest {
       case 1 -> {
         ByteBuffer dst = ByteBuffer.allocate(50_000);
         int from = random.nextInt(600_000);
-        if (tier.readRange(id, from, dst) > 0) {
+        if (tier.readRange(id, from, dst, (parts, start) -> {}) > 0) {
           assertThat(dst.flip()).isEqualTo(ByteBuffer.wrap(TestBlocks.bytesOf(id), from, 50_000));
         }
       }

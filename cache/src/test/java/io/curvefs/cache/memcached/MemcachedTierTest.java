@@ -73,7 +73,7 @@ class MemcachedTierTest {
 
   private byte[] range(SliceBlockId id, int offset, int length) throws IOException {
     ByteBuffer dst = ByteBuffer.allocate(length);
-    assertThat(tier.readRange(id, offset, dst)).isPositive();
+    assertThat(tier.readRange(id, offset, dst, (parts, start) -> {})).isPositive();
     return dst.array();
   }
 
@@ -154,7 +154,8 @@ class MemcachedTierTest {
 
       server.set(key(BLOCK, 1), poisons.get(i));
       ByteBuffer dst = ByteBuffer.allocate(10);
-      assertThat(tier.readRange(BLOCK, MemcachedPartLayout.BYTES, dst)).isZero();
+      assertThat(tier.readRange(BLOCK, MemcachedPartLayout.BYTES, dst, (parts, start) -> {}))
+          .isZero();
       assertThat(dst.position()).isZero();
       assertThat(server.get(key(BLOCK, 1))).isNull();
       store(BLOCK);

@@ -181,10 +181,11 @@ class SignedValuesTest {
     assertThat(tier.read(LARGE)).isNull();
     server.set(signed.key(LARGE, 1), swapped);
     ByteBuffer range = ByteBuffer.allocate(10);
-    assertThat(tier.readRange(LARGE, MemcachedPartLayout.BYTES, range)).isZero();
+    assertThat(tier.readRange(LARGE, MemcachedPartLayout.BYTES, range, (parts, start) -> {}))
+        .isZero();
     assertThat(range.array()).containsOnly(0);
     assertThat(server.get(signed.key(LARGE, 1))).isNull();
-    assertThat(tier.readRange(LARGE, 0, range)).isPositive();
+    assertThat(tier.readRange(LARGE, 0, range, (parts, start) -> {})).isPositive();
   }
 
   @Test

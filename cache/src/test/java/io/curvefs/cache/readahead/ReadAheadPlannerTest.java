@@ -275,4 +275,20 @@ class ReadAheadPlannerTest {
     assertThat(reader.wasRequested(GIB - 1)).as("larger than the memory").isFalse();
     assertThat(ascending.wasRequested(GIB - 1)).as("columns of a table").isFalse();
   }
+
+  @Test
+  void only_adjacent_small_reads_of_one_size_are_extended() {
+    reader.read(100 * MIB, 8192, 10, 4096);
+    assertThat(reader.last.extraBytes()).as("a stride").isZero();
+    reader.read(200 * MIB, 16 << 10);
+    reader.read(200 * MIB + (16 << 10), 64 << 10);
+    assertThat(reader.last.extraBytes()).as("the kernel's read-ahead").isZero();
+    for (int page = 0; page < 2; page++) {
+      reader.read(300 * MIB + page * 4096L, 10 * MIB, 32, 4096);
+    }
+    assertThat(reader.last.extraBytes()).as("one of 32 workers").isEqualTo(6 * 4096);
+    Reader off = new Reader(GIB, 0, GIB);
+    off.read(MIB, 4096, 10, 4096);
+    assertThat(off.last.extraBytes()).isZero();
+  }
 }

@@ -172,6 +172,30 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
   }
 
   @Test
+  void a_record_does_not_load_a_block_whose_warmup_has_ended() throws Exception {
+    for (int warmup = 0; warmup < 2; warmup++) { // the second finds the block present
+      tiers().expect(List.of(LARGE));
+      tiers().warm(LARGE, PersistentCacheTier.MEMCACHED, HOLD);
+      cache.read(ReadMode.RANGE, LARGE, warmup << 20, ByteBuffer.allocate(110_000));
+    }
+    assertThat(cache.statistics().memcached().bytesServed()).isEqualTo(2 * 110_000);
+  }
+
+  @Test
+  void a_fetched_part_serves_the_next_pages() throws Exception {
+    readWhole(cache, LARGE);
+    onAnotherHost();
+    byte[] bytes = TestBlocks.bytesOf(LARGE);
+    for (int at = 120 * 4096; at < 147 * 4096; at += 4096) {
+      ByteBuffer page = ByteBuffer.allocate(4096);
+      cache.read(ReadMode.RANGE, LARGE, at, page);
+      assertThat(page.flip()).isEqualTo(ByteBuffer.wrap(bytes, at, 4096));
+    }
+    assertThat(cache.statistics().memcached().hits()).as("the pages span two parts").isEqualTo(2);
+    assertThat(memory.contains(LARGE)).isFalse();
+  }
+
+  @Test
   void a_range_that_memcached_does_not_have_comes_from_the_source_alone() throws Exception {
     ByteBuffer dst = ByteBuffer.allocate(4096);
     cache.read(ReadMode.RANGE, LARGE, 10, dst);

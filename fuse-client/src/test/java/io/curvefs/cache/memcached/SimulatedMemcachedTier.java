@@ -46,6 +46,10 @@ public final class SimulatedMemcachedTier {
     return (last - first) * MemcachedPartLayout.BYTES + MemcachedPartLayout.length(id, last);
   }
 
+  public static int partStart(int offset) {
+    return MemcachedPartLayout.partAt(offset) * MemcachedPartLayout.BYTES;
+  }
+
   /** Records a miss, and returns whether the block would be stored. */
   public boolean wouldStore(SliceBlockId id) throws IOException {
     Block block = blockOf(id);

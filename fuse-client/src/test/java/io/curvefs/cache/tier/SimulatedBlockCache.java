@@ -63,15 +63,18 @@ public final class SimulatedBlockCache implements BlockCache {
   }
 
   @Override
-  public void read(ReadMode mode, SliceBlockId id, int offset, ByteBuffer dst) throws IOException {
+  public void read(ReadMode mode, SliceBlockId id, int offset, ByteBuffer dst, int extraBytes)
+      throws IOException {
+    long began = clock.nanoTime();
     Long arrival = tiers.memory.arrivalNanos(id);
     if (arrival != null) { // a reader overtakes the queue of prefetches
       clock.waitUntil(Math.min(arrival, clock.nanoTime() + downloadNanos(id.length())));
       tiers.memory.put(id, clock.nanoTime());
     }
     long before = tiers.traffic.storeBytes;
-    tiers.read(mode, id, offset, dst.remaining());
+    tiers.read(mode, id, offset, dst.remaining(), extraBytes);
     clock.advance(downloadNanos(tiers.traffic.storeBytes - before));
+    tiers.traffic.storeWaits += clock.nanoTime() > began ? 1 : 0;
     dst.position(dst.limit());
   }
 

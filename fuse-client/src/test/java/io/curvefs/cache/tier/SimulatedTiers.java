@@ -24,6 +24,15 @@ public final class SimulatedTiers implements ReadPolicy.TierState {
   private final @Nullable SimulatedDisk disk;
   private final @Nullable SimulatedMemcachedTier memcached;
 
+  /** The latest range that was longer than its read. One is enough for a single reader. */
+  private @Nullable KeptRange kept;
+
+  private record KeptRange(SliceBlockId id, int start, int end) {
+    boolean has(SliceBlockId block, int offset, int length) {
+      return id.equals(block) && start <= offset && offset + length <= end;
+    }
+  }
+
   public SimulatedTiers(
       MemoryBudget budget,
       @Nullable SimulatedDisk disk,
@@ -43,13 +52,15 @@ public final class SimulatedTiers implements ReadPolicy.TierState {
 
   public void read(ReadPattern pattern, SliceBlockId id, int offset, int length)
       throws IOException {
-    read(policy.modeFor(id, pattern), id, offset, length);
+    read(policy.modeFor(id, pattern), id, offset, length, 0);
   }
 
-  void read(ReadMode mode, SliceBlockId id, int offset, int length) throws IOException {
+  void read(ReadMode mode, SliceBlockId id, int offset, int length, int extraBytes)
+      throws IOException {
     long requests = traffic.storeRequests;
-    if (memory.arrivalNanos(id) == null) {
-      readLowerTiers(mode, id, offset, length);
+    boolean isKept = mode == ReadMode.RANGE && kept != null && kept.has(id, offset, length);
+    if (!isKept && memory.arrivalNanos(id) == null) {
+      readLowerTiers(mode, id, offset, length, extraBytes);
     }
     memory.recordConsumed(id, length);
     traffic.reads++;
@@ -57,8 +68,8 @@ public final class SimulatedTiers implements ReadPolicy.TierState {
     traffic.misses += traffic.storeRequests - requests;
   }
 
-  private void readLowerTiers(ReadMode mode, SliceBlockId id, int offset, int length)
-      throws IOException {
+  private void readLowerTiers(
+      ReadMode mode, SliceBlockId id, int offset, int length, int extraBytes) throws IOException {
     boolean diskFirst = policy.triesDiskFirst(mode, id, length);
     if (diskFirst && readDisk(id)) {
       return;
@@ -68,7 +79,7 @@ public final class SimulatedTiers implements ReadPolicy.TierState {
       case BLOCK_TO_DISK -> loadThroughDisk(id);
       case RANGE -> {
         if (diskFirst || !readDisk(id)) {
-          loadRange(id, offset, length);
+          loadRange(id, offset, length, extraBytes);
         }
       }
     }
@@ -95,16 +106,24 @@ public final class SimulatedTiers implements ReadPolicy.TierState {
     }
   }
 
-  private void loadRange(SliceBlockId id, int offset, int length) throws IOException {
+  private void loadRange(SliceBlockId id, int offset, int length, int extraBytes)
+      throws IOException {
+    int extended = Math.min(length + extraBytes, id.length() - offset);
     int transferred = readMemcached(id, offset, length);
     if (transferred > 0) {
       policy.countMissed(id, transferred - length);
+      int start = SimulatedMemcachedTier.partStart(offset);
+      kept = new KeptRange(id, start, start + transferred);
     } else if (memcached != null
-        && ReadPolicy.loadsForAllHosts(id, offset, length)
+        && ReadPolicy.loadsForAllHosts(id, offset, extended)
         && memcached.wouldStore(id)) {
       load(id);
     } else {
-      traffic.countDownload(length);
+      traffic.countDownload(extended);
+      if (extended > length) {
+        policy.countMissed(id, extended - length);
+        kept = new KeptRange(id, offset, offset + extended);
+      }
     }
   }
 

@@ -26,6 +26,9 @@ public final class CachePolicySimulation {
     WORKERS,
     MAPPED,
     PARQUET,
+    LMDB,
+    VIDEOS,
+    STREAMS,
     NEIGHBOURS
   }
 
@@ -66,6 +69,9 @@ public final class CachePolicySimulation {
           List.of(
               prefetch.mappedModel(EpochOrder.FIXED), prefetch.mappedModel(EpochOrder.SHUFFLED));
       case PARQUET -> List.of(prefetch.parquetColumn(1), prefetch.parquetColumn(9));
+      case LMDB -> List.of(prefetch.imagesFromStore(), prefetch.imagesFromMemcached());
+      case VIDEOS -> List.of(prefetch.videos(false), prefetch.videos(true));
+      case STREAMS -> List.of(prefetch.streams(false), prefetch.streams(true));
       case NEIGHBOURS ->
           List.of(
               epochs.datasetBesideScan(Tier.DISK),

@@ -25,6 +25,8 @@ record Figure(
     DOWNLOADS("downloads", false),
     DOWNLOADED("downloaded/read", false),
     MOVED("moved/dataset", false),
+    MOVED_PER_READ("moved/read", false),
+    WAITS("waits for each", false),
     SECONDS("s a file", false);
 
     private final String label;
@@ -52,6 +54,7 @@ record Figure(
         .put("meets_target", meetsTarget())
         .put("hit_percent", traffic.hitPercent())
         .put("s3_gets", traffic.storeRequests)
+        .put("store_waits", traffic.storeWaits)
         .put("store_bytes", traffic.storeBytes)
         .put("best_store_bytes", Math.round(bestStoreBytes))
         .put("memcached_bytes", traffic.memcachedBytes)

@@ -17,16 +17,18 @@ public final class ReadPatternTracker {
   private final LongSupplier nanoTime;
 
   @GuardedBy("this")
-  private final ReadAheadPlanner streams = new ReadAheadPlanner();
+  private final ReadAheadPlanner streams;
 
   /**
    * @param readAheadBytesMax the mount's read-ahead limit per stream; 0 disables read-ahead
    */
   public ReadPatternTracker(long readAheadBytesMax) {
-    this(readAheadBytesMax, System::nanoTime);
+    this(readAheadBytesMax, new ReadAheadPlanner(), System::nanoTime);
   }
 
-  public ReadPatternTracker(long readAheadBytesMax, LongSupplier nanoTime) {
+  public ReadPatternTracker(
+      long readAheadBytesMax, ReadAheadPlanner streams, LongSupplier nanoTime) {
+    this.streams = streams;
     this.readAheadBytesMax = readAheadBytesMax;
     this.nanoTime = nanoTime;
   }
@@ -49,6 +51,11 @@ public final class ReadPatternTracker {
   public synchronized ReadAheadPlanner.ReadAheadAdvice onRead(
       long offset, int length, long fileLength, ReadAheadLimits limits) {
     return streams.onRead(offset, length, fileLength, limits, nanoTime.getAsLong());
+  }
+
+  /** See {@link ReadAheadPlanner#onClose}. */
+  public synchronized void onClose() {
+    streams.onClose();
   }
 
   /** See {@link ReadAheadPlanner#onStall}. */

@@ -312,6 +312,55 @@ class ReadPathTest {
     }
   }
 
+  @Test
+  void records_that_fault_page_by_page_take_two_requests_each() throws Exception {
+    InodeId file = smallFiles(1, 12 * MIB).get(0);
+    ByteBuffer whole = content(0, 12 * MIB);
+    int pages = 27;
+    // The third is close to the second, and the last spans two blocks.
+    int[] firstPages = {2500, 300, 400, 1500, 2800, 2040};
+    try (LocalMount mount = mount(UnaryOperator.identity())) {
+      long handle = mount.vfs.handles().open(file, OpenMode.READ).handle();
+      for (int first : firstPages) {
+        for (int at = first * 4096; at < (first + pages) * 4096; at += 4096) {
+          ByteBuffer page = ByteBuffer.allocate(4096);
+          mount.vfs.reads().read(handle, at, page);
+          assertThat(page.flip()).isEqualTo(whole.slice(at, 4096));
+        }
+      }
+      mount.vfs.handles().release(handle);
+      assertThat(gets(mount)).isLessThanOrEqualTo(2L * firstPages.length + 2);
+      assertThat(mount.cacheStatistics().sourceBytes())
+          .isLessThan(2L * firstPages.length * pages * 4096);
+    }
+  }
+
+  @Test
+  void headers_are_read_in_ranges_and_streams_after_a_stream_in_blocks() throws Exception {
+    List<InodeId> files = smallFiles(5, 5 * MIB);
+    int header = 448 << 10;
+    try (LocalMount mount = mount(UnaryOperator.identity())) {
+      assertThat(headerCost(mount, files.get(3))).isEqualTo(header);
+      assertThat(readAll(mount.vfs, files.get(1), 5 * MIB)).isEqualTo(content(1, 5 * MIB));
+      long before = gets(mount);
+      readAll(mount.vfs, files.get(4), 5 * MIB);
+      assertThat(gets(mount) - before).isEqualTo(2);
+      assertThat(headerCost(mount, files.get(0))).as("taken for a stream").isGreaterThan(header);
+      assertThat(headerCost(mount, files.get(2))).isEqualTo(header);
+    }
+  }
+
+  /** Sends the kernel's requests for the first 100 KB of a file, and returns the bytes fetched. */
+  private static long headerCost(LocalMount mount, InodeId file) throws IOException {
+    long before = mount.cacheStatistics().sourceBytes();
+    long handle = mount.vfs.handles().open(file, OpenMode.READ).handle();
+    for (int kib = 64; kib <= 256; kib *= 2) {
+      mount.vfs.reads().read(handle, (kib - 64L) << 10, ByteBuffer.allocate(kib << 10));
+    }
+    mount.vfs.handles().release(handle);
+    return mount.cacheStatistics().sourceBytes() - before;
+  }
+
   private static long received(LocalMount mount) {
     return mount.objects.metrics().snapshot().bytesReceived();
   }

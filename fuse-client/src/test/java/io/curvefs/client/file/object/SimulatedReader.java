@@ -2,6 +2,7 @@ package io.curvefs.client.file.object;
 
 import io.curvefs.cache.BlockCache;
 import io.curvefs.cache.SimulatedClock;
+import io.curvefs.cache.readahead.ReadAheadPlanner;
 import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.id.InodeId;
@@ -30,6 +31,7 @@ public final class SimulatedReader {
   private final ObjectIoContext context;
   private final SimulatedClock clock;
   private final ParquetFiles parquet = new ParquetFiles();
+  private final StreamCredit credit = new StreamCredit();
   private final AtomicInteger streamedFiles = new AtomicInteger();
   private final ByteBuffer buffer = ByteBuffer.allocate(REQUEST_BYTES);
   private long lastId;
@@ -64,7 +66,8 @@ public final class SimulatedReader {
     private final InodeId inode = new InodeId(++lastId);
     private final FileReadAhead readAhead = new FileReadAhead(context.cache(), streamedFiles);
     private final ReadPatternTracker stream =
-        new ReadPatternTracker(context.cache().readAheadCapacity(), clock::nanoTime);
+        new ReadPatternTracker(
+            context.cache().readAheadCapacity(), new ReadAheadPlanner(credit), clock::nanoTime);
     private final ObjectFileReader reader;
     private final long length;
 
@@ -98,6 +101,7 @@ public final class SimulatedReader {
 
     @Override
     public void close() {
+      stream.onClose();
       parquet.onClose(stream);
       readAhead.releaseAll();
     }

@@ -5,6 +5,7 @@ import io.curvefs.cache.CachedPlainFile;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagedBytesRange;
+import io.curvefs.cache.readahead.ReadAheadPlanner;
 import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
@@ -55,6 +56,7 @@ public final class ObjectBackedFileIo implements FileIo {
 
   private final FileReadAhead readAhead;
   private final ParquetFiles parquet;
+  private final StreamCredit credit;
 
   /**
    * Shared by all handles, because the kernel's page cache spreads one stream's requests over them.
@@ -67,11 +69,13 @@ public final class ObjectBackedFileIo implements FileIo {
       FileDataListener listener,
       BlockSinkProvider sinks,
       FileReadAhead readAhead,
-      ParquetFiles parquet) {
+      ParquetFiles parquet,
+      StreamCredit credit) {
     this.inode = inode;
     this.store = store;
     this.readAhead = readAhead;
     this.parquet = parquet;
+    this.credit = credit;
     this.chunks = new FileExtentCache(store.namespace(), store.scheduler(), inode, listener);
     this.written = new UncommittedFileWrites(store, inode, chunks);
     this.overlay = written.overlay();
@@ -116,7 +120,11 @@ public final class ObjectBackedFileIo implements FileIo {
     ReadPatternTracker shared =
         Objects.requireNonNull(
             stream.updateAndGet(
-                known -> known != null ? known : new ReadPatternTracker(readAheadBytesMax)));
+                known ->
+                    known != null
+                        ? known
+                        : new ReadPatternTracker(
+                            readAheadBytesMax, new ReadAheadPlanner(credit), System::nanoTime)));
     parquet.onOpen(inode, shared);
     return shared;
   }
@@ -425,6 +433,7 @@ public final class ObjectBackedFileIo implements FileIo {
     readAhead.releaseAll();
     ReadPatternTracker ended = stream.getAndSet(null);
     if (ended != null) {
+      ended.onClose();
       parquet.onClose(ended);
     }
   }

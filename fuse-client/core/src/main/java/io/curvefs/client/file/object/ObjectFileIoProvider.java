@@ -49,6 +49,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
   private final BlockSinkProvider sinks;
   private final AtomicInteger streamedFiles = new AtomicInteger();
   private final ParquetFiles parquet = new ParquetFiles();
+  private final StreamCredit credit = new StreamCredit();
 
   /**
    * @param bucket like {@code cache}, remains owned by the caller
@@ -105,7 +106,13 @@ public final class ObjectFileIoProvider implements FileIoProvider {
 
   private ObjectBackedFileIo file(InodeId inode) {
     return new ObjectBackedFileIo(
-        store, inode, listener, sinks, new FileReadAhead(store.cache(), streamedFiles), parquet);
+        store,
+        inode,
+        listener,
+        sinks,
+        new FileReadAhead(store.cache(), streamedFiles),
+        parquet,
+        credit);
   }
 
   @Override

@@ -55,9 +55,12 @@ final class ObjectFileReader {
   /** The kernel repeats a failed read and splits a large one, so the cause is logged once. */
   private final AtomicBoolean hasLoggedStale = new AtomicBoolean();
 
-  /** One read, with the pattern that its stream detected. */
+  /** One read, with the advice of its stream. */
   private record ReadContext(
-      ReadPatternTracker stream, long fileLength, ReadPattern pattern, boolean withAppends) {}
+      ReadPatternTracker stream,
+      long fileLength,
+      ReadAheadPlanner.ReadAheadAdvice advice,
+      boolean withAppends) {}
 
   ObjectFileReader(
       ObjectIoContext store,
@@ -170,7 +173,8 @@ final class ObjectFileReader {
     int within = piece.getSliceOffset() % ChunkLayout.BLOCK_BYTES;
     PagedBytesRange range =
         within + length > id.length() ? null : store.cache().borrow(id, within, length);
-    if (range != null && readAhead(stream, offset, length, fileLength) != ReadPattern.RANDOM) {
+    if (range != null
+        && readAhead(stream, offset, length, fileLength).pattern() != ReadPattern.RANDOM) {
       readAhead.hold(id, ExtentBlocks.rangeOf(offset - from, piece, id), stream);
     }
     return range;
@@ -192,14 +196,14 @@ final class ObjectFileReader {
   }
 
   /** Records a read and starts the prefetches that follow from it. */
-  private ReadPattern readAhead(
+  private ReadAheadPlanner.ReadAheadAdvice readAhead(
       ReadPatternTracker stream, long offset, int length, long fileLength) {
     ReadAheadPlanner.ReadAheadAdvice advice =
         stream.onRead(offset, length, fileLength, readAhead.limits(stream));
     for (FileRange range : advice.ahead()) {
       prefetch(stream, range, advice.pattern());
     }
-    return advice.pattern();
+    return advice;
   }
 
   private void readExtents(ReadContext read, long offset, ByteBuffer dst) throws IOException {
@@ -276,14 +280,14 @@ final class ObjectFileReader {
       int count = Math.min(piece.getLength() - done, id.length() - within);
       ByteBuffer part = dst.duplicate().limit(dst.position() + count);
       if (!overlay.readPending(id, within, part)) {
-        ReadMode mode = store.cache().modeFor(id, read.pattern);
+        ReadMode mode = store.cache().modeFor(id, read.advice.pattern());
         if (mode == ReadMode.STREAM) {
           readAhead.hold(id, ExtentBlocks.rangeOf(chunkStart, piece, id), read.stream);
         }
         if (expectsPrefetched(read, mode, id)) {
           growWindowIfStalled(read, id);
         }
-        store.cache().read(mode, id, within, part);
+        store.cache().read(mode, id, within, part, read.advice.extraBytes());
       }
       dst.position(dst.position() + count);
       done += count;
@@ -294,7 +298,7 @@ final class ObjectFileReader {
   private boolean expectsPrefetched(ReadContext read, ReadMode mode, SliceBlockId id) {
     return switch (mode) {
       case WHOLE -> false;
-      case STREAM -> read.pattern == ReadPattern.LONG_RUN;
+      case STREAM -> read.advice.pattern() == ReadPattern.LONG_RUN;
       // A tensor that is copied backwards starts with a jump into the read-ahead window.
       case RANGE -> readAhead.holds(id);
     };
