@@ -15,6 +15,7 @@ final class CopyAclPolicy {
   private static final Set<String> ROOT_PATHS = Set.of("", ".", "./");
 
   private final ByteString defaultAcl;
+  private final boolean isExact;
   private volatile boolean inherits;
 
   /**
@@ -22,6 +23,7 @@ final class CopyAclPolicy {
    */
   CopyAclPolicy(Inode destination, boolean isExact) {
     this.defaultAcl = destination.getExtras().getDefaultAcl();
+    this.isExact = isExact;
     this.inherits = !isExact && !defaultAcl.isEmpty();
   }
 
@@ -47,5 +49,9 @@ final class CopyAclPolicy {
 
   boolean inherits() {
     return inherits;
+  }
+
+  boolean isExact() {
+    return isExact;
   }
 }

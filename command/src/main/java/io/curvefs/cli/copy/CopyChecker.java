@@ -226,7 +226,8 @@ final class CopyChecker {
     }
     boolean isSharedWithGroup =
         source instanceof TarSource
-            && acls.inherits()
+            && !acls.isExact()
+            && wanted.getExtras().getAcl().isEmpty()
             && (FileStatus.of(
                             found.getType() == FileType.DIRECTORY ? copy : copy.resolveSibling("."))
                         .permissions()

@@ -79,7 +79,8 @@ public final class CopyCommand implements Callable<Integer> {
       names = "--exact-acls",
       description =
           "Copy and compare the ACLs of SRC even if DST has a default ACL. Otherwise new entries"
-              + " inherit that, which may give more access than SRC does.")
+              + " inherit that, which may give more access than SRC does."
+              + " So may the group that an archive gets in a setgid directory.")
   private boolean exactAcls;
 
   @Option(
@@ -151,7 +152,7 @@ public final class CopyCommand implements Callable<Integer> {
         CopyTree.newBuilder()
             .setOverwrite(overwrite)
             .setCompare(!trustTimes)
-            .setArchive(entries instanceof TarSource)
+            .setArchive(entries instanceof TarSource && !exactAcls)
             .setNewDestination(isNew)
             .setDirectoryMode(0777 & ~ProcessStatus.umask());
     try (TreeJobHandle job =
@@ -167,7 +168,7 @@ public final class CopyCommand implements Callable<Integer> {
       TreeStatus last = TreeJobRunner.await(job, report);
       Throwable failure = sender.failure();
       entries.notes().forEach(report::note);
-      if (request.getArchive() && !trustTimes) {
+      if (entries instanceof TarSource && !trustTimes) {
         report.warnIfNotCompared();
       }
       if (!last.hasFailure()) {

@@ -149,6 +149,12 @@ final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
           count(CopyJob.ACCESS_REDUCED)
               + " entries got another group, without the old group's access: grant it with chmod or setfacl");
     }
+    if (count(CopyJob.ACCESS_SHARED) > 0) {
+      note(
+          "warning: "
+              + count(CopyJob.ACCESS_SHARED)
+              + " entries give their group's access to that of a setgid directory: --exact-acls prevents that");
+    }
     if (json) {
       JsonOutput.print(
           new JsonObject()

@@ -416,13 +416,13 @@ class CopyTest {
     Shell.bash(
         local,
         """
-        umask 022; mkdir -p src/{own,foreign,existing}/d; cd src; for d in */d; do echo > $d/f; done
+        umask 007; mkdir -p src/{own,foreign,existing}/d; cd src; for d in */d; do echo > $d/f; done
         truncate -s 2M own/sparse; ln -s d own/link; chown -R 501:20 foreign; tar cSf ../a.tar .
         """);
     Shell.bash(
         mount.root(),
         """
-        umask 022; install -d -m 2770 -g 61000 team; cd team; mkdir -p tar ours/existing
+        umask 007; install -d -m 2770 -g 61000 team; cd team; mkdir -p tar ours/existing
         member() { setpriv --groups 61000 --bounding-set=-all --inh-caps=-all "$@"; }
         member tar xf %1$s -C tar --no-same-owner --no-same-permissions
         member %2$s copy %1$s ours; member %2$s copy %1$s new
@@ -430,7 +430,7 @@ class CopyTest {
             .formatted(local.resolve("a.tar"), Checkout.CURVEFS));
 
     assertThat(describe(mount.path("team/tar")))
-        .contains("./foreign/d d 2755 0 61000")
+        .contains("./foreign/d d 2770 0 61000")
         .isEqualTo(describe(mount.path("team/ours")))
         .isEqualTo(describe(mount.path("team/new")));
   }
@@ -515,22 +515,24 @@ class CopyTest {
   }
 
   @Test
-  void the_group_of_a_setgid_directory_gains_access_only_by_its_default_acl() {
-    Shell.bash(local, "mkdir -m 770 d; echo > d/f; chmod 664 d/f; tar cf a.tar d");
+  void the_group_of_a_setgid_directory_gains_access_with_a_warning_and_not_with_exact_acls() {
+    Shell.bash(local, "mkdir -m 770 d; echo > d/f; chmod 664 d/f; tar cf a.tar --group 6 d");
     String said =
         Shell.bash(
             mount.root(),
             """
-        install -d -m 2770 -g 61000 setgid/{plain,acl}; cd setgid; setfacl -dm g::rwx acl
-        for to in plain acl; do for flag in '' --check; do
+        install -d -m 2770 -g 61000 setgid/{exact,shared}; cd setgid
+        for to in 'exact --exact-acls' shared; do for flag in '' --check; do
           setpriv --groups 61000 --bounding-set=-all --inh-caps=-all %s copy $flag %s $to 2>&1
         done; done
         """
                 .formatted(Checkout.CURVEFS, local.resolve("a.tar")));
 
-    assertThat(Shell.bash(mount.path("setgid"), "stat -c %a:%g {plain,acl}/d{,/f} | xargs"))
+    assertThat(Shell.bash(mount.path("setgid"), "stat -c %a:%g {exact,shared}/d{,/f} | xargs"))
         .isEqualTo("2700:61000 644:61000 2770:61000 664:61000\n");
-    assertThat(said).containsOnlyOnce("2 entries got another group");
+    assertThat(said)
+        .containsOnlyOnce("2 entries got another group")
+        .containsOnlyOnce("2 entries give");
   }
 
   @Test

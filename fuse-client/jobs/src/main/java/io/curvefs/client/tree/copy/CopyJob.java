@@ -39,6 +39,7 @@ public final class CopyJob {
   public static final String UNCHANGED = "unchanged";
   public static final String OWNERS_LOST = "owners_lost";
   public static final String ACCESS_REDUCED = "access_reduced";
+  public static final String ACCESS_SHARED = "access_shared";
 
   /** The file data read so far, including that of files which are not complete yet. */
   public static final String BYTES_READ = "bytes_read";

@@ -16,6 +16,9 @@ record CopyOwnership(TreeJobContext job, boolean isArchive) {
     if (((inode.getMode() ^ source.getMode()) & 0777) != 0
         || !CopyPermissions.hasSameAcls(source, inode)) {
       job.count(CopyJob.ACCESS_REDUCED, 1);
+    } else if (inode.getGid() != source.getGid()
+        && !inode.equals(CopyPermissions.forAnotherGroup(inode))) {
+      job.count(CopyJob.ACCESS_SHARED, 1);
     }
     return inode;
   }
@@ -43,8 +46,8 @@ record CopyOwnership(TreeJobContext job, boolean isArchive) {
     job.caller().restrict(inode, defaultGroup);
     boolean isSharedWithGroup = false;
     if ((directory.mode() & SETGID) != 0 && !job.caller().mayChangeOwners()) {
-      // A reduced mode would mask the default ACL that an entry without extras inherits.
-      isSharedWithGroup = isArchive && !source.hasExtras();
+
+      isSharedWithGroup = isArchive && source.getExtras().getAcl().isEmpty();
       if (isArchive && inode.getGid() != directory.gid()) {
         inode.setGid(directory.gid()).setMode(inode.getMode() & 01777);
       }
