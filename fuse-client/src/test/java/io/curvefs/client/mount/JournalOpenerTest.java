@@ -8,6 +8,7 @@ import io.curvefs.client.control.MountControlClient.BacklogStatus;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.JournalSegmentDirectory;
 import io.curvefs.client.file.writeback.journal.JournalSet;
+import io.curvefs.client.file.writeback.journal.NewBlock;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.BlockPlacement;
@@ -84,8 +85,8 @@ class JournalOpenerTest {
 
   private static void appendBlock(Journal journal) {
     Timestamp time = Timestamp.getDefaultInstance();
-    Journal.NewBlock block =
-        new Journal.NewBlock(
+    NewBlock block =
+        new NewBlock(
             new InodeId(5),
             new SliceBlockId(1, 0, 1),
             0,

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.client.file.writeback.journal.NewBlock;
 import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LossySegments;
@@ -217,7 +218,7 @@ class WritebackConflictTest extends WritebackFixture {
         Journal.open(
             disk, uuid, 32 << 20, true, WallClock.SYSTEM, mount.meta.scheduler(), () -> {})) {
       var block =
-          new Journal.NewBlock(
+          new NewBlock(
               file,
               new SliceBlockId(slice, 0, length),
               0,

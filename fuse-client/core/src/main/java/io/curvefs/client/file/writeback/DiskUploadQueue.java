@@ -1,7 +1,6 @@
 package io.curvefs.client.file.writeback;
 
 import io.curvefs.client.file.object.PendingBlock;
-import io.curvefs.client.file.writeback.JournalUploadQueue.BlockOwner;
 import io.curvefs.client.file.writeback.UploadTask.Priority;
 import java.util.Comparator;
 import java.util.EnumMap;

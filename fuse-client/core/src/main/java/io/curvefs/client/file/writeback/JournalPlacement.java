@@ -6,6 +6,7 @@ import io.curvefs.client.file.object.JournalPosition;
 import io.curvefs.client.file.object.ObjectIoContext;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.client.file.writeback.journal.NewBlock;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Timestamp;
 import java.io.IOException;
@@ -54,8 +55,8 @@ final class JournalPlacement implements FileJournal {
   @Override
   public JournalPosition append(PendingBlock block, List<ByteBuffer> content) {
     boolean hasFormat10 = store.meta().pendingWrites().hasFormat10();
-    Journal.NewBlock record =
-        new Journal.NewBlock(
+    NewBlock record =
+        new NewBlock(
             inode,
             block.id(),
             block.chunk(),

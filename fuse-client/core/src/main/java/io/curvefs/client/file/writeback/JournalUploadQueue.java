@@ -8,9 +8,9 @@ import io.curvefs.client.file.WriteBackBacklogStats;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.UploadTask.Priority;
 import io.curvefs.client.file.writeback.journal.Journal;
-import io.curvefs.client.file.writeback.journal.Journal.UnreadableException;
 import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.file.writeback.journal.JournalThread;
+import io.curvefs.client.file.writeback.journal.UnreadableException;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.proto.Timestamp;
@@ -27,7 +27,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
@@ -60,7 +59,7 @@ final class JournalUploadQueue implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(JournalUploadQueue.class);
 
   /** Bytes that may always be in flight, however small the upload window or the budget. */
-  static final long BYTES_MIN = 24L << 20;
+  static final long BYTES_MIN = 64 * UploadTask.CHARGE_BYTES_MIN;
 
   private static final int CORES_PER_READER = 4;
 
@@ -70,7 +69,6 @@ final class JournalUploadQueue implements AutoCloseable {
   /** The longest time for which uploads yield to one save, unless the deadline is short. */
   private static final Duration SAVE_DURATION_MAX = Duration.ofSeconds(15);
 
-  private static final Duration PAGE_WAIT_TIMEOUT = Duration.ofSeconds(30);
   private static final int RECONCILE_THREADS = 4;
   static final Duration PAUSE_MIN = Duration.ofMillis(500);
   private static final long PAUSE_MILLIS_MAX = 8_000;
@@ -80,9 +78,6 @@ final class JournalUploadQueue implements AutoCloseable {
 
   /** Maximum attempts to read a block that fails with an I/O error; about a minute in total. */
   private static final int FAILED_READS_MAX = 12;
-
-  /** Interval at which a persistent failure is logged again. */
-  private static final Duration LOG_INTERVAL = Duration.ofMinutes(1);
 
   /** Maximum delay of one close or fsync when uploads lag. */
   private static final Duration THROTTLE = Duration.ofSeconds(1);
@@ -95,9 +90,8 @@ final class JournalUploadQueue implements AutoCloseable {
   private final int readersPerDisk;
   private final BooleanSupplier cpuPressure;
   private final ObjectStore objects;
-  private final PagePool pool;
   private final long budgetBytes;
-  private final FallbackBlockReader copies;
+  private final UploadSource source;
   private final BiFunction<SliceBlockId, List<ByteBuffer>, CompletableFuture<Void>> upload;
   private final WallClock clock;
   private final Duration deadline;
@@ -105,6 +99,7 @@ final class JournalUploadQueue implements AutoCloseable {
   private final ScheduledExecutorService timer;
   private final Scheduler scheduler;
   private final JournalThread thread;
+  private final WritebackFailures failures;
 
   /** Never interrupted, like a {@link JournalThread}. */
   private final ExecutorService readers;
@@ -138,64 +133,9 @@ final class JournalUploadQueue implements AutoCloseable {
   private boolean closed;
 
   @GuardedBy("this")
-  private long failures;
-
-  @GuardedBy("this")
   private long throttled;
 
-  /** The error of the last upload attempt, or null if it succeeded. */
-  @GuardedBy("this")
-  private @Nullable String uploadFailure;
-
-  /**
-   * The error of each file whose last commit attempt failed. Successful uploads or commits of other
-   * files do not clear it.
-   */
-  @GuardedBy("this")
-  private final Map<InodeId, String> commitFailures = new LinkedHashMap<>();
-
-  @GuardedBy("this")
-  private long loggedNanos;
-
   private volatile long lastUploadNanos;
-
-  /** The file that owns a block. Called without any lock held. */
-  interface BlockOwner {
-    /** Returns the journal with its blocks. Takes no lock. */
-    Journal journal();
-
-    /** Whether the block still needs to be committed. */
-    boolean isWanted(PendingBlock block);
-
-    /**
-     * Reports that an upload attempt succeeded or failed. May run on an object store thread, so it
-     * must not block.
-     */
-    void uploadedFromJournal(PendingBlock block, boolean good);
-
-    /** Offers an uploaded block's content, which is valid during the call. Must not block. */
-    default void cacheUploaded(SliceBlockId id, PagedBytes content) {}
-
-    /** The object store has timed out or rejected the block, which is retried. Must not block. */
-    default void uploadFailed(PendingBlock block, Throwable cause) {}
-
-    /**
-     * Checks whether the file still exists after one of its blocks could not be read from the
-     * journal. Otherwise a deletion would be noticed only at the commit.
-     */
-    void checkFileExists();
-  }
-
-  /** Other sources of a block on this host. */
-  @FunctionalInterface
-  interface FallbackBlockReader {
-    /**
-     * Reads a block.
-     *
-     * @return the data, with a reference that the caller must release
-     */
-    PagedBytes read(SliceBlockId id) throws IOException;
-  }
 
   /**
    * Creates the uploader and starts its thread.
@@ -213,7 +153,7 @@ final class JournalUploadQueue implements AutoCloseable {
       ObjectStore objects,
       PagePool pool,
       long budgetBytes,
-      FallbackBlockReader copies,
+      UploadSource.FallbackBlockReader copies,
       BiFunction<SliceBlockId, List<ByteBuffer>, CompletableFuture<Void>> upload,
       WallClock clock,
       Scheduler scheduler,
@@ -226,9 +166,8 @@ final class JournalUploadQueue implements AutoCloseable {
     this.readersPerDisk = Math.max(1, scheduler.cores() / CORES_PER_READER / disks.size());
     this.cpuPressure = cpuPressure;
     this.objects = objects;
-    this.pool = pool;
     this.budgetBytes = budgetBytes;
-    this.copies = copies;
+    this.source = new UploadSource(pool, copies);
     this.upload = upload;
     this.clock = clock;
     this.deadline = deadline;
@@ -236,6 +175,7 @@ final class JournalUploadQueue implements AutoCloseable {
         new SaveDetector(Collections.min(List.of(SAVE_DURATION_MAX, deadline.dividedBy(2))));
     this.backoffMillis = new ExponentialBackoff(pauseMin.toMillis(), PAUSE_MILLIS_MAX);
     this.timer = timer;
+    this.failures = new WritebackFailures(journals, scheduler);
     this.scheduler = scheduler;
     this.lastUploadNanos = scheduler.nanoTime();
     this.reconcileExecutor = scheduler.newElasticPool("writeback-settle", RECONCILE_THREADS);
@@ -246,6 +186,10 @@ final class JournalUploadQueue implements AutoCloseable {
 
   JournalSet journals() {
     return journals;
+  }
+
+  WritebackFailures failures() {
+    return failures;
   }
 
   private DiskUploadQueue diskOf(Journal journal) {
@@ -400,7 +344,8 @@ final class JournalUploadQueue implements AutoCloseable {
     PagedBytes content;
     CompletableFuture<Void> put;
     try {
-      content = read(item.owner().journal(), id);
+      Journal journal = item.owner().journal();
+      content = source.read(journal, id, () -> onGoodRead(journal));
     } catch (UnreadableException e) {
       releaseBudget(item);
       unreadable(item, e);
@@ -424,27 +369,6 @@ final class JournalUploadQueue implements AutoCloseable {
           releaseBudget(item);
           onUploadComplete(item, problem);
         });
-  }
-
-  private PagedBytes read(Journal journal, SliceBlockId id) throws IOException {
-    try {
-      return PagedBytes.fill(
-          pool,
-          id.length(),
-          PAGE_WAIT_TIMEOUT,
-          into -> {
-            if (!journal.read(id, 0, id.length(), into)) {
-              throw new IOException("block " + id + " is no longer in the journal");
-            }
-            onGoodRead(journal);
-          });
-    } catch (UnreadableException e) {
-      try {
-        return copies.read(id);
-      } catch (IOException none) {
-        throw e;
-      }
-    }
   }
 
   private void onGoodRead(Journal journal) {
@@ -471,9 +395,9 @@ final class JournalUploadQueue implements AutoCloseable {
     }
     if (journal.isLost()) {
       item.owner().uploadFailed(item.block(), why);
-      forgetUploadFailure();
+      failures.forgetUploadFailure();
     } else {
-      failed(null, String.valueOf(why.getMessage()));
+      failures.uploadFailed(String.valueOf(why.getMessage()));
     }
     item.owner().checkFileExists();
     scheduleRetry(item, item.unread() + 1);
@@ -486,11 +410,6 @@ final class JournalUploadQueue implements AutoCloseable {
     return diskOf(item).goodReads == item.goodReads();
   }
 
-  /** For failures that the journal itself reports as damage. */
-  private synchronized void forgetUploadFailure() {
-    uploadFailure = null;
-  }
-
   private boolean trySetAside(Journal journal, PendingBlock block) {
     try {
       journal.setAside(block.id());
@@ -498,7 +417,7 @@ final class JournalUploadQueue implements AutoCloseable {
       log.error("write-back: a damaged block cannot be set aside: {}", e.getMessage());
       return false;
     }
-    forgetUploadFailure();
+    failures.forgetUploadFailure();
     return true;
   }
 
@@ -521,11 +440,15 @@ final class JournalUploadQueue implements AutoCloseable {
    */
   private void onUploadComplete(UploadTask item, @Nullable Throwable problem) {
     if (problem == null) {
-      untrack(item);
-      succeeded();
+      synchronized (this) {
+        untrack(item);
+        lastUploadNanos = scheduler.nanoTime();
+      }
+      failures.uploadSucceeded();
     } else {
-      failed(null, "uploading block " + item.block().id() + ": " + cause(problem).getMessage());
-      item.owner().uploadFailed(item.block(), cause(problem));
+      Throwable cause = WritebackFailures.cause(problem);
+      failures.uploadFailed("uploading block " + item.block().id() + ": " + cause.getMessage());
+      item.owner().uploadFailed(item.block(), cause);
       scheduleRetry(item, 0);
     }
     item.owner().uploadedFromJournal(item.block(), problem == null);
@@ -537,60 +460,6 @@ final class JournalUploadQueue implements AutoCloseable {
       retry = item.retry(unread, diskOf(item).goodReads);
     }
     schedule(() -> add(retry), backoffMillis.delay(item.attempts()));
-  }
-
-  private synchronized void succeeded() {
-    lastUploadNanos = scheduler.nanoTime();
-    if (uploadFailure != null) {
-      log.info("write-back: uploads to the object store succeed again");
-      uploadFailure = null;
-    }
-  }
-
-  /** Records a failed commit, which will be retried. */
-  void commitFailed(InodeId inode, Throwable problem) {
-    failed(inode, "committing inode " + inode + ": " + cause(problem).getMessage());
-  }
-
-  private static Throwable cause(Throwable problem) {
-    return problem instanceof CompletionException && problem.getCause() != null
-        ? problem.getCause()
-        : problem;
-  }
-
-  /**
-   * Counts and records a failure. Logs the first one, and then one per interval.
-   *
-   * @param committed the file whose commit failed, or null if an upload failed
-   */
-  private void failed(@Nullable InodeId committed, String message) {
-    boolean shouldLog;
-    synchronized (this) {
-      failures++;
-      long now = scheduler.nanoTime();
-      shouldLog = !closed && (failure() == null || now - loggedNanos > LOG_INTERVAL.toNanos());
-      loggedNanos = shouldLog ? now : loggedNanos;
-      if (committed == null) {
-        uploadFailure = message;
-      } else {
-        commitFailures.put(committed, message);
-      }
-    }
-    if (shouldLog) {
-      log.error(
-          "write-back: {}. {} bytes are waiting in {} and will be retried",
-          message,
-          journals.usage().bytes(),
-          journals.name());
-    }
-  }
-
-  @GuardedBy("this")
-  private @Nullable String failure() {
-    if (uploadFailure != null || commitFailures.isEmpty()) {
-      return uploadFailure;
-    }
-    return commitFailures.values().iterator().next();
   }
 
   /** Runs a task that reconciles in-doubt commits. The task may block only on metaservers. */
@@ -614,10 +483,8 @@ final class JournalUploadQueue implements AutoCloseable {
   /** Records that a file's blocks up to this sequence number are committed or obsolete. */
   void done(Journal journal, InodeId inode, long upTo) {
     journal.done(inode, upTo, ignored -> {});
+    failures.committed(inode);
     synchronized (this) {
-      if (commitFailures.remove(inode) != null) {
-        log.info("write-back: the data written to inode {} is now committed or discarded", inode);
-      }
       scheduler.signalAll(this);
     }
   }
@@ -631,26 +498,20 @@ final class JournalUploadQueue implements AutoCloseable {
   }
 
   /** Delays a writer for a bounded time while uploads lag behind the deadline. */
-  void throttle() {
-    long until = scheduler.nanoTime() + THROTTLE.toNanos();
-    boolean counted = false;
-    while (isBehind()) {
-      synchronized (this) {
-        if (!counted) {
-          throttled++;
-          counted = true;
-        }
-        long left = until - scheduler.nanoTime();
-        if (left <= 0 || closed) {
-          return;
-        }
-        try {
-          scheduler.waitOn(this, left);
-        } catch (InterruptedException e) {
-          Thread.currentThread().interrupt();
-          return;
-        }
+  synchronized void throttle() {
+    if (!isBehind()) {
+      return;
+    }
+    throttled++;
+    long left = THROTTLE.toNanos();
+    long until = scheduler.nanoTime() + left;
+    try {
+      while (left > 0 && !closed && isBehind()) {
+        scheduler.waitOn(this, left);
+        left = until - scheduler.nanoTime();
       }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
     }
   }
 
@@ -710,9 +571,9 @@ final class JournalUploadQueue implements AutoCloseable {
           usage.storedBytesMax(),
           age,
           throttled,
-          failures,
+          failures.count(),
           journals.name(),
-          failure(),
+          failures.failure(),
           usage.damaged());
     }
   }
@@ -720,6 +581,7 @@ final class JournalUploadQueue implements AutoCloseable {
   /** Stops uploading. Remaining blocks stay in the journal, which the caller still owns. */
   @Override
   public void close() {
+    failures.close();
     synchronized (this) {
       closed = true;
       scheduler.signalAll(this);

@@ -54,10 +54,7 @@ import org.slf4j.LoggerFactory;
  * precedes the journaling, it reaches the metaserver before close or fsync returns.
  */
 final class JournaledBlockUploader
-    implements BlockSink,
-        JournalCommitListener,
-        JournalUploadQueue.BlockOwner,
-        UploadRequestPoller.MarkedFile {
+    implements BlockSink, JournalCommitListener, BlockOwner, UploadRequestPoller.MarkedFile {
   private static final Logger log = LoggerFactory.getLogger(JournaledBlockUploader.class);
 
   private final ObjectIoContext store;
@@ -456,7 +453,7 @@ final class JournaledBlockUploader
     }
     // CHANGED: already committed or overwritten, as reconciliation will find
     if (refused.errorCode() != ErrorCode.CHANGED) {
-      uploads.commitFailed(inode, refused);
+      uploads.failures().commitFailed(inode, refused);
       if (refused.errorCode() != ErrorCode.SESSION_EXPIRED) {
         journaled.failWaiters(refused);
       }

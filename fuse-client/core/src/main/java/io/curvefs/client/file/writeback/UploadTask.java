@@ -1,7 +1,6 @@
 package io.curvefs.client.file.writeback;
 
 import io.curvefs.client.file.object.PendingBlock;
-import io.curvefs.client.file.writeback.JournalUploadQueue.BlockOwner;
 
 /**
  * A journaled block to upload.
@@ -29,7 +28,7 @@ record UploadTask(
   }
 
   /** Minimum bytes charged per block, which limits the number of small blocks in flight. */
-  private static final long CHARGE_BYTES_MIN = JournalUploadQueue.BYTES_MIN / 64;
+  static final long CHARGE_BYTES_MIN = 384 << 10;
 
   UploadTask withPriority(Priority now) {
     return new UploadTask(owner, block, arrival, attempts, unread, goodReads, now);

@@ -12,6 +12,7 @@ import io.curvefs.client.file.object.UncommittedFileWrites;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
+import io.curvefs.client.file.writeback.journal.UnreadableException;
 import io.curvefs.client.meta.session.PendingWriteClient;
 import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.id.InodeId;
@@ -163,7 +164,7 @@ public final class Writeback implements BlockSinkProvider {
         if (!journals.read(id, offset, length, into)) {
           objects.load(id, offset, length, into);
         }
-      } catch (Journal.UnreadableException e) {
+      } catch (UnreadableException e) {
         try {
           objects.load(id, offset, length, into);
         } catch (IOException none) {

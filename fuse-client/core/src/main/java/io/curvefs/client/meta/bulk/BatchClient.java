@@ -4,7 +4,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.MutationChannel;
-import io.curvefs.client.meta.session.MutationSender;
+import io.curvefs.client.meta.session.MutationResult;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -77,7 +77,7 @@ public final class BatchClient implements TreeReader {
       request.setTime(batch.getDirectory().getCtime());
     }
     List<BatchRemover.NamedInode> replaced = replacedBy(batch);
-    MutationSender.MutationResult changed = null;
+    MutationResult changed = null;
     try {
       changed =
           replaced.isEmpty()
@@ -144,8 +144,7 @@ public final class BatchClient implements TreeReader {
 
   /** Sends a batch once its group has few enough in flight. Each wait ends with a request. */
   @CanIgnoreReturnValue
-  MutationSender.MutationResult send(InodeId where, MutateRequest.Builder request)
-      throws ErrorCodeException {
+  MutationResult send(InodeId where, MutateRequest.Builder request) throws ErrorCodeException {
     Semaphore permits =
         inFlight.computeIfAbsent(
             meta.groupOf(where), group -> meta.scheduler().newSemaphore(IN_FLIGHT_PER_GROUP, true));

@@ -1,8 +1,8 @@
 package io.curvefs.client.meta.bulk;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.session.MutationResult;
 import io.curvefs.client.meta.session.MutationSender.MutationCall;
-import io.curvefs.client.meta.session.MutationSender.MutationResult;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CreateBatch;

@@ -1,7 +1,7 @@
 package io.curvefs.client.meta.bulk;
 
+import io.curvefs.client.meta.session.MutationResult;
 import io.curvefs.client.meta.session.MutationSender.MutationCall;
-import io.curvefs.client.meta.session.MutationSender.MutationResult;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;

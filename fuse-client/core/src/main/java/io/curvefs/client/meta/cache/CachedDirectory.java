@@ -5,7 +5,7 @@ import com.google.protobuf.UnsafeByteOperations;
 import io.curvefs.client.meta.DirectoryPage;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.meta.session.MetadataReader;
-import io.curvefs.client.meta.session.MutationSender;
+import io.curvefs.client.meta.session.MutationResult;
 import io.curvefs.client.meta.session.ReadResponse;
 import io.curvefs.client.meta.table.CacheSpace;
 import io.curvefs.client.meta.table.PackedMap;
@@ -167,7 +167,7 @@ final class CachedDirectory {
    *
    * @return the growth in bytes
    */
-  int putChanged(ByteString name, CachedDentry dentry, MutationSender.MutationResult changed) {
+  int putChanged(ByteString name, CachedDentry dentry, MutationResult changed) {
     MetadataReadLeaseTracker.LeaseStamp stamp = changed.stamp();
     if (stamp != null && stamp.isInvalidated(id)) {
       resetRange(); // it may have been listed after a later change by another mount
@@ -186,7 +186,7 @@ final class CachedDirectory {
    * Stores the listing of a directory that this mount has just created. Returns false if it is not
    * leased, or if any mount, this one included, may have changed it since.
    */
-  boolean putEmptyListing(MutationSender.MutationResult created) {
+  boolean putEmptyListing(MutationResult created) {
     MetadataReadLeaseTracker.LeaseStamp leased = created.leased(id);
     if (leased == null || !entries.isEmpty()) {
       return false;

@@ -5,7 +5,7 @@ import io.curvefs.client.meta.DirectoryPage;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.MetadataCachePolicy;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
-import io.curvefs.client.meta.session.MutationSender.MutationResult;
+import io.curvefs.client.meta.session.MutationResult;
 import io.curvefs.client.meta.session.ReadResponse;
 import io.curvefs.client.meta.table.CacheSpace;
 import io.curvefs.error.ErrorCodeException;

@@ -6,7 +6,7 @@ import io.curvefs.client.meta.MetadataCachePolicy;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.meta.session.FetchedAttributes;
-import io.curvefs.client.meta.session.MutationSender;
+import io.curvefs.client.meta.session.MutationResult;
 import io.curvefs.client.meta.table.CacheSpace;
 import io.curvefs.client.meta.table.InodeMap;
 import io.curvefs.id.InodeId;
@@ -174,18 +174,18 @@ public final class InodeCache {
   }
 
   /** Caches the inode from a mutation response, and its directory if the response includes it. */
-  public Attributes putMutated(MutationSender.MutationResult changed) {
+  public Attributes putMutated(MutationResult changed) {
     putMutatedParent(changed);
     return putMutated(changed.reply().getInode(), changed);
   }
 
-  public void putMutatedParent(MutationSender.MutationResult changed) {
+  public void putMutatedParent(MutationResult changed) {
     if (changed.reply().hasParent()) {
       putMutated(changed.reply().getParent(), changed);
     }
   }
 
-  public Attributes putMutated(Inode inode, MutationSender.MutationResult changed) {
+  public Attributes putMutated(Inode inode, MutationResult changed) {
     Attributes attributes = Attributes.of(inode);
     put(attributes, changed.leased(attributes.id()), CachedInode.NOT_REQUESTED);
     return attributes;
@@ -343,13 +343,12 @@ public final class InodeCache {
   }
 
   /**
-   * Like {@link #putMutated(MutationSender.MutationResult)}, with the file's first chunks after the
-   * mutation. They are cached only if the response is leased.
+   * Like {@link #putMutated(MutationResult)}, with the file's first chunks after the mutation. They
+   * are cached only if the response is leased.
    *
    * @param requestSequence see {@link #currentSequence}
    */
-  public Attributes putMutated(
-      MutationSender.MutationResult changed, FirstChunks chunks, long requestSequence) {
+  public Attributes putMutated(MutationResult changed, FirstChunks chunks, long requestSequence) {
     Attributes attributes = Attributes.of(changed.reply().getInode());
     InodeId file = attributes.id();
     MetadataReadLeaseTracker.LeaseStamp leased = changed.leased(file);

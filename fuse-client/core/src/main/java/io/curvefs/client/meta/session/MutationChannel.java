@@ -7,24 +7,23 @@ import io.curvefs.proto.MutateRequest;
 
 /** Passes the mutations of one {@code NamespaceClient} to the mount's sender. Thread-safe. */
 public record MutationChannel(MutationSender sender, boolean isSnapshotJob) {
-  public MutationSender.MutationResult change(InodeId where, MutateRequest.Builder request)
+  public MutationResult change(InodeId where, MutateRequest.Builder request)
       throws ErrorCodeException {
     return sender.change(where, request.setSnapshotJob(isSnapshotJob));
   }
 
-  public MutationSender.MutationResult change(
-      InodeId where, MutateRequest.Builder request, Runnable beforeAttempt)
+  public MutationResult change(InodeId where, MutateRequest.Builder request, Runnable beforeAttempt)
       throws ErrorCodeException {
     return sender.change(where, request.setSnapshotJob(isSnapshotJob), beforeAttempt);
   }
 
-  public MutationSender.MutationResult changeOnce(InodeId where, MutateRequest.Builder request)
+  public MutationResult changeOnce(InodeId where, MutateRequest.Builder request)
       throws ErrorCodeException {
     return sender.changeOnce(where, request.setSnapshotJob(isSnapshotJob));
   }
 
-  public MutationSender.MutationResult changeIn(
-      SessionId owner, InodeId where, MutateRequest.Builder request) throws ErrorCodeException {
+  public MutationResult changeIn(SessionId owner, InodeId where, MutateRequest.Builder request)
+      throws ErrorCodeException {
     return sender.changeIn(owner, where, request.setSnapshotJob(isSnapshotJob));
   }
 }

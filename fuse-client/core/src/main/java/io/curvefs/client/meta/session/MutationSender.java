@@ -24,7 +24,6 @@ import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.time.Scheduler;
 import java.time.Duration;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -194,37 +193,6 @@ public final class MutationSender {
     }
   }
 
-  /**
-   * The response to a mutation, and the changed inodes that may be cached under a lease.
-   *
-   * @param stamp the lease stamp, or null if nothing is leased
-   * @param leased the inodes that the lease covers
-   */
-  public record MutationResult(
-      MutateReply reply, MetadataReadLeaseTracker.@Nullable LeaseStamp stamp, Set<Long> leased) {
-    /**
-     * Returns the stamp that validates an inode's attributes, or null if no valid lease covers
-     * them.
-     */
-    public MetadataReadLeaseTracker.@Nullable LeaseStamp leased(InodeId inode) {
-      return isLeased(inode) && stamp != null && stamp.isValidFor(inode) ? stamp : null;
-    }
-
-    /**
-     * Returns the stamp that validates a directory's entries, or null if no valid lease covers
-     * them.
-     */
-    public MetadataReadLeaseTracker.@Nullable LeaseStamp leasedEntries(InodeId directory) {
-      return isLeased(directory) && stamp != null && stamp.isValidForEntries(directory)
-          ? stamp
-          : null;
-    }
-
-    private boolean isLeased(InodeId inode) {
-      return leased.contains(inode.value());
-    }
-  }
-
   /** Sends a mutation when it is run. */
   @FunctionalInterface
   public interface MutationCall {
@@ -259,7 +227,7 @@ public final class MutationSender {
     RetryingMutation mutation = new RetryingMutation(where, request, locked.get(where), null);
     MutateReply earlier = inherited.replyTo(where, request.getKindCase());
     if (earlier != null) {
-      return changed(earlier, leases.beginMutation(mutation.group));
+      return MutationResult.complete(leases, earlier, leases.beginMutation(mutation.group));
     }
     mutation.isNoted = true;
     return mutation.run();
@@ -331,7 +299,7 @@ public final class MutationSender {
       if (request.getSequence() != 0 && !takesLock) { // it was sent in an earlier session
         MutateReply lost = lostReply(session);
         if (lost != null) {
-          return changed(lost, leases.beginMutation(group));
+          return MutationResult.complete(leases, lost, leases.beginMutation(group));
         }
         request.clearSequence();
       }
@@ -462,7 +430,7 @@ public final class MutationSender {
       MutateRequest.Builder request,
       Deadline deadline)
       throws ErrorCodeException {
-    return change(group, session, request, deadline, null).reply;
+    return change(group, session, request, deadline, null).reply();
   }
 
   /**
@@ -534,7 +502,7 @@ public final class MutationSender {
   MutateReply send(BlockReservationRetryQueue.SlottedRequest request, Deadline deadline)
       throws ErrorCodeException {
     return send(request, leases.beginMutation(request.group()), deadline, request::releaseSlot)
-        .reply;
+        .reply();
   }
 
   private MutationResult send(
@@ -556,7 +524,7 @@ public final class MutationSender {
                         MutateReply.class,
                         deadline))
             .whenComplete((reply, failure) -> failed(change, failure))
-            .thenApply(reply -> changed(reply, change));
+            .thenApply(reply -> MutationResult.complete(leases, reply, change));
     try {
       MutationResult result = RpcFutures.await(scheduler, response);
       request.slot().markAnswered();
@@ -569,7 +537,7 @@ public final class MutationSender {
       if (e.errorCode() == ErrorCode.EINTR) {
         response.thenAccept(
             changed ->
-                changed.reply.getChangedList().forEach(id -> leases.invalidate(new InodeId(id))));
+                changed.reply().getChangedList().forEach(id -> leases.invalidate(new InodeId(id))));
       }
       if (e.errorCode() == ErrorCode.SESSION_EXPIRED) {
         request.session().slots(request.group()).expire();
@@ -594,20 +562,5 @@ public final class MutationSender {
     } else {
       leases.markInDoubt(change);
     }
-  }
-
-  private MutationResult changed(
-      MutateReply reply, MetadataReadLeaseTracker.PendingMutation change) {
-    if (reply.getChangedBefore()) {
-      leases.invalidateScope(change);
-    }
-    List<InodeId> inodes = reply.getChangedList().stream().map(InodeId::new).toList();
-    MetadataReadLeaseTracker.LeaseStamp leased = leases.completeMutation(change, inodes);
-    if (reply.getLease() == 0) {
-      return new MutationResult(reply, null, Set.of());
-    }
-    Set<Long> known = new HashSet<>(reply.getChangedList());
-    known.removeAll(reply.getNotLeasedList());
-    return new MutationResult(reply, leased, known);
   }
 }

@@ -1,7 +1,6 @@
 package io.curvefs.client.meta.session;
 
 import io.curvefs.client.meta.session.MutationSender.MutationCall;
-import io.curvefs.client.meta.session.MutationSender.MutationResult;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;

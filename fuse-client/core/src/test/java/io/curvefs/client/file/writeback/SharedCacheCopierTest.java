@@ -11,6 +11,7 @@ import io.curvefs.client.file.object.JournalPosition;
 import io.curvefs.client.file.object.ObjectIoContext;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.journal.Journal;
+import io.curvefs.client.file.writeback.journal.NewBlock;
 import io.curvefs.client.testing.InMemorySharedCache;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
@@ -156,8 +157,7 @@ class SharedCacheCopierTest {
     CompletableFuture<Void> durable = new CompletableFuture<>();
     var unused =
         journal.append(
-            new Journal.NewBlock(
-                file, id, 0, extents, DATA.length, now, 0, -1, BlockPlacement.AT_OFFSET),
+            new NewBlock(file, id, 0, extents, DATA.length, now, 0, -1, BlockPlacement.AT_OFFSET),
             List.of(ByteBuffer.wrap(DATA)),
             failure -> durable.complete(null));
     durable.join();

@@ -13,6 +13,7 @@ import io.curvefs.client.file.object.TailMerger;
 import io.curvefs.client.file.object.UncommittedFileWrites;
 import io.curvefs.client.file.writeback.journal.Journal;
 import io.curvefs.client.file.writeback.journal.JournalSet;
+import io.curvefs.client.file.writeback.journal.NewBlock;
 import io.curvefs.client.file.writeback.journal.StagedBlock;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.testing.LossySegments;
@@ -230,7 +231,7 @@ class StagedUploadsTest {
     long sequence =
         journal
             .append(
-                new Journal.NewBlock(
+                new NewBlock(
                     INODE,
                     id,
                     0,
@@ -343,8 +344,8 @@ class StagedUploadsTest {
             () -> {})) {
       uploads.close();
       uploads = newQueue(withCores(32, System::nanoTime), journal, other);
-      JournalUploadQueue.BlockOwner onHungDisk =
-          new JournalUploadQueue.BlockOwner() {
+      BlockOwner onHungDisk =
+          new BlockOwner() {
             @Override
             public Journal journal() {
               return other;
@@ -394,8 +395,7 @@ class StagedUploadsTest {
       SliceBlockId id = new SliceBlockId(slice, 0, SliceBlockId.BYTES_MAX);
       CompletableFuture<IOException> failure = new CompletableFuture<>();
       var block =
-          new Journal.NewBlock(
-              INODE, id, 0, List.of(), 0, CLOCK.now(), 0, -1, BlockPlacement.AT_OFFSET);
+          new NewBlock(INODE, id, 0, List.of(), 0, CLOCK.now(), 0, -1, BlockPlacement.AT_OFFSET);
       assertThat(
               journal.append(block, List.of(ByteBuffer.allocate(id.length())), failure::complete))
           .isPresent();
@@ -545,7 +545,7 @@ class StagedUploadsTest {
 
   @Test
   void that_a_file_cannot_be_committed_is_told_although_others_are_uploaded() throws Exception {
-    uploads.commitFailed(INODE, new IOException("no such shard"));
+    uploads.failures().commitFailed(INODE, new IOException("no such shard"));
     PendingBlock block = staged(1);
     uploads.add(commits, block);
     objects.await().end().complete(null);

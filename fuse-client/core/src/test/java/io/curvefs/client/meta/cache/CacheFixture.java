@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.cache.DirectoryListingCache.DirectoryRead;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
-import io.curvefs.client.meta.session.MutationSender;
+import io.curvefs.client.meta.session.MutationResult;
 import io.curvefs.client.meta.session.ReadResponse;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
@@ -110,10 +110,10 @@ final class CacheFixture {
   }
 
   /** Completes a mutation by this mount that changed these inodes. */
-  MutationSender.MutationResult mutated(Collection<InodeId> inodes) {
+  MutationResult mutated(Collection<InodeId> inodes) {
     MetadataReadLeaseTracker.LeaseStamp stamp =
         leases.completeMutation(leases.beginMutation(GROUP), inodes);
-    return new MutationSender.MutationResult(
+    return new MutationResult(
         MutateReply.getDefaultInstance(),
         stamp,
         Set.copyOf(inodes.stream().map(InodeId::value).toList()));

@@ -8,7 +8,7 @@ import io.curvefs.client.meta.DirectoryPage;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.cache.DirectoryListingCache.DirectoryRead;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
-import io.curvefs.client.meta.session.MutationSender;
+import io.curvefs.client.meta.session.MutationResult;
 import io.curvefs.client.meta.session.ReadResponse;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
@@ -231,7 +231,7 @@ class MetadataCacheModelTest {
       return;
     }
     Inode written = inode(file);
-    MutationSender.MutationResult result = fixture.mutated(Set.of(new InodeId(file)));
+    MutationResult result = fixture.mutated(Set.of(new InodeId(file)));
     MetadataReadLeaseTracker.LeaseStamp stamp = result.leased(new InodeId(file));
     inFlight.add(
         () -> fixture.inodeCache.put(Attributes.of(written), stamp, CachedInode.NOT_REQUESTED));

@@ -137,7 +137,7 @@ public final class FileDefragmenter {
     try {
       return mover.meta.reserveToMove(inode, blocks, 1, afterAddress);
     } catch (ErrorCodeException e) {
-      if (!ReservedBlockPool.isOutOfSpace(e.errorCode()) || pieces / 2 < 2) {
+      if (!SpaceWaiters.isOutOfSpace(e.errorCode()) || pieces / 2 < 2) {
         throw e;
       }
       return mover.meta.reserveToMove(inode, blocks, pieces / 2, afterAddress);

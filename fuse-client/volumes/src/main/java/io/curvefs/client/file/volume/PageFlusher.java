@@ -60,7 +60,7 @@ final class PageFlusher {
   private final Set<Long> endBlocks = new HashSet<>();
 
   /** Blocks taken from the pool, in the order of {@link #added}; some may not be written yet. */
-  private final List<ReservedBlockPool.ReservedRanges> taken = new ArrayList<>();
+  private final List<ReservedRanges> taken = new ArrayList<>();
 
   /** The address after which the next block should preferably be placed; 0 if unknown. */
   private long lastAddress;
@@ -77,7 +77,7 @@ final class PageFlusher {
   private int readyBlocks;
 
   /** The most recent take, or null if there was none. All ready blocks belong to its session. */
-  private ReservedBlockPool.@Nullable ReservedRanges takenLast;
+  private @Nullable ReservedRanges takenLast;
 
   /**
    * @param pool supplies new blocks
@@ -115,7 +115,7 @@ final class PageFlusher {
     return overwritten;
   }
 
-  List<ReservedBlockPool.ReservedRanges> taken() {
+  List<ReservedRanges> taken() {
     return taken;
   }
 
@@ -372,7 +372,7 @@ final class PageFlusher {
     pool.renewEarmarked(inode, lastAddress);
     int count = earmarked;
     earmarked = 0;
-    ReservedBlockPool.ReservedRanges more = pool.take(placement);
+    ReservedRanges more = pool.take(placement);
     if (takenLast != null && readyBlocks > 0 && !more.session().equals(takenLast.session())) {
       taken.add(more); // so that they are returned with the others
       throw VolumeMetadataClient.sessionLost();
@@ -383,7 +383,7 @@ final class PageFlusher {
   }
 
   /** Removes the given number of blocks from the ready queue. */
-  private ReservedBlockPool.ReservedRanges use(int count) {
+  private ReservedRanges use(int count) {
     List<BlockRange> used = new ArrayList<>();
     for (int left = count; left > 0; ) {
       BlockRange next = ready.remove();
@@ -402,7 +402,7 @@ final class PageFlusher {
     if (readyBlocks < hole.count()) {
       takeEarmarked(hole, committedLength);
     }
-    ReservedBlockPool.ReservedRanges blocks = use(hole.count());
+    ReservedRanges blocks = use(hole.count());
     taken.add(blocks);
     SessionId first = owner != null ? owner : taken.get(0).session();
     if (!first.equals(blocks.session())) {

@@ -1,22 +1,17 @@
 package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.client.meta.session.BlockReservationClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.runtime.flow.ExponentialBackoff;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.allocator.SpaceAllocator;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
-import java.util.NavigableMap;
 import java.util.Set;
-import java.util.TreeMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
@@ -53,32 +48,22 @@ final class ReservedBlockPool {
    */
   private static final long GRANT_AGE_NANOS_MAX = TimeUnit.SECONDS.toNanos(10);
 
-  private static final long RETRY_MILLIS = 100;
-
-  /** Maximum retry delay. Many writers may be polling a metaserver for space on a full volume. */
-  private static final ExponentialBackoff BACKOFF_MILLIS =
-      new ExponentialBackoff(RETRY_MILLIS, 1_000);
-
   private final VolumeMetadataClient meta;
   private final int group;
   private final String poolSet;
-  private final Duration reclaimWaitMax;
   private final Executor background;
-  private final Runnable shortage;
-  private final SpaceWaitReporter waits;
+  private final SpaceWaiters waiters;
   private final Scheduler scheduler;
   private final LongSupplier nanoTime;
   private final ReservedBlockQuarantine abandoned;
 
-  /**
-   * Unused ranges by start address, with adjacent ranges merged. All belong to {@link #session}.
-   */
+  /** All belong to {@link #session}. */
   @GuardedBy("this")
-  private final NavigableMap<Long, Integer> free = new TreeMap<>();
+  private final FreeRanges free;
 
   /** Unused blocks besides {@link #free}. No earmark relies on them. */
   @GuardedBy("this")
-  private final AppendWindows windows = new AppendWindows(this::put);
+  private final AppendWindows windows;
 
   @GuardedBy("this")
   private @Nullable SessionId session;
@@ -101,9 +86,6 @@ final class ReservedBlockPool {
   /** Sequence number of the last grant. */
   @GuardedBy("this")
   private long number;
-
-  @GuardedBy("this")
-  private long blocks;
 
   /** Number of unused blocks that are earmarked for writes. */
   @GuardedBy("this")
@@ -128,17 +110,6 @@ final class ReservedBlockPool {
   private boolean prefetchQueued;
 
   /**
-   * The error with which a writer last gave up. Concurrent waiters reuse it instead of sending
-   * their own requests.
-   */
-  @GuardedBy("this")
-  private @Nullable ErrorCode sharedFailure;
-
-  /** That error applies to writers that started waiting before this time. */
-  @GuardedBy("this")
-  private long sharedFailureCutoff;
-
-  /**
    * @param reclaimWaitMax the maximum time until freed blocks are reallocated, and thus how long a
    *     writer waits for them
    * @param shortage notified when a writer waits for blocks that this mount may be holding in
@@ -154,31 +125,18 @@ final class ReservedBlockPool {
       SpaceWaitReporter waits,
       Scheduler scheduler,
       LongSupplier nanoTime) {
+    FreeRanges ranges = new FreeRanges(STEP_MAX);
+    this.free = ranges;
+    this.windows = new AppendWindows(ranges::put);
     this.meta = meta;
     this.group = group;
     this.poolSet = poolSet;
-    this.reclaimWaitMax = reclaimWaitMax;
     this.background = background;
-    this.shortage = shortage;
-    this.waits = waits;
+    this.waiters =
+        new SpaceWaiters(meta, poolSet, reclaimWaitMax, shortage, waits, scheduler, nanoTime);
     this.scheduler = scheduler;
     this.nanoTime = nanoTime;
     this.abandoned = new ReservedBlockQuarantine(meta, group, nanoTime);
-  }
-
-  /**
-   * Reserved blocks and the session that owns them.
-   *
-   * @param number the sequence number of the last grant before they were taken
-   */
-  record ReservedRanges(SessionId session, long number, List<BlockRange> ranges) {
-    /**
-     * Returns other ranges with the same session and grant number; they must come from this or an
-     * earlier take.
-     */
-    ReservedRanges part(List<BlockRange> some) {
-      return new ReservedRanges(session, number, some);
-    }
   }
 
   /**
@@ -196,7 +154,7 @@ final class ReservedBlockPool {
    */
   int earmark(InodeId inode, int count, int totalNeeded, long afterAddress, long fileBlock)
       throws ErrorCodeException {
-    SpaceWait spaceWait = new SpaceWait(totalNeeded);
+    SpaceWaiters.SpaceWait spaceWait = waiters.new SpaceWait(totalNeeded);
     while (true) {
       int here;
       int wanted;
@@ -205,13 +163,8 @@ final class ReservedBlockPool {
       synchronized (this) {
         dropUnusable();
         usedAt = nanoTime.getAsLong();
-        long spare = blocks - earmarked;
-        if (sharedFailure != null && sharedFailureCutoff - spaceWait.begun > 0) {
-          if (sharedFailure != ErrorCode.ENOSPC || spare <= 0) {
-            throw new ErrorCodeException(sharedFailure);
-          }
-          spaceWait.rejected = true;
-        }
+        long spare = free.blocks() - earmarked;
+        spaceWait.adoptSharedFailure(spare);
         // To keep transfers large, accept fewer blocks than the page needs only if no more may
         // exist.
         int least = scarce || spaceWait.rejected ? 1 : count;
@@ -222,7 +175,7 @@ final class ReservedBlockPool {
           continue;
         }
         earmarked += here;
-        boolean few = !scarce && blocks - earmarked < step / 2;
+        boolean few = !scarce && free.blocks() - earmarked < step / 2;
         if (here > 0 && (requestInFlight || prefetchQueued || !few)) {
           return here;
         }
@@ -259,7 +212,7 @@ final class ReservedBlockPool {
     try {
       add(meta.reserveSpare(inode, poolSet, afterAddress));
     } catch (ErrorCodeException e) {
-      if (isOutOfSpace(e.errorCode()) || isOutage(e.errorCode())) {
+      if (SpaceWaiters.isOutOfSpace(e.errorCode()) || SpaceWaiters.isOutage(e.errorCode())) {
         return null;
       }
       throw e;
@@ -270,78 +223,11 @@ final class ReservedBlockPool {
   private synchronized @Nullable ReservedRanges tryTakeOne(long afterAddress)
       throws ErrorCodeException {
     dropUnusable();
-    if (isSessionInDoubt() || blocks - earmarked <= 0) {
+    if (isSessionInDoubt() || free.blocks() - earmarked <= 0) {
       return null;
     }
     earmarked++;
     return take(1, afterAddress);
-  }
-
-  /** The deadline and backoff state of one write that waits for space. */
-  private final class SpaceWait {
-    private final long begun = nanoTime.getAsLong();
-    private final long end = begun + reclaimWaitMax.toNanos();
-
-    /**
-     * The time at which closed files were reported to the metaservers, which happens only when it
-     * might free space.
-     */
-    private long closesReportedAt;
-
-    /** The time by which those closes have taken effect. */
-    private @Nullable Long closesEffectiveAt;
-
-    private long pauseMillis = RETRY_MILLIS;
-
-    /** The minimum number of blocks to request. */
-    private int needed;
-
-    private boolean rejected;
-
-    SpaceWait(int needed) {
-      this.needed = needed;
-    }
-
-    /** Whether a retry may succeed after this error. */
-    boolean shouldRetry(ErrorCode refusal) {
-      if (refusal == ErrorCode.SPACE_QUARANTINED) {
-        return nanoTime.getAsLong() - end <= 0;
-      }
-      if (refusal != ErrorCode.SPACE_HELD_OPEN) {
-        return false;
-      }
-      if (closesEffectiveAt == null) {
-        // Report only once, because other processes close files continuously.
-        closesReportedAt = nanoTime.getAsLong();
-        boolean some = meta.reportClosedFiles();
-        closesEffectiveAt =
-            nanoTime.getAsLong()
-                + (some ? BlockReservationClient.CLOSE_PROPAGATION_DELAY.toNanos() : 0);
-      }
-      return nanoTime.getAsLong() - closesEffectiveAt < 0;
-    }
-
-    /**
-     * Returns a cutoff time: writers that started waiting before it have also waited long enough.
-     *
-     * @param requestedAt the time of the last rejected request
-     */
-    long failureCutoff(ErrorCode last, long requestedAt) {
-      return switch (last) {
-        case SPACE_QUARANTINED -> requestedAt - reclaimWaitMax.toNanos();
-        case SPACE_HELD_OPEN -> closesReportedAt;
-        default -> requestedAt;
-      };
-    }
-
-    /** Sleeps with exponential backoff. */
-    void pause() throws ErrorCodeException {
-      scheduler.pause(Duration.ofMillis(pauseMillis));
-      if (Thread.currentThread().isInterrupted()) {
-        throw new ErrorCodeException(ErrorCode.EINTR);
-      }
-      pauseMillis = BACKOFF_MILLIS.after(pauseMillis);
-    }
   }
 
   /**
@@ -351,7 +237,7 @@ final class ReservedBlockPool {
   @GuardedBy("this")
   private void awaitResponse() throws ErrorCodeException {
     try {
-      scheduler.waitOn(this, TimeUnit.MILLISECONDS.toNanos(RETRY_MILLIS));
+      scheduler.waitOn(this, TimeUnit.MILLISECONDS.toNanos(SpaceWaiters.RETRY_MILLIS));
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new ErrorCodeException(ErrorCode.EINTR);
@@ -390,65 +276,24 @@ final class ReservedBlockPool {
     }
   }
 
-  private synchronized void shareFailure(ErrorCode why, long since) {
-    if (sharedFailure == null || since - sharedFailureCutoff > 0) {
-      sharedFailure = why;
-      sharedFailureCutoff = since;
-    }
-  }
-
-  /** Whether the error means that fewer blocks are available than were requested. */
-  static boolean isOutOfSpace(ErrorCode refusal) {
-    return refusal == ErrorCode.ENOSPC
-        || refusal == ErrorCode.SPACE_QUARANTINED
-        || refusal == ErrorCode.SPACE_HELD_OPEN;
-  }
-
-  private static boolean isOutage(ErrorCode refusal) {
-    return refusal == ErrorCode.BUSY
-        || refusal == ErrorCode.TIMED_OUT
-        || refusal == ErrorCode.UNREACHABLE;
-  }
-
   private synchronized void finishRequest() {
     requestInFlight = false;
     scheduler.signalAll(this);
   }
 
   private void reserve(
-      InodeId inode, int wanted, int needed, long afterAddress, int run, SpaceWait spaceWait)
+      InodeId inode,
+      int wanted,
+      int needed,
+      long afterAddress,
+      int run,
+      SpaceWaiters.SpaceWait spaceWait)
       throws ErrorCodeException {
     long begun = nanoTime.getAsLong();
     try {
       add(meta.reserve(inode, poolSet, wanted, needed, afterAddress, run));
     } catch (ErrorCodeException e) {
-      if (e.errorCode() == ErrorCode.SESSION_EXPIRED) {
-        spaceWait.pause();
-        return; // retried in the next session
-      }
-      spaceWait.rejected = true;
-      if (isOutage(e.errorCode())) {
-        shareFailure(e.errorCode(), begun);
-      }
-      boolean full = isOutOfSpace(e.errorCode());
-      if (full && closeWindows()) {
-        return;
-      }
-      if (full && spaceWait.needed > 1) {
-        spaceWait.needed /= 2; // a smaller request may succeed
-        return;
-      }
-      if (!spaceWait.shouldRetry(e.errorCode())) {
-        if (full && needed == 1) {
-          shareFailure(ErrorCode.ENOSPC, spaceWait.failureCutoff(e.errorCode(), begun));
-        }
-        throw full ? new ErrorCodeException(ErrorCode.ENOSPC) : e;
-      }
-      shortage.run();
-      spaceWait.pause();
-      if (e.errorCode() == ErrorCode.SPACE_QUARANTINED) {
-        waits.record(poolSet, spaceWait.begun);
-      }
+      spaceWait.onRefused(e, needed, begun, this::closeWindows);
     } finally {
       finishRequest();
     }
@@ -462,7 +307,6 @@ final class ReservedBlockPool {
     if (session == null || !session.equals(granted.session())) {
       windows.closeAll();
       free.clear();
-      blocks = 0;
       session = granted.session();
     }
     number = Math.max(number, granted.number());
@@ -470,37 +314,16 @@ final class ReservedBlockPool {
     fragmented = false;
     grantedAt = nanoTime.getAsLong();
     for (BlockRange range : granted.ranges()) {
-      put(range);
+      free.put(range);
       grantEnd = range.address() + range.count() - 1;
     }
   }
 
   /** Returns whether the windows had blocks, which any file may now use. */
   private synchronized boolean closeWindows() {
-    long before = blocks;
+    long before = free.blocks();
     windows.closeAll();
-    return blocks > before;
-  }
-
-  private synchronized void put(BlockRange range) {
-    blocks += range.count();
-    long begin = range.address();
-    long end = begin + range.count();
-    Map.Entry<Long, Integer> before = free.lowerEntry(begin);
-    if (before != null && before.getKey() + before.getValue() == begin && fits(before, end)) {
-      begin = before.getKey();
-    }
-    Integer after = free.get(end);
-    if (after != null && end + after - begin <= STEP_MAX) {
-      free.remove(end);
-      end += after;
-    }
-    free.put(begin, (int) (end - begin));
-  }
-
-  /** Limits merging so that range lengths fit in an int. */
-  private static boolean fits(Map.Entry<Long, Integer> before, long end) {
-    return end - before.getKey() <= STEP_MAX;
+    return free.blocks() > before;
   }
 
   @GuardedBy("this")
@@ -508,7 +331,6 @@ final class ReservedBlockPool {
     if (session != null && meta.hasEnded(session)) {
       windows.closeAll();
       free.clear();
-      blocks = 0;
       session = null;
     }
   }
@@ -523,12 +345,7 @@ final class ReservedBlockPool {
       return;
     }
     windows.closeOn(avoided);
-    List<BlockRange> unusable = new ArrayList<>();
-    for (long address : List.copyOf(free.keySet())) {
-      if (avoided.contains(new BlockRange(address, 1).volume().value())) {
-        takeFrom(address, Integer.MAX_VALUE, unusable);
-      }
-    }
+    List<BlockRange> unusable = free.takeAllOn(avoided);
     if (!unusable.isEmpty()) {
       abandoned.add(new ReservedRanges(owner, number, unusable), Duration.ZERO);
     }
@@ -557,7 +374,7 @@ final class ReservedBlockPool {
   void renewEarmarked(InodeId inode, long afterAddress) throws ErrorCodeException {
     synchronized (this) {
       dropUnusable();
-      if (blocks >= earmarked && !isSessionInDoubt()) {
+      if (free.blocks() >= earmarked && !isSessionInDoubt()) {
         return;
       }
     }
@@ -589,7 +406,7 @@ final class ReservedBlockPool {
     try {
       add(meta.reserve(next.inode(), poolSet, wanted, 1, next.afterAddress(), wanted));
     } catch (ErrorCodeException e) {
-      if (!isOutOfSpace(e.errorCode())) {
+      if (!SpaceWaiters.isOutOfSpace(e.errorCode())) {
         throw e;
       }
     }
@@ -600,7 +417,7 @@ final class ReservedBlockPool {
 
   /** Returns the length of the run to reserve, or 0 if none is needed or can be expected. */
   private synchronized int missingRun(BlockPlacement next) {
-    int left = next.count() - free.getOrDefault(next.afterAddress() + 1, 0);
+    int left = next.count() - free.lengthAt(next.afterAddress() + 1);
     if (scarce || fragmented || left <= 0 || windows.covers(next)) {
       return 0;
     }
@@ -610,7 +427,7 @@ final class ReservedBlockPool {
     }
     int wanted = Math.min(STEP_MAX, next.count() + window);
     int enough = window > 0 ? wanted : Math.min(wanted, left) / 2;
-    return free.getOrDefault(bestFor(enough), 0) >= enough && blocks - earmarked >= window
+    return free.lengthAt(free.bestFor(enough)) >= enough && free.blocks() - earmarked >= window
         ? 0
         : wanted;
   }
@@ -628,8 +445,9 @@ final class ReservedBlockPool {
     if (window > 0) {
       BlockRange last = taken.ranges().get(taken.ranges().size() - 1);
       long end = last.address() + last.count();
-      int spare = (int) Math.min(window, blocks - earmarked);
-      int count = spare > 0 && free.containsKey(end) ? takeFrom(end, spare, new ArrayList<>()) : 0;
+      int spare = (int) Math.min(window, free.blocks() - earmarked);
+      int count =
+          spare > 0 && free.lengthAt(end) > 0 ? free.takeFrom(end, spare, new ArrayList<>()) : 0;
       windows.open(next.inode(), end, count, window, now);
     } else if (next.isOfSmallFile()) {
       smallFileBlocks = (3 * smallFileBlocks + next.count()) / 4;
@@ -656,19 +474,11 @@ final class ReservedBlockPool {
     earmarked -= count;
     dropIfSessionEnded();
     SessionId owner = session;
-    if (owner == null || isSessionInDoubt() || blocks < count) {
+    if (owner == null || isSessionInDoubt() || free.blocks() < count) {
       throw VolumeMetadataClient.sessionLost();
     }
-    List<BlockRange> taken = new ArrayList<>();
-    int left = count;
-    for (long next = afterAddress + 1; left > 0; ) {
-      long address = free.containsKey(next) ? next : bestFor(left + room);
-      int some = takeFrom(address, left, taken);
-      left -= some;
-      next = address + some;
-    }
     usedAt = nanoTime.getAsLong();
-    return new ReservedRanges(owner, number, taken);
+    return new ReservedRanges(owner, number, free.take(count, afterAddress, room));
   }
 
   /** Returns blocks that were taken but never written. They become earmarked again. */
@@ -677,40 +487,9 @@ final class ReservedBlockPool {
     for (BlockRange range : unused.ranges()) {
       earmarked += range.count();
       if (unused.session().equals(session)) {
-        put(range);
+        free.put(range);
       }
     }
-  }
-
-  /**
-   * Returns the address of the shortest range that is long enough, or else of the longest range.
-   */
-  @GuardedBy("this")
-  private long bestFor(int count) {
-    long best = 0;
-    int length = 0;
-    for (Map.Entry<Long, Integer> range : free.entrySet()) {
-      int candidate = range.getValue();
-      boolean better =
-          length < count ? candidate > length : candidate >= count && candidate < length;
-      if (better) {
-        best = range.getKey();
-        length = candidate;
-      }
-    }
-    return best;
-  }
-
-  @GuardedBy("this")
-  private int takeFrom(long address, int wanted, List<BlockRange> into) {
-    int length = free.remove(address);
-    int count = Math.min(length, wanted);
-    if (length > count) {
-      free.put(address + count, length - count);
-    }
-    blocks -= count;
-    into.add(new BlockRange(address, count));
-    return count;
   }
 
   /**
@@ -779,7 +558,7 @@ final class ReservedBlockPool {
   }
 
   private void releaseUnearmarked() {
-    List<BlockRange> spare = new ArrayList<>();
+    List<BlockRange> spare;
     SessionId owner;
     long numberMax;
     synchronized (this) {
@@ -789,9 +568,7 @@ final class ReservedBlockPool {
       if (owner == null || isSessionInDoubt()) {
         return;
       }
-      while (blocks > earmarked) {
-        takeFrom(free.lastKey(), (int) Math.min(STEP_MAX, blocks - earmarked), spare);
-      }
+      spare = free.takeAllBut(earmarked);
     }
     if (!spare.isEmpty()) {
       try {
@@ -805,18 +582,14 @@ final class ReservedBlockPool {
 
   /** Returns the number of reserved, unused blocks. */
   synchronized long blocks() {
-    return blocks + windows.blocks();
+    return free.blocks() + windows.blocks();
   }
 
   /**
    * Returns the unused blocks that are likely to be written after these, for their write intent.
    */
   synchronized List<BlockRange> unusedAfter(BlockRange written) {
-    return Stream.concat(
-            windows.after(written),
-            free.tailMap(written.address()).entrySet().stream()
-                .limit(STEP_MIN)
-                .map(range -> new BlockRange(range.getKey(), range.getValue())))
+    return Stream.concat(windows.after(written), free.from(written.address()).limit(STEP_MIN))
         .toList();
   }
 }

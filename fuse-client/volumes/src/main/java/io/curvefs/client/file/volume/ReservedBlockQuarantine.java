@@ -1,7 +1,6 @@
 package io.curvefs.client.file.volume;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.curvefs.client.file.volume.ReservedBlockPool.ReservedRanges;
 import io.curvefs.error.ErrorCodeException;
 import java.time.Duration;
 import java.util.ArrayList;

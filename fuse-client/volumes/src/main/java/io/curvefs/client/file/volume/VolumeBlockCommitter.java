@@ -4,7 +4,6 @@ import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.DirtyRanges;
 import io.curvefs.client.file.volume.BlockMapCache.BlockMapping;
 import io.curvefs.client.file.volume.OverwrittenBlocks.SuspectBlock;
-import io.curvefs.client.file.volume.ReservedBlockPool.ReservedRanges;
 import io.curvefs.client.file.volume.VolumeDevices.UnflushedVolumes;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;

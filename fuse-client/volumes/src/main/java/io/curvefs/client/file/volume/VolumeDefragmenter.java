@@ -119,8 +119,7 @@ public final class VolumeDefragmenter implements AutoCloseable {
         .computeIfAbsent(
             meta.groupOf(inode), group -> new ReservedBlockQuarantine(meta, group, nanoTime))
         .add(
-            new ReservedBlockPool.ReservedRanges(
-                granted.session(), granted.number(), granted.ranges()),
+            new ReservedRanges(granted.session(), granted.number(), granted.ranges()),
             freshness.writeInFlightMax());
   }
 

@@ -50,14 +50,14 @@ class ReservedBlockPoolTest {
   @Test
   void what_was_promised_is_there_to_be_taken() throws ErrorCodeException {
     promise(pool, 10);
-    ReservedBlockPool.ReservedRanges taken = pool.take(10, 0);
+    ReservedRanges taken = pool.take(10, 0);
     assertThat(taken.ranges().stream().mapToInt(range -> range.count()).sum()).isEqualTo(10);
   }
 
   @Test
   void the_next_blocks_come_right_behind() throws ErrorCodeException {
     promise(pool, 20);
-    ReservedBlockPool.ReservedRanges first = pool.take(10, 0);
+    ReservedRanges first = pool.take(10, 0);
     long last = first.ranges().get(0).address() + 9;
     assertThat(pool.take(10, last).ranges().get(0).address()).isEqualTo(last + 1);
   }
@@ -96,7 +96,7 @@ class ReservedBlockPoolTest {
   void what_a_session_has_reserved_stays_known_while_its_lease_may_have_run_out()
       throws ErrorCodeException {
     promise(pool, 10);
-    ReservedBlockPool.ReservedRanges taken = pool.take(5, 0);
+    ReservedRanges taken = pool.take(5, 0);
     on.meta.silent = true;
     assertThatThrownBy(() -> promise(pool, 1)).isInstanceOf(ErrorCodeException.class);
     assertThatThrownBy(() -> pool.take(5, 0)).isInstanceOf(ErrorCodeException.class);

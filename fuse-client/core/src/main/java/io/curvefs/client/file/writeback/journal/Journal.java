@@ -3,7 +3,6 @@ package io.curvefs.client.file.writeback.journal;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.id.InodeId;
-import io.curvefs.proto.BlockPlacement;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.HeldJournal;
 import io.curvefs.proto.JournalBlock;
@@ -11,8 +10,6 @@ import io.curvefs.proto.JournalDone;
 import io.curvefs.proto.JournalRecord;
 import io.curvefs.proto.JournalTimes;
 import io.curvefs.proto.Timestamp;
-import io.curvefs.runtime.io.ChecksummedBuffers;
-import io.curvefs.runtime.io.UnitChecksums;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import java.io.Closeable;
@@ -20,7 +17,6 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.HashMap;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.OptionalLong;
@@ -31,7 +27,6 @@ import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import java.util.random.RandomGenerator;
 import java.util.stream.LongStream;
-import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -48,8 +43,6 @@ public final class Journal implements Closeable {
 
   /** The size limit that follows the free space of the disk; see {@link JournalSizeLimit}. */
   public static final long FOLLOW_DISK = -1;
-
-  private static final int COPY_BYTES = 64 << 10;
 
   private final JournalSegmentStore store;
   private final WallClock clock;
@@ -94,32 +87,6 @@ public final class Journal implements Closeable {
     void done(@Nullable IOException failure);
   }
 
-  /** Thrown when a block is corrupt or cannot be read from the disk. */
-  public static final class UnreadableException extends IOException {
-    private static final long serialVersionUID = 1;
-
-    private UnreadableException(
-        String journal, JournalState.StoredBlock stored, @Nullable IOException failure) {
-      super(
-          String.format(
-              Locale.ROOT,
-              "block %s of inode %s ('find DIR -inum %s' names the file) %s in write-back journal"
-                  + " %s, segment %016x",
-              stored.block().id(),
-              stored.block().inode(),
-              stored.block().inode(),
-              failure == null ? "is damaged" : "cannot be read (" + failure.getMessage() + ")",
-              journal,
-              stored.segment()),
-          failure);
-    }
-
-    /** Whether the failure is permanent: the read succeeded but returned different data. */
-    public boolean isPermanent() {
-      return getCause() == null;
-    }
-  }
-
   /** Thrown for an intact journal that this mount must not use. */
   public static final class IncompatibleException extends IOException {
     private static final long serialVersionUID = 1;
@@ -128,23 +95,6 @@ public final class Journal implements Closeable {
       super(message);
     }
   }
-
-  /**
-   * Describes a block to append; its data is passed separately.
-   *
-   * @param generation the file's {@code Inode.generation}; negative if unknown
-   * @param knownVersion see {@code JournalBlock.known_version}; negative if absent
-   */
-  public record NewBlock(
-      InodeId inode,
-      SliceBlockId id,
-      int chunk,
-      List<Extent> extents,
-      long fileEnd,
-      Timestamp mtime,
-      int generation,
-      long knownVersion,
-      BlockPlacement placement) {}
 
   /** Like {@link #open}, with the caller's monotonic clock and generator of the writer id. */
   Journal(
@@ -342,25 +292,11 @@ public final class Journal implements Closeable {
         return OptionalLong.empty();
       }
       JournalBlock.Builder message =
-          JournalBlock.newBuilder()
-              .setInode(block.inode().value())
-              .setChunk(block.chunk())
-              .addAllExtents(block.extents())
-              .setSlice(block.id().slice())
-              .setIndex(block.id().index())
-              .setFileEnd(block.fileEnd())
-              .setMtime(block.mtime())
+          block
+              .toMessage()
               .setStaged(clock.now())
               .setPrevious(lastOfFile.getOrDefault(block.inode(), 0L))
               .setWriter(writerId);
-      if (block.generation() >= 0) {
-        message.setGeneration(block.generation());
-      }
-      message.setPlacement(block.placement());
-      if (block.knownVersion() >= 0) {
-        message.setKnownVersion(block.knownVersion());
-        message.setNeedsMark(block.placement() == BlockPlacement.AT_END);
-      }
       JournalRecord record = JournalRecord.newBuilder().setBlock(message).build();
       if (record.getSerializedSize() > JournalFormat.RECORD_BYTES_MAX) {
         return OptionalLong.empty();
@@ -526,11 +462,10 @@ public final class Journal implements Closeable {
     if (stored == null || segment == null) {
       return false;
     }
+    StoredBlockReader reader = new StoredBlockReader(segment, stored);
     IOException failure = null;
     try {
-      if (length == id.length()
-          ? readWhole(segment, stored, into)
-          : read(segment, stored, offset, length, into)) {
+      if (length == id.length() ? reader.readWhole(into) : reader.readPart(offset, length, into)) {
         return true;
       }
     } catch (IOException e) {
@@ -546,66 +481,6 @@ public final class Journal implements Closeable {
     synchronized (state) {
       return state.find(id);
     }
-  }
-
-  /**
-   * Reads a block straight into the buffers, and passes its checksums on to the upload and the disk
-   * cache. Returns false on a checksum mismatch.
-   */
-  private static boolean readWhole(
-      JournalSegmentStore.Segment segment, JournalState.StoredBlock stored, List<ByteBuffer> into)
-      throws IOException {
-    segment.read(stored.contentAt(), into.stream().map(ByteBuffer::duplicate).toList());
-    UnitChecksums checksums = new UnitChecksums();
-    into.forEach(checksums::update);
-    if (checksums.whole() != stored.contentChecksum()) {
-      return false;
-    }
-    if (into instanceof ChecksummedBuffers checksummed) {
-      checksummed.setChecksums(checksums);
-    }
-    into.forEach(buffer -> buffer.position(buffer.limit()));
-    return true;
-  }
-
-  /** Reads part of a stored block. Returns false on a checksum mismatch. */
-  private static boolean read(
-      JournalSegmentStore.Segment segment,
-      JournalState.StoredBlock stored,
-      int offset,
-      int length,
-      List<ByteBuffer> into)
-      throws IOException {
-    ByteBuffer piece = ByteBuffer.allocate(Math.min(COPY_BYTES, stored.block().id().length()));
-    List<ByteBuffer> dst = into.stream().map(ByteBuffer::duplicate).toList();
-    CRC32C crc = new CRC32C();
-    int at = 0;
-    int next = 0;
-    int blockBytes = stored.block().id().length();
-    while (at < blockBytes) {
-      piece.clear().limit(Math.min(piece.capacity(), blockBytes - at));
-      segment.read(stored.contentAt() + at, piece);
-      piece.flip();
-      crc.update(piece.duplicate());
-      int from = Math.max(offset, at);
-      int to = Math.min(offset + length, at + piece.limit());
-      while (from < to) {
-        ByteBuffer out = dst.get(next);
-        if (!out.hasRemaining()) {
-          next++;
-          continue;
-        }
-        int count = Math.min(out.remaining(), to - from);
-        out.put(piece.slice(from - at, count));
-        from += count;
-      }
-      at += piece.limit();
-    }
-    if ((int) crc.getValue() != stored.contentChecksum()) {
-      return false;
-    }
-    into.forEach(buffer -> buffer.position(buffer.limit()));
-    return true;
   }
 
   /**

@@ -191,7 +191,7 @@ final class JournalAppender {
    *
    * @param others the load of the mount's other journals
    */
-  boolean admits(Journal.NewBlock block, JournalLoad others) {
+  boolean admits(NewBlock block, JournalLoad others) {
     synchronized (state) {
       JournalLoad all = load().plus(others);
       return all.blocks() < BLOCKS_MAX

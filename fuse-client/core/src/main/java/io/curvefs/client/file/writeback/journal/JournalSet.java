@@ -3,7 +3,6 @@ package io.curvefs.client.file.writeback.journal;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.file.writeback.journal.Journal.JournalUsage;
-import io.curvefs.client.file.writeback.journal.Journal.UnreadableException;
 import io.curvefs.proto.HeldJournal;
 import io.curvefs.proto.Timestamp;
 import java.io.IOException;
@@ -80,7 +79,7 @@ public final class JournalSet implements AutoCloseable {
    * @param spreads false to use later journals only if the earlier ones refuse the block
    * @return null if all refuse it
    */
-  public @Nullable Journal choose(Journal.NewBlock first, boolean spreads) {
+  public @Nullable Journal choose(NewBlock first, boolean spreads) {
     List<Journal> candidates = journals.stream().filter(journal -> journal.accepts(first)).toList();
     if (spreads) {
       candidates = withMostRoom(candidates);

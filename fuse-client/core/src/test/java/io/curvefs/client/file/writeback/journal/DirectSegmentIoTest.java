@@ -70,7 +70,7 @@ class DirectSegmentIoTest extends JournalFixture {
               CompletableFuture<IOException> failure = new CompletableFuture<>();
               failures.add(failure);
               var block =
-                  new Journal.NewBlock(
+                  new NewBlock(
                       new InodeId(5), id, 0, List.of(), 0, at(1), -1, -1, BlockPlacement.AT_OFFSET);
               assertThat(journal.append(block, contents.get(i), failure::complete)).isPresent();
             }
@@ -108,7 +108,7 @@ class DirectSegmentIoTest extends JournalFixture {
     try (Journal journal = open(JournalSegmentDirectory.open(directory))) {
       CompletableFuture<IOException> failure = new CompletableFuture<>();
       var block =
-          new Journal.NewBlock(
+          new NewBlock(
               new InodeId(5), id, 0, List.of(), 0, at(1), -1, -1, BlockPlacement.AT_OFFSET);
       assertThat(journal.append(block, content, failure::complete)).isPresent();
       assertThat(failure.join()).isNull();

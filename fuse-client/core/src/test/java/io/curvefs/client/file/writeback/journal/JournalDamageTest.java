@@ -55,7 +55,7 @@ class JournalDamageTest extends JournalFixture {
   private static byte[] contentIfAny(Journal journal, SliceBlockId id) throws IOException {
     try {
       return content(journal, id);
-    } catch (Journal.UnreadableException e) {
+    } catch (UnreadableException e) {
       return null;
     }
   }

@@ -85,7 +85,7 @@ abstract class JournalFixture {
     CompletableFuture<Void> safe = new CompletableFuture<>();
     OptionalLong sequence =
         journal.append(
-            new Journal.NewBlock(
+            new NewBlock(
                 new InodeId(inode),
                 id,
                 0,

@@ -76,7 +76,7 @@ class JournalFuzzTest extends FuzzTarget {
         int length = block.id().length();
         try {
           journal.read(block.id(), 0, length, List.of(ByteBuffer.allocate(length)));
-        } catch (Journal.UnreadableException e) {
+        } catch (UnreadableException e) {
           journal.setAside(block.id());
         }
       }

@@ -39,7 +39,7 @@ class JournalSetTest extends JournalFixture {
   private Journal choose(long inode, int bytes, boolean spreads) {
     SliceBlockId id = new SliceBlockId(1, 0, bytes);
     return journals.choose(
-        new Journal.NewBlock(
+        new NewBlock(
             new InodeId(inode), id, 0, List.of(), bytes, at(1), -1, -1, BlockPlacement.AT_OFFSET),
         spreads);
   }

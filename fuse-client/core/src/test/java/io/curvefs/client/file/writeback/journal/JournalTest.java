@@ -482,8 +482,8 @@ class JournalTest extends JournalFixture {
     LossySegments store = new LossySegments();
     try (Journal journal = open(store)) {
       CompletableFuture<Void> safe = new CompletableFuture<>();
-      Journal.NewBlock block =
-          new Journal.NewBlock(
+      NewBlock block =
+          new NewBlock(
               new InodeId(5),
               new SliceBlockId(1, 0, 3),
               0,
