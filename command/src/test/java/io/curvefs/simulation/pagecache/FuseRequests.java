@@ -1,6 +1,7 @@
 package io.curvefs.simulation.pagecache;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.pagecache.OpenReply;
 import io.curvefs.client.pagecache.PageCacheContract.Flags;
 import io.curvefs.client.vfs.FileRequests;
 import io.curvefs.client.vfs.OpenFlags;
@@ -27,7 +28,7 @@ final class FuseRequests {
   private final Map<String, Long> answered = new HashMap<>();
   private long lastId;
 
-  record Opened(long handle, FileRequests.OpenReply reply) {}
+  record Opened(long handle, OpenReply reply) {}
 
   @FunctionalInterface
   private interface Handler<T> {

@@ -5,6 +5,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.time.Scheduler;
+import java.io.InterruptedIOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashSet;
@@ -20,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  * done; only {@link PageCache}, which lists the states and invariants, notifies the kernel.
  * Thread-safe.
  */
-public final class CachedFile {
+final class CachedFile {
   /** No length exceeds it, so the next reply causes no invalidation. */
   static final long UNKNOWN = Long.MAX_VALUE;
 
@@ -38,14 +39,14 @@ public final class CachedFile {
   private final MappedWriteCommitter mappedWrites;
 
   @GuardedBy("this")
-  private final Set<Handle> handles = new HashSet<>();
+  private final Set<CachedHandle> handles = new HashSet<>();
 
   @GuardedBy("this")
-  private final Set<Handle> unverified = new HashSet<>(0);
+  private final Set<CachedHandle> unverified = new HashSet<>(0);
 
   /** Handles that allow a shared, writable mapping. The kernel does not report mmap(2). */
   @GuardedBy("this")
-  private final Set<Handle> mappable = new HashSet<>(0);
+  private final Set<CachedHandle> mappable = new HashSet<>(0);
 
   /** Null unless a handle is mappable. */
   private volatile ServedPages.@Nullable ServedFile served;
@@ -91,17 +92,11 @@ public final class CachedFile {
   @GuardedBy("this")
   private long writtenEnd;
 
-  /**
-   * The kernel's length as its direct appends reveal it; 0 after a truncate. It discards any other
-   * reply that overlaps a write.
-   */
-  public volatile long appendedEnd;
-
-  /** Held while the kernel is being given a length below {@link #appendedEnd}. */
-  final Semaphore resetting;
+  final AppendedLength appended;
+  private final Scheduler scheduler;
 
   /** The handle whose content the kernel reads from a backing file, until the last close. */
-  private volatile @Nullable Handle passthrough;
+  private volatile @Nullable CachedHandle passthrough;
 
   @GuardedBy("this")
   private @Nullable Watch watch;
@@ -125,51 +120,11 @@ public final class CachedFile {
     AWAIT_DROP
   }
 
-  /** One open of the file. */
-  public final class Handle {
-    /** The data version and the length at the open. Both are 0 for an inherited handle. */
-    final long openedVersion;
-
-    final long openedLength;
-
-    /** Null for a handle of this process itself, and once its release has begun. */
-    private volatile @Nullable FileHandleRecord saved;
-
-    /** Whether a request has shown that the kernel got the reply to the open. */
-    volatile boolean isUsed;
-
-    /** Whether the version may have been outdated at the open; see {@link StaleReadGuard}. */
-    volatile boolean isUnverified;
-
-    Handle(long openedVersion, long openedLength, @Nullable FileHandleRecord saved) {
-      this.openedVersion = openedVersion;
-      this.openedLength = openedLength;
-      this.saved = saved;
-    }
-
-    public CachedFile file() {
-      return CachedFile.this;
-    }
-
-    public boolean isAt(Attributes now) {
-      return now.dataVersion() == openedVersion;
-    }
-
-    /** Whether the file may have changed before the open. Null stands for any version. */
-    public boolean isOutdatedBy(@Nullable Attributes now) {
-      return isUnverified && (now == null || !isAt(now));
-    }
-
-    private boolean isWritable() {
-      FileHandleRecord record = saved;
-      return record != null && record.isWritable();
-    }
-  }
-
   CachedFile(InodeId inode, Scheduler scheduler) {
     this.inode = inode;
     this.notifying = scheduler.newSemaphore(1, true);
-    this.resetting = scheduler.newSemaphore(1, true);
+    this.appended = new AppendedLength(inode, scheduler);
+    this.scheduler = scheduler;
     this.mappedWrites =
         new MappedWriteCommitter(scheduler::nanoTime, scheduler.newSemaphore(1, true));
   }
@@ -180,7 +135,7 @@ public final class CachedFile {
    * A loss has invalidated the kernel's attributes, so the permission check of an open fetches them
    * again. The kernel accepts them if there is no writer that could overlap.
    */
-  synchronized void onOpened(Handle handle, boolean isInherited) {
+  synchronized void onOpened(CachedHandle handle, boolean isInherited) {
     FileHandleRecord saved = handle.saved;
     if (saved != null && isInherited) {
       staleLength = Math.max(staleLength, saved.staleLength());
@@ -196,13 +151,8 @@ public final class CachedFile {
     handles.add(handle);
   }
 
-  /** Call it before a handle's record is removed. */
-  public synchronized void beforeRelease(Handle handle) {
-    handle.saved = null;
-  }
-
   /** Returns whether that was the last mappable handle. */
-  synchronized boolean onReleased(Handle handle) {
+  synchronized boolean onReleased(CachedHandle handle) {
     handles.remove(handle);
     unverified.remove(handle);
     if (!mappable.remove(handle) || !mappable.isEmpty()) {
@@ -217,19 +167,19 @@ public final class CachedFile {
     return handles.isEmpty();
   }
 
-  public synchronized boolean hasWriter() {
-    return handles.stream().anyMatch(Handle::isWritable);
+  synchronized boolean hasWriter() {
+    return handles.stream().anyMatch(CachedHandle::isWritable);
   }
 
   /** Records that a handle was opened from cached attributes, without a lease. */
-  public synchronized void onUnverified(Handle handle) {
+  synchronized void onUnverified(CachedHandle handle) {
     handle.isUnverified = true;
     unverified.add(handle);
   }
 
   /** Records that the file had a version after these handles were opened. */
-  synchronized void onVerified(List<Handle> earlier, long dataVersion) {
-    for (Handle handle : earlier) {
+  synchronized void onVerified(List<CachedHandle> earlier, long dataVersion) {
+    for (CachedHandle handle : earlier) {
       if (handle.openedVersion == dataVersion) {
         handle.isUnverified = false;
         unverified.remove(handle);
@@ -237,16 +187,16 @@ public final class CachedFile {
     }
   }
 
-  public synchronized void onVerified(long dataVersion) {
+  synchronized void onVerified(long dataVersion) {
     onVerified(unverifiedHandles(), dataVersion);
   }
 
-  synchronized List<Handle> unverifiedHandles() {
+  synchronized List<CachedHandle> unverifiedHandles() {
     return unverified.isEmpty() ? List.of() : List.copyOf(unverified);
   }
 
   /** Lets all handles read later versions, which the holder of a lock expects. */
-  public synchronized void allowLaterVersions() {
+  synchronized void allowLaterVersions() {
     unverified.forEach(handle -> handle.isUnverified = false);
     unverified.clear();
   }
@@ -315,7 +265,7 @@ public final class CachedFile {
   }
 
   /** Runs an action, which must not block, if another host's change precedes the next commit. */
-  public synchronized void watchNextCommit(long dataVersion, Runnable onOtherChange) {
+  synchronized void watchNextCommit(long dataVersion, Runnable onOtherChange) {
     if (watch == null) {
       watch = new Watch(dataVersion, onOtherChange);
     }
@@ -338,18 +288,18 @@ public final class CachedFile {
   }
 
   /** Keeps the length of this handle's content: all opens share the first one's backing file. */
-  public synchronized void beginPassthrough(Handle handle) {
+  synchronized void beginPassthrough(CachedHandle handle) {
     if (passthrough == null) {
       passthrough = handle;
     }
   }
 
-  public synchronized void endPassthrough() {
+  synchronized void endPassthrough() {
     passthrough = null;
   }
 
   Attributes reported(Attributes now) {
-    Handle backing = passthrough;
+    CachedHandle backing = passthrough;
     return backing == null ? now : now.withContent(backing.openedLength, backing.openedVersion);
   }
 
@@ -360,12 +310,12 @@ public final class CachedFile {
    * length at a short read instead only if no write overlaps the read, and such a write may be
    * invisible here, because it waits for the page that is being read.
    */
-  public boolean wouldPad(long end) {
+  boolean wouldPad(long end) {
     return end < staleLength;
   }
 
   /** Records, also for later workers, that the open handles have lost data up to this offset. */
-  public synchronized void onDataLost(long end) {
+  synchronized void onDataLost(long end) {
     setStaleLength(Math.max(staleLength, end));
     forEachSaved(FileHandleRecord::markLostData);
   }
@@ -377,7 +327,7 @@ public final class CachedFile {
   }
 
   /** The kernel appends at its own length, and so reveals it. */
-  public synchronized void onAppended(Handle handle, long kernelLength, long actualLength) {
+  synchronized void onAppended(CachedHandle handle, long kernelLength, long actualLength) {
     FileHandleRecord saved = handle.saved;
     if (staleLength > 0 && saved != null && !saved.hasLostData()) { // or this one may be lost too
       setStaleLength(kernelLength > actualLength ? kernelLength : 0);
@@ -398,7 +348,7 @@ public final class CachedFile {
   // ---- reads and writes ----
 
   /** Records a read into the page cache. Must be called before the data is read. */
-  public synchronized void beforeRead(long request, long offset, long bytes) {
+  synchronized void beforeRead(long request, long offset, long bytes) {
     onCached(offset + bytes);
     if (reads != null) {
       if (reads.size() == READS_MAX) {
@@ -409,13 +359,13 @@ public final class CachedFile {
   }
 
   /** Records a write that ends at this offset according to the kernel. */
-  public synchronized void onWritten(long end) {
+  synchronized void onWritten(long end) {
     length = Math.max(length, end);
     writtenEnd = end;
   }
 
   /** Records that the kernel may have pages up to this offset. */
-  public synchronized void onCached(long end) {
+  synchronized void onCached(long end) {
     cachedEnd = Math.max(cachedEnd, end);
     cachedEndAfterDrop = Math.max(cachedEndAfterDrop, end);
   }
@@ -431,7 +381,28 @@ public final class CachedFile {
         && offset > (length == UNKNOWN ? actualLength : length);
   }
 
-  synchronized void beginDirectWrite(long offset) {
+  /**
+   * Waits for the turn of a write to a handle that bypasses the page cache, without O_DIRECT. Since
+   * about Linux 6.15, the parts of a large asynchronous write arrive in any order. An append beyond
+   * the known length therefore waits for the part before it, but only briefly: the kernel may have
+   * missed a truncate instead.
+   *
+   * @param actualLength the file's length for an append, otherwise the offset
+   */
+  synchronized void beginDirectWrite(long offset, long actualLength) throws InterruptedIOException {
+
+    long left = BriefWait.MAX.toNanos();
+    try {
+      while (isWriting() || (left > 0 && isEarly(offset, actualLength))) {
+        boolean isWriting = isWriting();
+        long began = scheduler.nanoTime();
+        scheduler.waitOn(this, isWriting ? Long.MAX_VALUE : left);
+        left = isWriting ? BriefWait.MAX.toNanos() : left - (scheduler.nanoTime() - began);
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new InterruptedIOException("interrupted while an earlier write was in progress");
+    }
     writingAt = offset;
   }
 
@@ -444,6 +415,7 @@ public final class CachedFile {
   synchronized void endDirectWrite() {
     writingAt = UNKNOWN;
     cachedEnd = cachedEndAfterDrop;
+    scheduler.signalAll(this);
   }
 
   /** Returns the page whose padding a length would expose during a direct write, or UNKNOWN. */
@@ -461,7 +433,7 @@ public final class CachedFile {
    * appended data. Requests are numbered in the order in which the kernel sends them, which reveals
    * such a read. It sends a file's buffered writes one at a time, so earlier reads are forgotten.
    */
-  public synchronized boolean isOvertaken(long request, long offset, long bytes) {
+  synchronized boolean isOvertaken(long request, long offset, long bytes) {
     if (reads == null) {
       return false;
     }
@@ -471,23 +443,23 @@ public final class CachedFile {
 
   // ---- mappings ----
 
-  synchronized void onMappable(Handle handle, ServedPages pages, long dataVersion) {
+  synchronized void onMappable(CachedHandle handle, ServedPages pages, long dataVersion) {
     mappable.add(handle);
     if (served == null) {
       served = pages.new ServedFile(inode, dataVersion);
     }
   }
 
-  public synchronized boolean isMappable(Handle handle) {
+  synchronized boolean isMappable(CachedHandle handle) {
     return mappable.contains(handle);
   }
 
   /** Returns null unless the file may be mapped. */
-  public ServedPages.@Nullable ServedFile served() {
+  ServedPages.@Nullable ServedFile served() {
     return served;
   }
 
-  public MappedWriteCommitter mappedWrites() {
+  MappedWriteCommitter mappedWrites() {
     return mappedWrites;
   }
 }

@@ -1,25 +1,23 @@
 package io.curvefs.client.pagecache;
 
-import static io.curvefs.client.pagecache.CachedVersions.NONE;
-import static io.curvefs.client.pagecache.CachedVersions.NOTHING;
-
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.client.file.FileAttributeView.AttributeSource;
 import io.curvefs.client.file.FileDataListener;
+import io.curvefs.client.file.FileIo;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.table.CacheSpace;
-import io.curvefs.client.meta.table.InodeMap;
+import io.curvefs.client.pagecache.KernelWrite.Written;
 import io.curvefs.client.state.FileHandleRecord;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.time.Scheduler;
-import java.io.InterruptedIOException;
-import java.time.Duration;
+import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Semaphore;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -45,9 +43,9 @@ import org.slf4j.LoggerFactory;
  *       #recordOpen}, {@link #invalidate}.
  *   <li>The zeros that pad the last page never become data. That page is dropped before the length
  *       grows ({@link #beforeReply}), and short reads fail while the length is too long ({@link
- *       CachedFile#wouldPad}, {@link #resetIfTooLong}).
+ *       CachedFile#wouldPad}, {@link AppendedLength}).
  *   <li>No page lacks a write of this host that has returned: {@link CachedFile#isOvertaken},
- *       {@link #endDirectWrite}.
+ *       {@link #writeDirect}.
  *   <li>An open that was not revalidated reads one version, or fails: {@link StaleReadGuard}.
  *   <li>Of a mapped page only the changes are written ({@link ServedPages}), and munmap(2) waits
  *       for them ({@link MappedWriteCommitter}).
@@ -58,22 +56,15 @@ import org.slf4j.LoggerFactory;
 public final class PageCache implements FileDataListener {
   private static final Logger log = LoggerFactory.getLogger(PageCache.class);
 
-  /** The size of a record whose two versions are equal. */
-  private static final int FILE_BYTES = 20;
-
-  private static final Duration WAIT_MAX = Duration.ofSeconds(1);
-
   private final Kernel kernel;
   private final Scheduler scheduler;
-  private final InodeMap<CachedVersions> versions;
+  private final VersionTable versions;
   private final Map<InodeId, CachedFile> files = new ConcurrentHashMap<>();
   private final InvalidationQueue drops;
   private final AtomicLong timeouts = new AtomicLong();
 
   /** With the default heap of at least 768 MiB, this covers 3 GiB of pages. */
   private final ServedPages served = new ServedPages(Runtime.getRuntime().maxMemory() / 24);
-
-  private volatile boolean mayHaveUntrackedPages;
 
   /** The validity of the kernel's cached length and pages at an open. */
   public record CacheValidity(boolean lengthIsCurrent, boolean pagesAreCurrent) {}
@@ -83,12 +74,7 @@ public final class PageCache implements FileDataListener {
     this.kernel = kernel;
     this.scheduler = scheduler;
     this.drops = new InvalidationQueue(scheduler, this::dropPages);
-    this.versions =
-        new InodeMap<>(
-            new CacheSpace(filesMax, FILE_BYTES),
-            CachedVersions::encode,
-            CachedVersions::decode,
-            this::onRemoval);
+    this.versions = new VersionTable(kernel, drops, filesMax);
   }
 
   public Kernel kernel() {
@@ -105,100 +91,14 @@ public final class PageCache implements FileDataListener {
     drops.close();
   }
 
-  // ---- versions ----
-
-  public CachedVersions versionsOf(InodeId inode) {
-    return orNothing(versions.get(inode));
-  }
-
-  private static CachedVersions orNothing(@Nullable CachedVersions known) {
-    return known == null ? NOTHING : known;
-  }
-
-  /** Adopts an earlier worker's {@link #versionsOf}. */
-  public void restore(InodeId inode, CachedVersions cached) {
-    versions.update(inode, before -> cached);
-  }
-
-  /**
-   * Records that the kernel may have pages of any file from an earlier worker. An open drops them
-   * anyway; without opens, they are dropped when the file is first tracked.
-   */
-  public void assumeUntrackedPages() {
-    mayHaveUntrackedPages = true;
-  }
-
-  /** Treats everything that the kernel has cached as stale. */
-  public void invalidateAll() {
-    versions.clear();
-  }
-
-  private void onRemoval(InodeId inode, CachedVersions last) {
-    if (kernel.skipsOpens() && last.pages() != NONE) {
-      drops.add(inode, false);
-    } else if (kernel.skipsOpens()) {
-      invalidateAttributes(inode); // a read could no longer tell whether the length is stale
-    }
-  }
-
-  public boolean mayHavePages(InodeId inode) {
-    return versionsOf(inode).pages() != NONE;
-  }
-
-  /** Whether this length is the last one that was returned to the kernel. */
-  public boolean hasLength(Attributes now) {
-    return versionsOf(now.id()).lastLength() == now.dataVersion();
-  }
-
-  /** Whether everything the kernel may have cached of a file is at this version or later. */
-  public boolean isCurrent(Attributes now) {
-    CachedVersions known = versionsOf(now.id());
-    return known.length() >= now.dataVersion() && known.pages() >= now.dataVersion();
-  }
-
-  /** Records attributes that are about to be returned to the kernel. */
-  public void recordAttributes(Attributes now) {
-    if (!now.isRegular()) {
-      return;
-    }
-    long version = now.dataVersion();
-    versions.update(
-        now.id(),
-        known -> {
-          CachedVersions after = orNothing(known).afterReply(version);
-          boolean isOutdated = kernel.skipsOpens() && after.hasPagesOtherThan(version);
-          if (isOutdated || isUntracked(known)) {
-            drops.add(now.id(), false);
-          }
-          return isOutdated ? after.withPages(version) : after;
-        });
-  }
-
-  /** Records that pages of a file are returned to the kernel without an open. */
-  public void recordUnopenedRead(Attributes now) {
-    long version = now.dataVersion();
-    versions.update(
-        now.id(),
-        known -> {
-          if (isUntracked(known)) {
-            drops.add(now.id(), false);
-          }
-          return known == null ? new CachedVersions(version, version) : withPages(known, version);
-        });
-  }
-
-  private boolean isUntracked(@Nullable CachedVersions known) {
-    return known == null && mayHaveUntrackedPages && kernel.skipsOpens();
-  }
-
-  private static @Nullable CachedVersions withPages(@Nullable CachedVersions known, long version) {
-    return known != null && known.pages() == NONE ? known.withPages(version) : null;
+  public VersionTable versions() {
+    return versions;
   }
 
   @Override
   public void changedLocally(InodeId inode, long dataVersion) {
     ifOpen(inode, file -> file.changedLocally(dataVersion));
-    versions.update(inode, known -> known == null ? null : known.afterLocalChange(dataVersion));
+    versions.changedLocally(inode, dataVersion);
   }
 
   @Override
@@ -210,11 +110,29 @@ public final class PageCache implements FileDataListener {
   // ---- handles ----
 
   /** Returns null unless the file is open. */
-  public @Nullable CachedFile find(InodeId inode) {
+  @Nullable CachedFile find(InodeId inode) {
     return files.get(inode);
   }
 
-  public void ifOpen(InodeId inode, Consumer<CachedFile> event) {
+  public boolean hasWriter(InodeId inode) {
+    CachedFile file = files.get(inode);
+    return file != null && file.hasWriter();
+  }
+
+  /** See {@link CachedFile#onDataLost}. */
+  public void onDataLost(InodeId inode, long end) {
+    ifOpen(inode, file -> file.onDataLost(end));
+  }
+
+  public void onLockGranted(InodeId inode) {
+    ifOpen(inode, CachedFile::allowLaterVersions);
+  }
+
+  public void endPassthrough(InodeId inode) {
+    ifOpen(inode, CachedFile::endPassthrough);
+  }
+
+  private void ifOpen(InodeId inode, Consumer<CachedFile> event) {
     CachedFile file = files.get(inode);
     if (file != null) {
       event.accept(file);
@@ -227,13 +145,13 @@ public final class PageCache implements FileDataListener {
    * @param opened null for the handle of an earlier worker
    * @param saved null for a handle of this process itself
    */
-  public CachedFile.Handle open(
+  public CachedHandle open(
       InodeId inode, @Nullable Attributes opened, @Nullable FileHandleRecord saved) {
     CachedFile file = files.computeIfAbsent(inode, id -> new CachedFile(id, scheduler));
-    CachedFile.Handle handle =
+    CachedHandle handle =
         opened == null
-            ? file.new Handle(0, 0, saved)
-            : file.new Handle(opened.dataVersion(), opened.length(), saved);
+            ? new CachedHandle(file, 0, 0, saved)
+            : new CachedHandle(file, opened.dataVersion(), opened.length(), saved);
     handle.isUsed = opened == null;
     file.onOpened(handle, opened == null);
     if (opened == null && saved != null && saved.isWritable()) {
@@ -246,7 +164,7 @@ public final class PageCache implements FileDataListener {
 
   /** Returns whether that was the file's last mappable handle. */
   @CanIgnoreReturnValue
-  public boolean release(CachedFile.Handle handle) {
+  public boolean release(CachedHandle handle) {
     boolean isUnmapped = handle.file().onReleased(handle);
     if (handle.file().isClosed()) {
       files.remove(handle.file().inode);
@@ -256,20 +174,14 @@ public final class PageCache implements FileDataListener {
 
   /**
    * Records an open at this version. The kernel drops older pages only when it receives the reply,
-   * so other opens must not keep pages until {@link #recordUse} is called. Blocks if the kernel may
-   * have an older length, or dirty pages.
+   * so other opens must not keep pages until {@link VersionTable#recordUse} is called. Blocks if
+   * the kernel may have an older length, or dirty pages.
    */
   public CacheValidity recordOpen(Attributes now) {
     long version = now.dataVersion();
-    CachedVersions[] found = {NOTHING};
-    versions.update(
-        now.id(),
-        known -> {
-          found[0] = orNothing(known);
-          return found[0].pages() >= version ? null : found[0].withPages(NONE);
-        });
-    boolean hasLength = found[0].length() == version;
-    boolean hasPages = found[0].pages() >= version;
+    CachedVersions found = versions.recordOpen(now.id(), version);
+    boolean hasLength = found.length() == version;
+    boolean hasPages = found.pages() >= version;
     CachedFile file = files.get(now.id());
     if (file == null) {
       return new CacheValidity(hasLength, hasPages);
@@ -282,7 +194,7 @@ public final class PageCache implements FileDataListener {
     }
     // Invalidating an older length is not enough: sendfile, splice, copy_file_range and page faults
     // use it without requesting the attributes. But a later one may come from a truncate.
-    boolean isOlder = !hasLength && found[0].lastLength() <= version;
+    boolean isOlder = !hasLength && found.lastLength() <= version;
     if (isOlder || file.isExtended(now)) {
       // The reply to the open drops the pages in time for the opener, but not for other readers.
       kernel.runIdle(() -> extend(file, now, isOlder && file.isShared && !hasPages, isOlder));
@@ -292,44 +204,57 @@ public final class PageCache implements FileDataListener {
   }
 
   /**
-   * Invalidates the kernel's attributes, unless a concurrent open at this or a later version has
-   * done so: a second invalidation would make the kernel discard the length that the first opener
-   * is fetching, or is learning from a short read.
+   * Decides the reply to an open or create.
+   *
+   * @param actual null unless the handle can read
+   * @param onlyAppends whether the commits place all its writes
    */
-  public void refreshLength(CachedFile.Handle handle) {
-    InodeId inode = handle.file().inode;
-    long version = handle.openedVersion;
-    synchronized (handle.file()) {
-      if (versionsOf(inode).length() < version) {
-        invalidateAttributes(inode);
-        versions.update(inode, known -> new CachedVersions(version, orNothing(known).pages()));
-      }
-    }
-  }
-
-  /** Call it before the reply to an open. */
-  public void beforeOpenReply(CachedFile.Handle handle, boolean keepsPages, boolean onlyAppends) {
+  public OpenReply finishOpen(
+      CachedHandle handle,
+      FileIo data,
+      CacheValidity found,
+      @Nullable AttributeSource actual,
+      boolean onlyAppends)
+      throws IOException {
     CachedFile file = handle.file();
+    if (!handle.isWritable() && data.hasAppendedPastEnd(file.appended.end)) {
+      data.commitAppends(Long.MAX_VALUE);
+      file.appended.startReset(kernel); // or a read would get EINTR, which stdio does not retry
+      file.appended.awaitReset(kernel);
+    }
+    if (!found.lengthIsCurrent) {
+      versions.refreshLength(handle);
+    }
+    boolean wouldPad = actual != null && handle.hasStaleLength(actual);
+    boolean keepsPages = found.pagesAreCurrent && !wouldPad;
     if (!keepsPages) {
       file.mappedWrites().expectInvalidation();
-    } else if (!file.knowsPages && mayHavePages(file.inode)) {
+    } else if (!file.knowsPages && versions.mayHavePages(file.inode)) {
       file.onCached(CachedFile.UNKNOWN);
     }
     file.knowsPages = true;
     if (onlyAppends && !file.isShared) {
       handle.isUsed = true; // it caches no pages, so the next appender need not drop any
     }
-  }
-
-  /** Records a request with a handle, which proves that the kernel has dropped older pages. */
-  public void recordUse(CachedFile.Handle handle) {
-    if (!handle.isUsed) {
-      handle.isUsed = true;
-      versions.update(handle.file().inode, known -> withPages(known, handle.openedVersion));
-    }
+    // The kernel would split a buffered write at a page boundary, where another host's could land.
+    return new OpenReply(keepsPages, wouldPad || onlyAppends);
   }
 
   // ---- lengths ----
+
+  /** Serves a request for attributes. A reader's request spares the next read its EINTR. */
+  public Attributes getattr(InodeId inode, boolean isOfWriter, AttributeSource source)
+      throws ErrorCodeException {
+    CachedFile file = isOfWriter ? null : files.get(inode);
+    long appendedEnd = file == null ? 0 : file.appended.end;
+    Attributes now = source.get();
+    // A reset requests attributes too, and must not await itself.
+    if (file != null && now.length() < appendedEnd && file.appended.startReset(kernel)) {
+      file.appended.awaitReset(kernel);
+    }
+    beforeReply(now);
+    return now;
+  }
 
   /** Returns the attributes to report to the kernel, which may be reading a backing file. */
   public Attributes reported(Attributes now) {
@@ -380,77 +305,13 @@ public final class PageCache implements FileDataListener {
       return;
     }
     // A notification that waits for a page has already set its length.
-    boolean isHeld = tryAcquire(file.notifying);
-    file.appendedEnd = 0;
+    boolean isHeld = BriefWait.tryAcquire(file.notifying);
+    file.appended.end = 0;
     file.onReply(now);
     if (isHeld) {
       file.notifying.release();
     } else {
       reportTimeout(now.id());
-    }
-  }
-
-  /**
-   * Returns whether appends keep the kernel's length beyond the end that a read has found, as after
-   * another host's truncation. That length is then lowered in the background.
-   */
-  public boolean resetIfTooLong(CachedFile file, long end) {
-    boolean isTooLong = end < file.appendedEnd;
-    if (isTooLong) {
-      startReset(file);
-    }
-    return isTooLong;
-  }
-
-  /** Lowers the kernel's length. The wait is bounded, because that needs locks of the kernel. */
-  public void resetLength(CachedFile file) {
-    startReset(file);
-    awaitReset(file);
-  }
-
-  /** Returns the length that appends have given the kernel, or 0. */
-  public long appendedEnd(InodeId inode) {
-    CachedFile file = files.get(inode);
-    return file == null ? 0 : file.appendedEnd;
-  }
-
-  /** Spares the next read its EINTR. A reset requests attributes too, and must not await itself. */
-  public void resetIfShorter(Attributes now, long appendedEndBefore) {
-    CachedFile file = now.length() < appendedEndBefore ? files.get(now.id()) : null;
-    if (file != null && startReset(file)) {
-      awaitReset(file);
-    }
-  }
-
-  private void awaitReset(CachedFile file) {
-    kernel.runIdle(
-        () -> {
-          if (tryAcquire(file.resetting)) {
-            file.resetting.release();
-          }
-        });
-  }
-
-  @CanIgnoreReturnValue
-  private boolean startReset(CachedFile file) {
-    boolean starts = file.resetting.tryAcquire();
-    if (starts) {
-      kernel.resetLength(
-          file.inode,
-          () -> {
-            file.appendedEnd = 0;
-            file.resetting.release();
-          });
-    }
-    return starts;
-  }
-
-  private static boolean tryAcquire(Semaphore lock) {
-    try {
-      return lock.tryAcquire(WAIT_MAX.toNanos(), TimeUnit.NANOSECONDS);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      return false;
     }
   }
 
@@ -509,47 +370,92 @@ public final class PageCache implements FileDataListener {
     }
   }
 
-  // ---- direct writes ----
+  // ---- reads and writes ----
 
   /**
-   * Waits for the turn of a write to a handle that bypasses the page cache, without O_DIRECT. Since
-   * about Linux 6.15, the parts of a large asynchronous write arrive in any order. An append beyond
-   * the known length therefore waits for the part before it, but only briefly: the kernel may have
-   * missed a truncate instead.
-   *
-   * @param actualLength the file's length for an append, otherwise the offset
+   * Appends wait for a read once it is recorded, so it first waits for their commit, and for that
+   * of later ones in its range. A follower thus does not hold up an appender.
    */
-  public void beginDirectWrite(CachedFile file, long offset, long actualLength)
-      throws InterruptedIOException {
-    synchronized (file) {
-      long left = WAIT_MAX.toNanos();
-      try {
-        while (file.isWriting() || (left > 0 && file.isEarly(offset, actualLength))) {
-          boolean isWriting = file.isWriting();
-          long began = scheduler.nanoTime();
-          scheduler.waitOn(file, isWriting ? Long.MAX_VALUE : left);
-          left = isWriting ? WAIT_MAX.toNanos() : left - (scheduler.nanoTime() - began);
-        }
-      } catch (InterruptedException e) {
-        Thread.currentThread().interrupt();
-        throw new InterruptedIOException("interrupted while an earlier write was in progress");
-      }
-      file.beginDirectWrite(offset);
+  public void beforeRead(
+      CachedHandle handle, FileIo data, long id, long offset, int bytes, AttributeSource committed)
+      throws IOException {
+    boolean hasWaited = data.commitAppends(offset + bytes);
+    while (hasWaited && offset < committed.get().length()) {
+      hasWaited = data.commitAppends(offset + bytes);
+    }
+    handle.file().beforeRead(id, offset, bytes);
+  }
+
+  /** Fails if the kernel might pad a read that ends here with zeros. */
+  public void onShortRead(CachedHandle handle, long end) throws ErrorCodeException {
+    if (handle.file().wouldPad(end)) {
+      throw FileIo.dataDropped(handle.file().inode);
+    }
+    if (handle.file().appended.resetIfTooLong(kernel, end)) {
+      throw new ErrorCodeException(ErrorCode.EINTR);
     }
   }
 
+  /** Call it before the reply to a read into the page cache, with or without a handle. */
+  public void beforeReadReply(ByteBuffer dst) throws ErrorCodeException {
+    int page = kernel.pageBytes();
+    if (dst.limit() > page && dst.remaining() >= page) {
+      // Read-ahead in a file that has shrunk. Of several short replies, the kernel takes the length
+      // from the first and pads the others with zeros. After an error it reads one page at a time.
+      throw new ErrorCodeException(ErrorCode.ESTALE);
+    }
+  }
+
+  /** Serves a write through the page cache. If it is resent, the earlier reads are unknown. */
+  public Written writeBuffered(KernelWrite write, boolean isResent) throws IOException {
+    CachedFile file = write.handle().file();
+    file.onCached(write.offset() + write.bytes());
+    Written written = write(write);
+    if (written.at() != write.offset()) {
+      startDrop(file.inode); // the kernel cached the data at the wrong offset
+    } else if (isResent || file.isOvertaken(write.id(), write.offset(), write.bytes())) {
+      startDrop(file.inode);
+      awaitDrops(file.inode);
+    }
+    return written;
+  }
+
+  /** Serves a write to a direct handle; see {@link CachedFile#beginDirectWrite}. */
+  public Written writeDirect(KernelWrite write, long actualLength) throws IOException {
+    CachedFile file = write.handle().file();
+    Written written = new Written(write.offset(), 0);
+    file.beginDirectWrite(write.offset(), actualLength);
+    file.appended.end = write.appends() ? write.offset() : 0;
+    try {
+      written = write(write);
+    } finally {
+      endDirectWrite(file, Math.min(write.offset(), written.at()));
+    }
+    file.appended.end = write.appends() ? write.offset() + written.bytes() : 0;
+    return written;
+  }
+
+  /** Serves a write and drops nothing, which suffices for O_DIRECT. */
+  public Written write(KernelWrite write) throws IOException {
+    CachedFile file = write.handle().file();
+    Written written = write.store().run();
+    long kernelEnd = write.offset() + written.bytes();
+    file.onWritten(kernelEnd);
+    if (write.appends()) {
+      file.onAppended(write.handle(), kernelEnd, written.at() + written.bytes());
+    }
+    return written;
+  }
+
   /** Drops the pages from an offset on, if the kernel may have any. Old kernels would keep them. */
-  public void endDirectWrite(CachedFile file, long offset) {
+  private void endDirectWrite(CachedFile file, long offset) {
     long pageStart = offset - offset % kernel.pageBytes();
     try {
       if (file.beforeDrop(pageStart)) {
         kernel.runIdle(() -> dropPages(file.inode, pageStart));
       }
     } finally {
-      synchronized (file) {
-        file.endDirectWrite();
-        scheduler.signalAll(file);
-      }
+      file.endDirectWrite();
     }
   }
 
@@ -572,7 +478,7 @@ public final class PageCache implements FileDataListener {
   public void invalidate(Attributes now) {
     dropPages(now.id());
     ifOpen(now.id(), file -> raise(file, now, true, true));
-    restore(now.id(), new CachedVersions(now.dataVersion(), now.dataVersion()));
+    versions.restore(now.id(), new CachedVersions(now.dataVersion(), now.dataVersion()));
   }
 
   /** Writes back and drops a file's pages. Blocks. */
@@ -594,7 +500,7 @@ public final class PageCache implements FileDataListener {
   }
 
   /** Starts to drop the pages of an open file. Does not block. */
-  public void startDrop(InodeId inode) {
+  void startDrop(InodeId inode) {
     drops.add(inode, true);
   }
 
@@ -608,7 +514,8 @@ public final class PageCache implements FileDataListener {
   @CanIgnoreReturnValue
   public boolean awaitDrops(InodeId inode) {
     CompletableFuture<Boolean> dropped = drops.expedite(inode);
-    if (dropped == null || scheduler.join(scheduler.completeOnTimeout(dropped, false, WAIT_MAX))) {
+    if (dropped == null
+        || scheduler.join(scheduler.completeOnTimeout(dropped, false, BriefWait.MAX))) {
       return true;
     }
     reportTimeout(inode);
@@ -621,13 +528,13 @@ public final class PageCache implements FileDataListener {
         "the kernel has not dropped the pages of inode {} within {} s, because I/O on them is"
             + " still in flight; programs may read stale pages until it has",
         inode,
-        WAIT_MAX.toSeconds());
+        BriefWait.MAX.toSeconds());
   }
 
   // ---- mappings ----
 
   /** Records that a handle is open for reading and writing, as a shared, writable mapping needs. */
-  public void allowMapping(CachedFile.Handle handle) {
+  public void allowMapping(CachedHandle handle) {
     handle.file().onMappable(handle, served, handle.openedVersion);
   }
 

@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BooleanSupplier;
 
 /**
  * Keeps the reader of an open that was not revalidated from combining two versions of a file.
@@ -63,7 +64,7 @@ public final class StaleReadGuard {
       namespace.limitTimeoutUntilLeased(UNLEASED_TIMEOUT);
       namespace.addChangeListener(
           inode -> {
-            if (!cache.versionsOf(inode).equals(CachedVersions.NOTHING)) {
+            if (!cache.versions().versionsOf(inode).equals(CachedVersions.NOTHING)) {
               cache.invalidateAttributes(inode);
             }
           });
@@ -72,7 +73,7 @@ public final class StaleReadGuard {
 
   /** Records attributes that are about to be returned to the kernel. */
   public void recordAttributes(Attributes now) {
-    cache.recordAttributes(now);
+    cache.versions().recordAttributes(now);
     InodeId inode = now.id();
     if (cache.kernel().skipsOpens()
         && now.isRegular()
@@ -88,7 +89,7 @@ public final class StaleReadGuard {
   }
 
   /** Fails if a handle must not read the file at the version of these attributes. */
-  public void check(CachedFile.Handle open, Attributes now) throws ErrorCodeException {
+  public void check(CachedHandle open, Attributes now) throws ErrorCodeException {
     if (open.isOutdatedBy(now)) {
       throw changed(now.id());
     }
@@ -99,7 +100,7 @@ public final class StaleReadGuard {
    * next open requests them, which drops the pages and ends the error.
    */
   public void checkUnopened(Attributes now) throws ErrorCodeException {
-    CachedVersions cached = cache.versionsOf(now.id());
+    CachedVersions cached = cache.versions().versionsOf(now.id());
     long version = now.dataVersion();
     long length = cached.lastLength();
     if (!cached.hasPagesOtherThan(version)
@@ -112,7 +113,7 @@ public final class StaleReadGuard {
       throw changed(now.id());
     }
     if (!pending.isPending(now)) {
-      cache.restore(now.id(), new CachedVersions(version, version));
+      cache.versions().restore(now.id(), new CachedVersions(version, version));
     }
   }
 
@@ -122,7 +123,7 @@ public final class StaleReadGuard {
    */
   public Attributes attributesOfOpenFile(InodeId inode) throws ErrorCodeException {
     CachedFile file = cache.find(inode);
-    List<CachedFile.Handle> earlier =
+    List<CachedHandle> earlier =
         file == null
                 || !namespace.cachePolicy().cachesUnleasedOpens()
                 || namespace.hasValidAttributes(inode)
@@ -142,7 +143,7 @@ public final class StaleReadGuard {
   }
 
   /** Like {@link #check}, for the length that a reader has requested. */
-  public void checkLength(CachedFile.Handle open) throws ErrorCodeException {
+  public void checkLength(CachedHandle open) throws ErrorCodeException {
     if (open.isUnverified) {
       check(open, cache.reported(attributesOfOpenFile(open.file().inode)));
     }
@@ -172,5 +173,15 @@ public final class StaleReadGuard {
     return isRemoved
         ? new ErrorCodeException(ErrorCode.ESTALE, "another host has removed inode " + inode)
         : failure;
+  }
+
+  /** Without opens, a removed file could be deleted under a new reader, so its path is retried. */
+  public void checkLinked(Attributes file, BooleanSupplier isInUse) throws ErrorCodeException {
+    if (cache.kernel().skipsOpens()
+        && file.isRegular()
+        && file.nlink() == 0
+        && !isInUse.getAsBoolean()) {
+      throw new ErrorCodeException(ErrorCode.ESTALE);
+    }
   }
 }

@@ -5,7 +5,7 @@ import com.github.benmanes.caffeine.cache.Caffeine;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.lease.EntryName;
 import io.curvefs.client.meta.namespace.NamespaceClient;
-import io.curvefs.client.pagecache.CachedFile;
+import io.curvefs.client.pagecache.CachedHandle;
 import io.curvefs.client.state.MountState;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.time.Scheduler;
@@ -52,7 +52,7 @@ final class AppendConflictLog {
   }
 
   /** Call it before such an append is written at an offset. */
-  void beforeAppend(InodeId inode, CachedFile file, long offset) {
+  void beforeAppend(InodeId inode, CachedHandle handle, long offset) {
     Attributes committed = namespace.lastCached(inode);
     if (committed == null) {
       return;
@@ -63,7 +63,7 @@ final class AppendConflictLog {
             .isResent()) { // with O_DIRECT, the kernel's length can be that old
       warn(inode);
     }
-    file.watchNextCommit(committed.dataVersion(), () -> warn(inode));
+    handle.watchNextCommit(committed.dataVersion(), () -> warn(inode));
   }
 
   private void warn(InodeId inode) {

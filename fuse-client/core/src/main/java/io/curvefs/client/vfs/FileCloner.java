@@ -44,9 +44,9 @@ public final class FileCloner {
   public long copy(
       long originalHandle, long offset, long copyHandle, long copyOffset, long bytesMax)
       throws IOException {
-    OpenFiles.FileHandle source = files.use(originalHandle);
+    FileHandle source = files.use(originalHandle);
     FileIo original = source.data;
-    OpenFiles.FileHandle open = files.use(copyHandle);
+    FileHandle open = files.use(copyHandle);
     FileIo copy = open.data;
     if (!copy.isInBucket()
         || !meta.supportsExtendedFeatures()

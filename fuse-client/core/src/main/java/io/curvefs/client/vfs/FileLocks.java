@@ -9,7 +9,6 @@ import io.curvefs.client.meta.locks.LockContention;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.LockedFile;
 import io.curvefs.client.meta.session.MetaClient;
-import io.curvefs.client.pagecache.CachedFile;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -119,9 +118,10 @@ public final class FileLocks implements AutoCloseable {
   void grant(LockWaiter waiter, @Nullable Attributes committed) {
     Attributes now = committed == null ? null : files.pending().show(committed);
     if (now != null) {
-      files.pageCache.ifOpen(now.id(), CachedFile::allowLaterVersions);
+      files.pageCache.onLockGranted(now.id());
     }
-    if (now == null || (files.pageCache.isCurrent(now) && outdatedWalIndex(now.id()) == null)) {
+    if (now == null
+        || (files.pageCache.versions().isCurrent(now) && outdatedWalIndex(now.id()) == null)) {
       waiter.granted();
       return;
     }
@@ -139,7 +139,7 @@ public final class FileLocks implements AutoCloseable {
   }
 
   private void refresh(Attributes now) {
-    if (!files.pageCache.isCurrent(now)) {
+    if (!files.pageCache.versions().isCurrent(now)) {
       Optional.ofNullable(files.find(now.id())).ifPresent(FileIo::changed);
       files.pageCache.invalidate(now);
     }

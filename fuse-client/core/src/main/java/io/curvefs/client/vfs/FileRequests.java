@@ -12,7 +12,10 @@ import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
-import io.curvefs.client.pagecache.CachedFile;
+import io.curvefs.client.pagecache.CachedHandle;
+import io.curvefs.client.pagecache.KernelWrite;
+import io.curvefs.client.pagecache.KernelWrite.Written;
+import io.curvefs.client.pagecache.OpenReply;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.pagecache.StaleReadGuard;
 import io.curvefs.error.ErrorCode;
@@ -25,7 +28,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Serves the requests that involve the kernel's page cache, for a real or a simulated kernel. Each
- * runs an operation, and reports it to the {@link PageCache} before the reply. Thread-safe.
+ * is decoded and passed with its operation to the {@link PageCache}, which decides what the kernel
+ * keeps. Thread-safe.
  */
 public final class FileRequests {
   private final Vfs vfs;
@@ -55,11 +59,6 @@ public final class FileRequests {
     }
   }
 
-  private record Written(long at, int bytes) {}
-
-  /** The reads and writes of a direct handle bypass the page cache. */
-  public record OpenReply(boolean keepPages, boolean isDirect) {}
-
   FileRequests(
       Vfs vfs,
       OpenFiles files,
@@ -85,36 +84,38 @@ public final class FileRequests {
     if (skipsOpens()) {
       staleReads.beforeOpen(inode);
     }
-    long appendedEnd = cache.appendedEnd(inode);
-    Attributes found = attributesEvenIfRemoved(inode, false);
-    if (skipsOpens() && found.isRegular() && found.nlink() == 0 && files.find(inode) == null) {
-      // The file could be deleted under a new reader, so the kernel must look its path up again.
-      throw new ErrorCodeException(ErrorCode.ESTALE);
-    }
-    return reply(found, appendedEnd);
+    return cache.getattr(
+        inode,
+        false,
+        () -> {
+          Attributes found = attributesEvenIfRemoved(inode, false);
+          staleReads.checkLinked(found, () -> files.find(inode) != null);
+          vfs.snapshots().rejectIfDeleted(found);
+          return found;
+        });
   }
 
   /** Serves a read that has reached the cached length, and would end at the one in the reply. */
   public Attributes getattrForRead(InodeId inode, long handle) throws IOException {
-    long appendedEnd = 0;
-    if (skipsOpens()) {
-      staleReads.checkUnopened(namespace.attributes(inode));
-    } else {
-      OpenFiles.FileHandle open = files.get(handle);
-      if (!open.isWritable()) { // a logger's lseek(2) to the end sends this request too
-        open.data.commitAppends(Long.MAX_VALUE); // while the reader locks no page
-        appendedEnd = cache.appendedEnd(inode);
-      }
-      staleReads.checkLength(open.cached);
+    FileHandle open = skipsOpens() ? null : files.get(handle);
+    // A logger's lseek(2) to the end sends this request too.
+    boolean isOfWriter = open != null && open.isWritable();
+    if (open != null && !isOfWriter) {
+      open.data.commitAppends(Long.MAX_VALUE); // while the reader locks no page
     }
-    return reply(attributesEvenIfRemoved(inode, !skipsOpens()), appendedEnd);
-  }
-
-  private Attributes reply(Attributes found, long appendedEnd) throws ErrorCodeException {
-    vfs.snapshots().rejectIfDeleted(found);
-    cache.resetIfShorter(found, appendedEnd);
-    cache.beforeReply(found);
-    return found;
+    return cache.getattr(
+        inode,
+        isOfWriter,
+        () -> {
+          if (open == null) {
+            staleReads.checkUnopened(namespace.attributes(inode));
+          } else {
+            staleReads.checkLength(open.cached);
+          }
+          Attributes found = attributesEvenIfRemoved(inode, open != null);
+          vfs.snapshots().rejectIfDeleted(found);
+          return found;
+        });
   }
 
   private Attributes attributesEvenIfRemoved(InodeId inode, boolean isForRead)
@@ -156,25 +157,16 @@ public final class FileRequests {
 
   /** Prepares the reply to an open or create. After a failure the caller releases the handle. */
   public OpenReply finishOpen(OpenResult opened, int flags) throws IOException {
-    OpenFiles.FileHandle open = files.get(opened.handle());
-    CachedFile.Handle handle = open.cached;
-    if (!open.isWritable() && open.data.hasAppendedPastEnd(handle.file().appendedEnd)) {
-      open.data.commitAppends(Long.MAX_VALUE);
-      cache.resetLength(handle.file()); // or a read would get EINTR, which stdio does not retry
-    }
+    FileHandle open = files.get(opened.handle());
     if ((flags & ACCESS_MODE) == READ_WRITE) {
       vfs.handles().allowMapping(opened.handle());
     }
-    if (opened.lengthChanged()) {
-      cache.refreshLength(handle);
-    }
-    boolean wouldPad =
-        (flags & ACCESS_MODE) != WRITE_ONLY && vfs.reads().hasStaleLength(opened.handle());
-    boolean keepPages = opened.keepPages() && !wouldPad;
-    // The kernel would split a buffered write at a page boundary, where another host's could land.
-    boolean onlyAppends = appendsAtCommit(flags) && (flags & DIRECT) == 0;
-    cache.beforeOpenReply(handle, keepPages, onlyAppends);
-    return new OpenReply(keepPages, wouldPad || onlyAppends);
+    return cache.finishOpen(
+        open.cached,
+        open.data,
+        new PageCache.CacheValidity(!opened.lengthChanged(), opened.keepPages()),
+        (flags & ACCESS_MODE) == WRITE_ONLY ? null : () -> vfs.reads().lastKnown(open),
+        appendsAtCommit(flags) && (flags & DIRECT) == 0);
   }
 
   private boolean appendsAtCommit(int flags) {
@@ -191,18 +183,16 @@ public final class FileRequests {
     return vfs.reads().borrow(read.handle, read.offset, bytes);
   }
 
-  /**
-   * Appends wait for a read once it is recorded, so it first waits for their commit, and for that
-   * of later ones in its range. A follower thus does not hold up an appender.
-   */
   private void beforeRead(Io read, int bytes) throws IOException {
     if (read.usesPageCache) {
-      OpenFiles.FileHandle open = files.use(read.handle);
-      boolean hasWaited = open.data.commitAppends(read.offset + bytes);
-      while (hasWaited && read.offset < namespace.lastKnown(read.inode).length()) {
-        hasWaited = open.data.commitAppends(read.offset + bytes);
-      }
-      open.cached.file().beforeRead(read.id, read.offset, bytes);
+      FileHandle open = files.use(read.handle);
+      cache.beforeRead(
+          open.cached,
+          open.data,
+          read.id,
+          read.offset,
+          bytes,
+          () -> namespace.lastKnown(read.inode));
     }
   }
 
@@ -216,72 +206,45 @@ public final class FileRequests {
     } else {
       vfs.reads().read(read.handle, read.offset, dst);
     }
-    int page = cache.kernel().pageBytes();
-    if (read.usesPageCache && dst.limit() > page && dst.remaining() >= page) {
-      // Read-ahead in a file that has shrunk. Of several short replies, the kernel takes the length
-      // from the first and pads the others with zeros. After an error it reads one page at a time.
-      throw new ErrorCodeException(ErrorCode.ESTALE);
+    if (read.usesPageCache) {
+      cache.beforeReadReply(dst);
     }
   }
 
   /** Serves write(2), and returns the number of bytes written. */
   public int write(Io write, ByteBuffer src) throws IOException {
-    CachedFile file = files.get(write.handle).cached.file();
-    int bytes = src.remaining();
+    CachedHandle handle = files.get(write.handle).cached;
+    KernelWrite.Store store = () -> store(write, handle, src);
+    KernelWrite request =
+        new KernelWrite(handle, write.id, write.offset, src.remaining(), write.appends(), store);
     if (write.usesPageCache) {
-      file.onCached(write.offset + bytes);
-      Written written = store(write, file, src);
-      if (written.at != write.offset) {
-        cache.startDrop(write.inode); // the kernel cached the data at the wrong offset
-      } else if (vfs.state().currentRequest().isResent() // an earlier worker's reads are unknown
-          || file.isOvertaken(write.id, write.offset, bytes)) {
-        cache.startDrop(write.inode);
-        cache.awaitDrops(write.inode);
-      }
-      return written.bytes;
+      return cache.writeBuffered(request, vfs.state().currentRequest().isResent()).bytes();
     }
     // fcntl(2) may have set O_DIRECT on a handle that bypasses the page cache anyway.
-    return write.has(DIRECT) && !appendsAtCommit(write.flags)
-        ? store(write, file, src).bytes
-        : writeDirect(write, file, src);
-  }
-
-  /** For such a handle the kernel leaves the pages, file capabilities and O_SYNC to the mount. */
-  private int writeDirect(Io write, CachedFile file, ByteBuffer src) throws IOException {
+    if (write.has(DIRECT) && !appendsAtCommit(write.flags)) {
+      return cache.write(request).bytes();
+    }
+    // For such a handle the kernel leaves the pages, file capabilities and O_SYNC to the mount.
     vfs.xattrs().removeCapability(write.inode);
     long length = write.appends() ? vfs.writes().lastLength(write.handle) : write.offset;
-    Written written = new Written(write.offset, 0);
-    cache.beginDirectWrite(file, write.offset, length);
-    file.appendedEnd = write.appends() ? write.offset : 0;
-    try {
-      written = store(write, file, src);
-    } finally {
-      cache.endDirectWrite(file, Math.min(write.offset, written.at));
-    }
-    file.appendedEnd = write.appends() ? write.offset + written.bytes : 0;
+    Written written = cache.writeDirect(request, length);
     if (write.has(DATA_SYNC)) {
       vfs.writes().flush(write.handle);
     }
-    return written.bytes;
+    return written.bytes();
   }
 
-  private Written store(Io write, CachedFile file, ByteBuffer src) throws IOException {
-    int bytes = src.remaining();
-    long at;
+  private Written store(Io write, CachedHandle handle, ByteBuffer src) throws IOException {
     if (write.appends() && appendsAtCommit(write.flags)) {
-      at = vfs.writes().append(write.handle, src);
-    } else {
-      at = write.appends() ? vfs.writes().appendOffset(write.handle, write.offset) : write.offset;
-      if (write.has(APPEND)) {
-        conflicts.beforeAppend(write.inode, file, at);
-      }
-      bytes = vfs.writes().write(write.handle, at, src);
+      int bytes = src.remaining();
+      return new Written(vfs.writes().append(write.handle, src), bytes);
     }
-    file.onWritten(write.offset + bytes);
-    if (write.appends()) {
-      file.onAppended(files.get(write.handle).cached, write.offset + bytes, at + bytes);
+    long at =
+        write.appends() ? vfs.writes().appendOffset(write.handle, write.offset) : write.offset;
+    if (write.has(APPEND)) {
+      conflicts.beforeAppend(write.inode, handle, at);
     }
-    return new Written(at, bytes);
+    return new Written(at, vfs.writes().write(write.handle, at, src));
   }
 
   /** Serves close(2). */

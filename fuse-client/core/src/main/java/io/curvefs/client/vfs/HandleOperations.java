@@ -145,7 +145,7 @@ public final class HandleOperations {
       pending.awaitAll(file);
       current = afterWait(opened, opened.isVerified());
     }
-    if (access == OpenMode.APPEND && !pageCache.hasLength(current.attributes())) {
+    if (access == OpenMode.APPEND && !pageCache.versions().hasLength(current.attributes())) {
       throw new ErrorCodeException(ErrorCode.ESTALE);
     }
     return current;
@@ -198,7 +198,7 @@ public final class HandleOperations {
 
   /** See {@link PageCache#allowMapping}. */
   public void allowMapping(long handle) throws ErrorCodeException {
-    files.get(handle).allowMapping();
+    files.allowMapping(files.get(handle));
   }
 
   /**
@@ -212,8 +212,8 @@ public final class HandleOperations {
     if (!pageCache.kernel().queuesMappedPages()) {
       return;
     }
-    OpenFiles.FileHandle open = files.get(handle);
-    if (open.cached.file().isMappable(open.cached)) {
+    FileHandle open = files.get(handle);
+    if (open.cached.isMappable()) {
       MappedFileClient mapped = meta.mappedFiles();
       mapped.add(open.data.inode());
       mapped.update(open.data.inode());
@@ -232,8 +232,8 @@ public final class HandleOperations {
 
   /** Keeps the length that a handle was opened with, while the kernel reads a backing file. */
   public void beginPassthrough(long handle) throws ErrorCodeException {
-    OpenFiles.FileHandle open = files.get(handle);
-    open.cached.file().beginPassthrough(open.cached);
+    FileHandle open = files.get(handle);
+    open.cached.beginPassthrough();
     open.progress().markRead(); // the mount sees none of its reads
   }
 
@@ -278,7 +278,7 @@ public final class HandleOperations {
     long handle =
         files.add(new OpenedInode(attributes, empty, meta.scheduler().bootNanos()), owner);
     files.get(handle).setBypassesJournal(bypassesJournal);
-    pageCache.recordAttributes(attributes);
+    pageCache.versions().recordAttributes(attributes);
     pageCache.recordOpen(attributes);
     return new OpenResult(handle, true, false);
   }
@@ -301,7 +301,7 @@ public final class HandleOperations {
     InodeId inode;
     boolean endsWriting;
     try {
-      OpenFiles.FileHandle open = files.use(handle);
+      FileHandle open = files.use(handle);
       inode = open.data.inode();
       endsWriting = open.isWritable() && !open.hasFailed();
       locks.released(inode, handle);

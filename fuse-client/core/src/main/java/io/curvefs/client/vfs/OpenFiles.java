@@ -2,15 +2,12 @@ package io.curvefs.client.vfs;
 
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
-import io.curvefs.client.file.IoAction;
-import io.curvefs.client.file.PendingContent;
-import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
-import io.curvefs.client.pagecache.CachedFile;
+import io.curvefs.client.pagecache.CachedHandle;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.pagecache.ServedPages;
 import io.curvefs.client.state.FileHandleRecord;
@@ -19,19 +16,13 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.concurrent.Stripes;
-import io.curvefs.runtime.metrics.ServiceTier;
-import io.curvefs.runtime.metrics.TierTrace;
 import java.io.IOException;
-import java.nio.ByteBuffer;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.concurrent.locks.ReadWriteLock;
-import java.util.concurrent.locks.ReentrantReadWriteLock;
 import java.util.function.Function;
 import java.util.function.IntPredicate;
 import java.util.function.Predicate;
@@ -69,41 +60,6 @@ final class OpenFiles {
 
   private final Stripes<Object> stripes = new Stripes<>(Object::new);
 
-  private static final class SharedFileState {
-    final FileIo data;
-    int handles;
-
-    /** Handles that have written to the file. */
-    final Set<FileHandle> writers = ConcurrentHashMap.newKeySet();
-
-    /**
-     * Generation of the file most recently opened with this inode id; see {@link
-     * Attributes#generation}.
-     */
-    volatile int generation;
-
-    /** Held shared by writes, and exclusively while holes are filled with zeros. */
-    final ReadWriteLock writing = new ReentrantReadWriteLock();
-
-    /** Null until the file is opened for writing. Set under the lock of its stripe. */
-    volatile @Nullable DirtyFileRecord dirty;
-
-    /** See {@link ControlXattrs#SHARE_IMPORTED}. A new worker forgets it, and copies the data. */
-    volatile boolean sharesImportedData;
-
-    /** The pending extents that readers last used. Each read revalidates them. */
-    volatile @Nullable PendingContent pendingContent;
-
-    final ReadProgressTracker.FileProgress progress;
-    final OpenWriters programs;
-
-    SharedFileState(FileIo data, ReadProgressTracker.FileProgress progress, OpenWriters programs) {
-      this.programs = programs;
-      this.progress = progress;
-      this.data = data;
-    }
-  }
-
   /** Who uses a handle. */
   enum HandleOwner {
     READER,
@@ -111,201 +67,6 @@ final class OpenFiles {
 
     /** This process itself, so the handle ends with it. */
     INTERNAL
-  }
-
-  /** The state of one open(2) call. */
-  final class FileHandle {
-    final FileIo data;
-    final ReadPatternTracker stream;
-    final CachedFile.Handle cached;
-
-    private final SharedFileState file;
-    private final int generation;
-
-    /** Null for an internal handle. */
-    private final @Nullable FileHandleRecord saved;
-
-    /** Whether an earlier worker dropped dirty data of the file, or died with some. */
-    private final boolean inheritsLoss;
-
-    private final AtomicBoolean read = new AtomicBoolean();
-
-    /** The file's {@link FileIo#failures} at the open. */
-    final long failuresAtOpen;
-
-    /** The last close(2) has failed, so its caller knows that the data is not durable. */
-    private volatile boolean closeFailed;
-
-    /** Without attributes, the handle is that of an earlier worker. */
-    private FileHandle(
-        SharedFileState file,
-        @Nullable Attributes opened,
-        int generation,
-        @Nullable FileHandleRecord saved) {
-      this.file = file;
-      this.data = file.data;
-      this.stream = data.stream(readAheadBytesMax);
-      this.generation = generation;
-      this.saved = saved;
-      synchronized (stripes.of(data.inode())) {
-        this.cached = pageCache.open(data.inode(), opened, saved);
-      }
-      this.failuresAtOpen = opened == null ? 0 : data.failures();
-      this.inheritsLoss = opened == null && saved != null && saved.hasLostData();
-      if (saved != null && saved.hasWritten()) {
-        file.writers.add(this);
-      }
-      if (saved != null && saved.isWritable()) {
-        file.programs.threads.put(saved.handle(), 0);
-        data.setWriters(file.programs);
-      }
-    }
-
-    OpenWriters programs() {
-      return file.programs;
-    }
-
-    /** Whether a program has opened the handle for writing. */
-    boolean isWritable() {
-      return saved != null && saved.isWritable();
-    }
-
-    /** Whether a program has opened the handle, only for reading. */
-    boolean isReadOnly() {
-      return saved != null && !saved.isWritable();
-    }
-
-    @Nullable PendingContent pendingContent() {
-      return file.pendingContent;
-    }
-
-    void setPendingContent(@Nullable PendingContent content) {
-      file.pendingContent = content;
-    }
-
-    /** Whether some of the written data may be neither committed nor marked after the release. */
-    boolean hasFailed() {
-      return closeFailed || inheritsLoss || data.failures() > failuresAtOpen;
-    }
-
-    /** Applies to all handles of the file, until it is opened for writing again. */
-    void setBypassesJournal(boolean bypasses) {
-      data.setBypassesJournal(bypasses);
-      if (bypasses && saved != null) {
-        saved.markBypassesJournal();
-      }
-    }
-
-    boolean sharesImportedData() {
-      return file.sharesImportedData;
-    }
-
-    /** Returns true exactly once, for the first read. */
-    boolean markFirstRead() {
-      return !read.get() && read.compareAndSet(false, true);
-    }
-
-    /**
-     * Fails if dirty data of the file was dropped since the open. The error is sticky: processes
-     * share a handle, and a child's close must not consume it.
-     */
-    void throwIfDataDropped() throws ErrorCodeException {
-      if (inheritsLoss || data.failures() > failuresAtOpen) {
-        throw FileIo.dataDropped(data.inode());
-      }
-    }
-
-    ReadProgressTracker.FileProgress progress() {
-      return file.progress;
-    }
-
-    /** Under the stripe's lock, so that a release cannot end the file's registration after it. */
-    void allowMapping() {
-      synchronized (stripes.of(data.inode())) {
-        pageCache.allowMapping(cached);
-      }
-    }
-
-    /** Returns null unless the file may be mapped. */
-    ServedPages.@Nullable ServedFile served() throws ErrorCodeException {
-      ServedPages.ServedFile served = cached.file().served();
-      if (served != null && served.version() == ServedPages.UNKNOWN_VERSION) {
-        served.setVersionIfUnknown(namespace.lastKnown(data.inode()).dataVersion());
-      }
-      return served;
-    }
-
-    /** Blocks until all written data is durable. */
-    void flush() throws IOException {
-      throwIfDataDropped();
-      data.flush();
-      throwIfDataDropped();
-    }
-
-    void write(long offset, ByteBuffer src) throws IOException {
-      overwrite(offset, offset + src.remaining(), () -> data.write(offset, src, failuresAtOpen));
-    }
-
-    /** Runs a write that does not come from a mapping. */
-    void overwrite(long offset, long end, IoAction write) throws IOException {
-      try {
-        write(end, write);
-      } finally {
-        pageCache.onOverwritten(data.inode(), offset, end);
-      }
-    }
-
-    void write(long end, IoAction write) throws IOException {
-      if (refusesWrites) {
-        throw new ErrorCodeException(ErrorCode.EROFS, "the mount is shutting down");
-      }
-      if (!file.writers.contains(this)) {
-        if (saved != null) {
-          saved.markWritten();
-        }
-        file.writers.add(this);
-      }
-      DirtyFileRecord dirty = file.dirty;
-      if (dirty != null) {
-        dirty.beforeWrite(end);
-      }
-      file.writing.readLock().lock();
-      try {
-        write.run();
-      } finally {
-        file.writing.readLock().unlock();
-      }
-      closeFailed = false;
-      if (refusesWrites) {
-        flush(); // the final flush may have missed this write
-      }
-    }
-
-    /** Runs an action while all other writes of this mount to the file are blocked. */
-    void runExclusively(IoAction work) throws IOException {
-      file.writing.writeLock().lock();
-      try {
-        work.run();
-      } finally {
-        file.writing.writeLock().unlock();
-      }
-    }
-
-    /** Flushes for close(2), including the close of a duplicate descriptor in another process. */
-    void flushOnClose() throws IOException {
-      if (isReadOnly()) {
-        return; // a reader neither waits for the data of writers nor gets their errors
-      }
-      TierTrace.current().served(ServiceTier.WRITES, 0);
-      cached.file().mappedWrites().onDescriptorClosed();
-      try {
-        flush();
-        closeFailed = false;
-      } catch (IOException e) {
-        closeFailed = true;
-        throw e;
-      }
-    }
   }
 
   OpenFiles(
@@ -318,7 +79,7 @@ final class OpenFiles {
       long readAheadBytesMax) {
     this.paths = inode -> pending.log().pathOf(names.nameOf(inode));
     this.pageCache = pageCache;
-    this.reads = new ReadProgressTracker(pageCache::mayHavePages);
+    this.reads = new ReadProgressTracker(pageCache.versions()::mayHavePages);
     this.pending = pending;
     this.namespace = namespace;
     this.meta = meta;
@@ -347,7 +108,7 @@ final class OpenFiles {
     if (saved.hasLostData()) {
       losses.incrementAndGet();
     }
-    handles.inherit(saved.handle(), new FileHandle(shared, null, saved.generation(), saved));
+    handles.inherit(saved.handle(), newHandle(shared, null, saved.generation(), saved));
   }
 
   /** An upgrade marks journaled data. After a crash, nothing else would reveal its loss. */
@@ -378,7 +139,7 @@ final class OpenFiles {
                 state,
                 inode,
                 end -> {
-                  pageCache.ifOpen(inode, file -> file.onDataLost(end));
+                  pageCache.onDataLost(inode, end);
                   losses.incrementAndGet();
                 });
         shared.dirty = dirty;
@@ -386,6 +147,43 @@ final class OpenFiles {
       }
       return shared;
     }
+  }
+
+  /** Without attributes, the handle is that of an earlier worker. */
+  private FileHandle newHandle(
+      SharedFileState file,
+      @Nullable Attributes opened,
+      int generation,
+      @Nullable FileHandleRecord saved) {
+    CachedHandle cached;
+    synchronized (stripes.of(file.data.inode())) {
+      cached = pageCache.open(file.data.inode(), opened, saved);
+    }
+    return new FileHandle(
+        file,
+        cached,
+        opened == null,
+        generation,
+        saved,
+        readAheadBytesMax,
+        pageCache,
+        this::refusesWrites);
+  }
+
+  /** Under the stripe's lock, so that a release cannot end the file's registration after it. */
+  void allowMapping(FileHandle open) {
+    synchronized (stripes.of(open.data.inode())) {
+      pageCache.allowMapping(open.cached);
+    }
+  }
+
+  /** Returns null unless the file may be mapped. */
+  ServedPages.@Nullable ServedFile served(FileHandle open) throws ErrorCodeException {
+    ServedPages.ServedFile served = open.cached.served();
+    if (served != null && served.version() == ServedPages.UNKNOWN_VERSION) {
+      served.setVersionIfUnknown(namespace.lastKnown(open.data.inode()).dataVersion());
+    }
+    return served;
   }
 
   /** Returns null unless the file is open, and has been opened for writing. */
@@ -414,8 +212,7 @@ final class OpenFiles {
   }
 
   boolean isOpenForWriting(InodeId inode) {
-    CachedFile file = pageCache.find(inode);
-    return file != null && file.hasWriter();
+    return pageCache.hasWriter(inode);
   }
 
   /** Increases whenever an open file loses dirty data. Starts above 0 if one has lost some. */
@@ -465,12 +262,12 @@ final class OpenFiles {
         owner == HandleOwner.INTERNAL
             ? null
             : FileHandleRecord.add(state, file.inode(), handle, attributes.generation(), writable);
-    FileHandle added = new FileHandle(shared, attributes, attributes.generation(), saved);
+    FileHandle added = newHandle(shared, attributes, attributes.generation(), saved);
     if (opened.isVerified() && added.cached.isAt(opened.attributes())) {
-      added.cached.file().onVerified(attributes.dataVersion());
+      added.cached.onVerified();
     } else if (owner == HandleOwner.READER && shared.dirty == null && !file.isDirty()) {
       // Otherwise this mount's own commits change the version.
-      added.cached.file().onUnverified(added.cached);
+      added.cached.onUnverified();
     }
     handles.put(handle, added);
     return handle;
@@ -501,7 +298,7 @@ final class OpenFiles {
    */
   FileHandle use(long handle) throws ErrorCodeException {
     FileHandle open = get(handle);
-    pageCache.recordUse(open.cached);
+    pageCache.versions().recordUse(open.cached);
     return open;
   }
 
@@ -595,7 +392,7 @@ final class OpenFiles {
   void release(long handle) throws IOException {
     FileHandle released = handles.remove(handle);
     if (released.saved != null) {
-      released.cached.file().beforeRelease(released.cached);
+      released.cached.beforeRelease();
       released.saved.remove();
     }
     InodeId inode = released.data.inode();

@@ -3,14 +3,12 @@ package io.curvefs.client.vfs;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.cache.CachedPlainFile;
 import io.curvefs.cache.page.PagedBytesRange;
-import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.pagecache.ServedPages;
 import io.curvefs.client.pagecache.StaleReadGuard;
-import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
@@ -56,7 +54,7 @@ public final class ReadOperations {
    * @throws ErrorCodeException ESTALE; see {@link StaleReadGuard}
    */
   public int read(long handle, long offset, ByteBuffer dst) throws IOException {
-    OpenFiles.FileHandle open = files.use(handle);
+    FileHandle open = files.use(handle);
     if (options.readAheadBytesMax() > 0 && open.markFirstRead()) {
       siblings.onRead(open.data.inode(), open.data::isCold);
     }
@@ -83,8 +81,7 @@ public final class ReadOperations {
   }
 
   /** Returns true after a read from the shared cache, and false after a wait for the upload. */
-  private boolean readCachedOrAwait(
-      OpenFiles.FileHandle open, long offset, ByteBuffer dst, Attributes known)
+  private boolean readCachedOrAwait(FileHandle open, long offset, ByteBuffer dst, Attributes known)
       throws ErrorCodeException {
     if (!open.isReadOnly()) {
       awaitUploads(known);
@@ -115,7 +112,7 @@ public final class ReadOperations {
   }
 
   /** Fails if the handle must not read that version. A read may learn of one, so call it after. */
-  private Attributes lastKnown(OpenFiles.FileHandle open) throws ErrorCodeException {
+  Attributes lastKnown(FileHandle open) throws ErrorCodeException {
     Attributes known = open.data.withUncommitted(() -> lastCommitted(open.data.inode()));
     staleReads.check(open.cached, known);
     return known;
@@ -136,25 +133,21 @@ public final class ReadOperations {
    *     EINTR, which followers retry, if it would in place of truncated data
    */
   public void readPages(long handle, long offset, ByteBuffer dst) throws IOException {
-    OpenFiles.FileHandle open = files.get(handle);
-    ServedPages.ServedFile served = open.served();
+    FileHandle open = files.get(handle);
+    ServedPages.ServedFile served = files.served(open);
     int count = read(handle, offset, dst);
-    long end = offset + count;
     if (served != null) {
       served.record(offset, dst.slice(dst.position() - count, count), count + dst.remaining());
     }
-    if (dst.hasRemaining() && open.cached.file().wouldPad(end)) {
-      throw FileIo.dataDropped(open.data.inode());
-    }
-    if (dst.hasRemaining() && files.pageCache.resetIfTooLong(open.cached.file(), end)) {
-      throw new ErrorCodeException(ErrorCode.EINTR);
+    if (dst.hasRemaining()) {
+      files.pageCache.onShortRead(open.cached, offset + count);
     }
   }
 
   /** Whether {@link #readPages} would fail at the end of the file. */
   public boolean hasStaleLength(long handle) throws ErrorCodeException {
-    OpenFiles.FileHandle open = files.get(handle);
-    return open.cached.file().wouldPad(0) && open.cached.file().wouldPad(lastKnown(open).length());
+    FileHandle open = files.get(handle);
+    return open.cached.hasStaleLength(() -> lastKnown(open));
   }
 
   /**
@@ -163,11 +156,11 @@ public final class ReadOperations {
    * @return null unless the whole range is cached in memory; the caller then reads it
    */
   public @Nullable PagedBytesRange borrow(long handle, long offset, int length) throws IOException {
-    OpenFiles.FileHandle open = files.use(handle);
+    FileHandle open = files.use(handle);
     if (offset == 0 || length < BORROWED_BYTES_MIN) {
       return null;
     }
-    if (open.served() != null) {
+    if (files.served(open) != null) {
       return null; // readPages has to record the data
     }
     InodeId inode = open.data.inode();
@@ -198,7 +191,7 @@ public final class ReadOperations {
    */
   public @Nullable CachedPlainFile localCopy(long handle) {
     try {
-      OpenFiles.FileHandle open = files.get(handle);
+      FileHandle open = files.get(handle);
       Attributes known = lastKnown(open);
       if (!options.readOnly() && !known.isInSnapshot()) {
         return null; // a writer could not open the file while the kernel reads the copy
@@ -226,7 +219,7 @@ public final class ReadOperations {
         before = lastCommitted(inode);
       }
       staleReads.checkUnopened(before);
-      files.pageCache.recordUnopenedRead(before);
+      files.pageCache.versions().recordUnopenedRead(before);
       int count = read(use.handle(), offset, dst);
       Attributes after = lastCommitted(inode);
       staleReads.checkUnopened(after);

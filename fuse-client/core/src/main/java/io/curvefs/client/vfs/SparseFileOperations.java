@@ -6,7 +6,6 @@ import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.usage.FileSystemUsage;
 import io.curvefs.client.quota.QuotaEnforcer;
-import io.curvefs.client.vfs.OpenFiles.FileHandle;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;

@@ -73,9 +73,9 @@ final class SqliteWalGuard {
         || granted.getLast() != SHARED_LAST) {
       return false;
     }
-    OpenFiles.FileHandle open = files.get(handle);
+    FileHandle open = files.get(handle);
     FileIo file = open.data;
-    if (!files.pageCache.isCurrent(now)) {
+    if (!files.pageCache.versions().isCurrent(now)) {
       file.changed();
     }
     ByteBuffer header = ByteBuffer.allocate(READ_VERSION_OFFSET + 1);

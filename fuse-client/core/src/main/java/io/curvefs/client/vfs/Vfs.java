@@ -250,7 +250,7 @@ public final class Vfs {
   /** Invalidates all cached metadata, and treats everything that the kernel has cached as stale. */
   public void invalidateCaches() {
     namespace.invalidateAll();
-    pageCache.invalidateAll();
+    pageCache.versions().invalidateAll();
   }
 
   /** Returns the number of open files with dirty data. */

@@ -36,12 +36,14 @@ final class VfsHandover implements HandoverParticipant {
   /** Records what is known of the kernel's caches when this worker starts. */
   void inheritKernelCache() {
     if (state.origin() != MountState.Origin.MOUNT) {
-      files.pageCache.assumeUntrackedPages();
+      files.pageCache.versions().assumeUntrackedPages();
     }
     for (StateRecord file : state.inherited(RecordKind.CACHED_VERSIONS)) {
       if (state.origin() == MountState.Origin.UPGRADE) { // otherwise requests were served since
-        files.pageCache.restore(
-            new InodeId(file.get(0)), new CachedVersions(file.get(1), file.get(2)));
+        files
+            .pageCache
+            .versions()
+            .restore(new InodeId(file.get(0)), new CachedVersions(file.get(1), file.get(2)));
       }
       file.remove();
     }
@@ -72,7 +74,7 @@ final class VfsHandover implements HandoverParticipant {
     }
     directories.saveAllOffsets();
     for (InodeId inode : files.openForReadingOnly()) {
-      CachedVersions cached = files.pageCache.versionsOf(inode);
+      CachedVersions cached = files.pageCache.versions().versionsOf(inode);
       cachedVersions.add(
           state.add(RecordKind.CACHED_VERSIONS, inode.value(), cached.length(), cached.pages()));
     }

@@ -73,9 +73,8 @@ public final class WriteOperations {
     if (!src.hasRemaining()) {
       return;
     }
-    OpenFiles.FileHandle open = toWrite(handle, offset + src.remaining());
+    FileHandle open = toWrite(handle, offset + src.remaining());
     open.cached
-        .file()
         .mappedWrites()
         .serve(offset, isOnePage, () -> writeChanges(open, offset, src), () -> flushPages(open));
   }
@@ -98,9 +97,8 @@ public final class WriteOperations {
   }
 
   /** Writes whole pages, or only their changes if another mount writes to the file too. */
-  private static void writeChanges(OpenFiles.FileHandle open, long offset, ByteBuffer pages)
-      throws IOException {
-    ServedPages.ServedFile served = open.served();
+  private void writeChanges(FileHandle open, long offset, ByteBuffer pages) throws IOException {
+    ServedPages.ServedFile served = files.served(open);
     if (served == null) {
       open.write(offset, pages);
       return;
@@ -122,7 +120,7 @@ public final class WriteOperations {
   }
 
   /** An error in the reply would fail the next msync(2), even if its own flush succeeded. */
-  private static void flushPages(OpenFiles.FileHandle open) {
+  private static void flushPages(FileHandle open) {
     try {
       open.flush();
     } catch (IOException e) {
@@ -136,8 +134,8 @@ public final class WriteOperations {
     toWrite(handle, offset + src.remaining()).write(offset, src);
   }
 
-  private OpenFiles.FileHandle toWrite(long handle, long end) throws IOException {
-    OpenFiles.FileHandle open = files.use(handle);
+  private FileHandle toWrite(long handle, long end) throws IOException {
+    FileHandle open = files.use(handle);
     open.throwIfDataDropped();
     if (end > ChunkLayout.FILE_BYTES_MAX) {
       throw new ErrorCodeException(ErrorCode.EFBIG);
@@ -152,7 +150,7 @@ public final class WriteOperations {
    * FileIo#append}. A resent request does not append its data again.
    */
   long append(long handle, ByteBuffer src) throws IOException {
-    OpenFiles.FileHandle open = files.get(handle);
+    FileHandle open = files.get(handle);
     RequestScope request = state.currentRequest();
     List<StateRecord> notes = request.inherited(RecordKind.APPEND_OFFSET);
     if (!notes.isEmpty()) {
@@ -218,8 +216,8 @@ public final class WriteOperations {
    * remaining writers of a log.
    */
   public void flush(long handle) throws IOException {
-    OpenFiles.FileHandle open = files.use(handle);
-    open.cached.file().mappedWrites().onSynced();
+    FileHandle open = files.use(handle);
+    open.cached.mappedWrites().onSynced();
     open.flush();
     if (locks.areHeldOn(open.data.inode())) {
       open.data.drain();

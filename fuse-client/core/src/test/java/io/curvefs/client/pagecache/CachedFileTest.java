@@ -20,7 +20,7 @@ class CachedFileTest {
   @BeforeEach
   void openForWriting() {
     FileHandleRecord writer = FileHandleRecord.add(MountState.inMemory(), file.inode, 1, 0, true);
-    file.onOpened(file.new Handle(0, 0, writer), false);
+    file.onOpened(new CachedHandle(file, 0, 0, writer), false);
   }
 
   @ParameterizedTest

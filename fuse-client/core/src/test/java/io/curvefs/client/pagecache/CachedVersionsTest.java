@@ -25,40 +25,40 @@ class CachedVersionsTest {
 
   @Test
   void a_file_that_only_this_mount_changes_needs_no_invalidation() {
-    cache.recordAttributes(at(0));
+    cache.versions().recordAttributes(at(0));
     assertThat(cache.recordOpen(at(0)).lengthIsCurrent()).isTrue();
 
     cache.changedLocally(FILE, 1);
-    cache.recordAttributes(at(1));
+    cache.versions().recordAttributes(at(1));
     assertThat(cache.recordOpen(at(1)).lengthIsCurrent()).isTrue();
   }
 
   @Test
   void opens_and_locks_trust_another_hosts_length_only_after_an_invalidation() {
-    cache.recordAttributes(at(1));
-    cache.recordAttributes(at(2));
-    cache.recordAttributes(at(2));
+    cache.versions().recordAttributes(at(1));
+    cache.versions().recordAttributes(at(2));
+    cache.versions().recordAttributes(at(2));
     assertThat(cache.recordOpen(at(2)).lengthIsCurrent()).isFalse();
-    CachedFile.Handle handle = cache.open(FILE, at(2), null);
-    cache.recordUse(handle);
-    assertThat(cache.isCurrent(at(2))).isFalse();
+    CachedHandle handle = cache.open(FILE, at(2), null);
+    cache.versions().recordUse(handle);
+    assertThat(cache.versions().isCurrent(at(2))).isFalse();
 
-    cache.refreshLength(handle);
-    cache.recordAttributes(at(2));
+    cache.versions().refreshLength(handle);
+    cache.versions().recordAttributes(at(2));
     assertThat(cache.recordOpen(at(2)).lengthIsCurrent()).isTrue();
-    assertThat(cache.isCurrent(at(2))).isTrue();
+    assertThat(cache.versions().isCurrent(at(2))).isTrue();
   }
 
   @Test
   void an_append_repeats_its_path_walk_only_if_the_kernel_never_got_the_length() {
-    cache.recordAttributes(at(1));
-    assertThat(cache.hasLength(at(2))).isFalse();
+    cache.versions().recordAttributes(at(1));
+    assertThat(cache.versions().hasLength(at(2))).isFalse();
 
-    cache.recordAttributes(at(2));
-    assertThat(cache.hasLength(at(2))).isTrue();
+    cache.versions().recordAttributes(at(2));
+    assertThat(cache.versions().hasLength(at(2))).isTrue();
 
     cache.changedLocally(FILE, 3);
-    assertThat(cache.hasLength(at(3))).isTrue();
+    assertThat(cache.versions().hasLength(at(3))).isTrue();
     assertThat(cache.recordOpen(at(3)).lengthIsCurrent()).isFalse();
   }
 }

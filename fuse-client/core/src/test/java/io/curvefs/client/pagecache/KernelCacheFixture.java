@@ -13,10 +13,10 @@ public final class KernelCacheFixture {
 
   /** Records a lookup, an open and a read. */
   public void read(Attributes file) {
-    cache.recordAttributes(file);
-    CachedFile.Handle handle = cache.open(file.id(), file, null);
+    cache.versions().recordAttributes(file);
+    CachedHandle handle = cache.open(file.id(), file, null);
     cache.recordOpen(file);
-    cache.recordUse(handle);
+    cache.versions().recordUse(handle);
     cache.release(handle);
   }
 
@@ -25,6 +25,6 @@ public final class KernelCacheFixture {
   }
 
   public void clear() {
-    cache.invalidateAll();
+    cache.versions().invalidateAll();
   }
 }

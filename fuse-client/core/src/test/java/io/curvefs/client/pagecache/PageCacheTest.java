@@ -26,7 +26,7 @@ class PageCacheTest {
   private final PageCache cache = new PageCache(kernel, Scheduler.SYSTEM, 1000);
   private final List<String> sent = new CopyOnWriteArrayList<>();
   private final CompletableFuture<Boolean> stalledRead = new CompletableFuture<>();
-  private CachedFile.Handle handle;
+  private CachedHandle handle;
 
   private static Attributes at(long version, long length) {
     return at(FILE, version, length);
@@ -49,9 +49,9 @@ class PageCacheTest {
     handle = open(FILE);
   }
 
-  private CachedFile.Handle open(InodeId inode) {
-    cache.recordAttributes(at(inode, 1, 10));
-    CachedFile.Handle opened = cache.open(inode, at(inode, 1, 10), null);
+  private CachedHandle open(InodeId inode) {
+    cache.versions().recordAttributes(at(inode, 1, 10));
+    CachedHandle opened = cache.open(inode, at(inode, 1, 10), null);
     cache.recordOpen(at(inode, 1, 10));
     return opened;
   }
@@ -96,7 +96,7 @@ class PageCacheTest {
   @Test
   void a_first_open_does_not_undo_a_truncate_that_overtook_it() {
     cache.release(handle);
-    cache.recordAttributes(at(3, 0));
+    cache.versions().recordAttributes(at(3, 0));
     cache.open(FILE, at(2, 20), null);
     cache.recordOpen(at(2, 20));
     assertThat(sent).isEmpty();
@@ -106,21 +106,21 @@ class PageCacheTest {
   @Test
   void an_open_that_a_newer_one_overtook_does_not_invalidate_the_length_again() {
     kernel.onInvalidateAttributes = inode -> sent.add("invalidate");
-    cache.refreshLength(cache.open(FILE, at(2, 5), null));
-    cache.refreshLength(handle);
+    cache.versions().refreshLength(cache.open(FILE, at(2, 5), null));
+    cache.versions().refreshLength(handle);
     assertThat(sent).containsExactly("invalidate");
   }
 
   /** The kernel discards a reply that overlaps an append, and would pad the read with zeros. */
   @Test
   void only_the_reply_to_a_truncate_is_known_to_shorten_a_file_with_appends() {
-    handle.file().appendedEnd = 10;
+    handle.file().appended.end = 10;
     cache.beforeReply(at(2, 4));
-    assertThat(cache.resetIfTooLong(handle.file(), 4)).isTrue();
+    assertThat(handle.file().appended.resetIfTooLong(kernel, 4)).isTrue();
 
-    handle.file().appendedEnd = 10;
+    handle.file().appended.end = 10;
     cache.beforeTruncateReply(at(3, 4));
-    assertThat(cache.resetIfTooLong(handle.file(), 4)).isFalse();
+    assertThat(handle.file().appended.resetIfTooLong(kernel, 4)).isFalse();
   }
 
   @Test
@@ -174,11 +174,11 @@ class PageCacheTest {
           sent.add("drop");
         };
     for (int other = 100; other < 10_000; other++) {
-      cache.recordUnopenedRead(at(new InodeId(other), 1, 10));
+      cache.versions().recordUnopenedRead(at(new InodeId(other), 1, 10));
     }
-    cache.invalidateAll();
-    cache.recordUnopenedRead(at(1, 10));
-    cache.recordAttributes(at(2, 10));
+    cache.versions().invalidateAll();
+    cache.versions().recordUnopenedRead(at(1, 10));
+    cache.versions().recordAttributes(at(2, 10));
     cache.beforeReply(at(2, 10));
     assertThat(sent).containsExactly("drop");
     assertThat(stalled).hasSizeLessThanOrEqualTo(4);

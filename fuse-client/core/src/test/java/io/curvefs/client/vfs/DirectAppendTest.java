@@ -2,8 +2,8 @@ package io.curvefs.client.vfs;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.client.pagecache.OpenReply;
 import io.curvefs.client.vfs.FileRequests.Io;
-import io.curvefs.client.vfs.FileRequests.OpenReply;
 import io.curvefs.id.InodeId;
 import java.io.IOException;
 import java.io.UncheckedIOException;

@@ -8,7 +8,7 @@ import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.MetaOptions;
-import io.curvefs.client.pagecache.CachedFile;
+import io.curvefs.client.pagecache.CachedHandle;
 import io.curvefs.client.pagecache.Kernel;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.id.InodeId;
@@ -99,9 +99,9 @@ class WritebackVfsTest extends WritebackFixture {
   private static WeakReference<PageChanges.Origin> writeUnchangedPage(FileIo file)
       throws IOException {
     PageCache cache = new PageCache(Kernel.NONE, Scheduler.SYSTEM, 100);
-    CachedFile.Handle handle = cache.open(file.inode(), null, null);
+    CachedHandle handle = cache.open(file.inode(), null, null);
     cache.allowMapping(handle);
-    PageChanges.Origin origin = Objects.requireNonNull(handle.file().served());
+    PageChanges.Origin origin = Objects.requireNonNull(handle.served());
     PageChanges changes = new PageChanges(0, new DirtyRanges(), origin);
     file.writePages(ByteBuffer.allocate(4096), changes, file.failures());
     return new WeakReference<>(origin);

@@ -13,7 +13,7 @@ import io.curvefs.client.fuse.jnr.FuseCallbackTable.FuseOperation;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.session.DeleterScope;
 import io.curvefs.client.meta.usage.FileSystemUsage;
-import io.curvefs.client.pagecache.CachedFile;
+import io.curvefs.client.pagecache.OpenReply;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.RequestScope;
 import io.curvefs.client.state.StateRecord;
@@ -217,7 +217,7 @@ final class FuseOperations {
 
   /** Returns the flags for the reply. */
   private int finishOpen(OpenResult opened, int flags) throws IOException {
-    FileRequests.OpenReply reply = vfs.requests().finishOpen(opened, flags);
+    OpenReply reply = vfs.requests().finishOpen(opened, flags);
     return (reply.keepPages() ? FOPEN_KEEP_CACHE : 0) | (reply.isDirect() ? FOPEN_DIRECT_IO : 0);
   }
 
@@ -349,7 +349,7 @@ final class FuseOperations {
 
   private void close(long inode, long handle) throws IOException {
     if (passthroughFiles != null && passthroughFiles.close(inode)) {
-      vfs.pageCache().ifOpen(requests.inode(inode), CachedFile::endPassthrough);
+      vfs.pageCache().endPassthrough(requests.inode(inode));
     }
     vfs.handles().release(handle);
   }

@@ -1,0 +1,97 @@
+package io.curvefs.client.pagecache;
+
+import io.curvefs.client.file.FileAttributeView;
+import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.state.FileHandleRecord;
+import io.curvefs.error.ErrorCodeException;
+import org.jspecify.annotations.Nullable;
+
+/** One open of a file, and all that other packages see of its {@link CachedFile}. */
+public final class CachedHandle {
+  private final CachedFile file;
+
+  /** The data version and the length at the open. Both are 0 for an inherited handle. */
+  final long openedVersion;
+
+  final long openedLength;
+
+  /** Null for a handle of this process itself, and once its release has begun. */
+  volatile @Nullable FileHandleRecord saved;
+
+  /** Whether a request has shown that the kernel got the reply to the open. */
+  volatile boolean isUsed;
+
+  /** Whether the version may have been outdated at the open; see {@link StaleReadGuard}. */
+  volatile boolean isUnverified;
+
+  CachedHandle(
+      CachedFile file, long openedVersion, long openedLength, @Nullable FileHandleRecord saved) {
+    this.openedVersion = openedVersion;
+    this.openedLength = openedLength;
+    this.saved = saved;
+    this.file = file;
+  }
+
+  CachedFile file() {
+    return file;
+  }
+
+  public boolean isAt(Attributes now) {
+    return now.dataVersion() == openedVersion;
+  }
+
+  /** Whether the file may have changed before the open. Null stands for any version. */
+  public boolean isOutdatedBy(@Nullable Attributes now) {
+    return isUnverified && (now == null || !isAt(now));
+  }
+
+  boolean isWritable() {
+    FileHandleRecord record = saved;
+    return record != null && record.isWritable();
+  }
+
+  /** Call it before the handle's record is removed. */
+  public void beforeRelease() {
+    synchronized (file) {
+      saved = null;
+    }
+  }
+
+  public boolean isMappable() {
+    return file.isMappable(this);
+  }
+
+  /** Returns null unless the file may be mapped. */
+  public ServedPages.@Nullable ServedFile served() {
+    return file.served();
+  }
+
+  public MappedWriteCommitter mappedWrites() {
+    return file.mappedWrites();
+  }
+
+  /** Whether a read through the page cache would fail at the end of the file, after lost writes. */
+  public boolean hasStaleLength(FileAttributeView.AttributeSource actual)
+      throws ErrorCodeException {
+    return file.wouldPad(0) && file.wouldPad(actual.get().length());
+  }
+
+  /** See {@link CachedFile#watchNextCommit}. */
+  public void watchNextCommit(long dataVersion, Runnable onOtherChange) {
+    file.watchNextCommit(dataVersion, onOtherChange);
+  }
+
+  public void beginPassthrough() {
+    file.beginPassthrough(this);
+  }
+
+  /** Records that the open was revalidated, which also verifies earlier ones of its version. */
+  public void onVerified() {
+    file.onVerified(openedVersion);
+  }
+
+  /** See {@link CachedFile#onUnverified}. */
+  public void onUnverified() {
+    file.onUnverified(this);
+  }
+}
