@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
 import com.google.common.primitives.Bytes;
+import io.curvefs.client.file.FileWriters;
 import io.curvefs.client.file.object.PeriodicFlush;
 import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalMount;
@@ -15,6 +16,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -178,6 +180,46 @@ class LateDataTest extends WritebackFixture {
     other.vfs.handles().release(successor);
 
     assertEndsAs(FIRST, THEIRS);
+  }
+
+  @Test
+  void a_new_writer_gets_no_acknowledgement_for_appends_that_are_being_dropped() throws Exception {
+    mount.vfs.handles().onAbandoned(startDownload(true));
+    CompletableFuture<Boolean> judged = new CompletableFuture<>();
+    CompletableFuture<String> path = new CompletableFuture<>();
+    mount
+        .data
+        .find(file)
+        .setWriters(
+            new FileWriters() {
+              @Override
+              public boolean areDead(boolean hasLostSession) {
+                return true;
+              }
+
+              @Override
+              public String describe(InodeId inode) {
+                judged.complete(true);
+                return path.join();
+              }
+            });
+    expireSession();
+    objects.heal();
+    judged.get();
+
+    long handle = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
+    append(mount, handle, THEIRS);
+    mount.data.find(file).makeDurable();
+    FutureTask<Throwable> sync =
+        new FutureTask<>(() -> catchThrowable(() -> mount.vfs.writes().flush(handle)));
+    Thread syncing = new Thread(sync);
+    syncing.start();
+    awaitThat("fsync ends or waits", () -> sync.isDone() || waitsForPendingBlocks(syncing));
+    path.complete("download");
+    awaitUploaded();
+
+    assertEndsAs(FIRST);
+    assertThat(sync.get()).as("the error of fsync").isInstanceOf(IOException.class);
   }
 
   @Test

@@ -209,7 +209,10 @@ public final class JournaledWrites {
       mark.getWriteBuilder().setEndsLine(overlay.endsLine() && mark.getWrite().getAppended());
       for (PendingBlock block : pending.journaledPrefix()) {
         if (!marks.cover(block)) {
-          return conflicts.addCondition(mark, block, isLate, file.hasExpired(block));
+          boolean hasExpired = file.hasExpired(block);
+          // The reconciliation may have judged it late before this writer opened the file.
+          return !(hasExpired && order.isInDoubt())
+              && conflicts.addCondition(mark, block, isLate, hasExpired);
         }
       }
       return true;
