@@ -167,6 +167,12 @@ public final class MetaServerCommand implements Callable<Integer> {
       description = "For tests: shortens the lease cooldown.")
   private long leaseCooldownMillis = LeasePeriods.DEFAULT.cooldown().toMillis();
 
+  @Option(
+      names = "--snapshot-entries",
+      hidden = true,
+      description = "For tests: truncates the Raft logs after fewer entries.")
+  private int snapshotEntries = RaftSettings.DEFAULT.snapshotEntriesMin();
+
   @Override
   public Integer call() throws Exception {
     if (config != null) {
@@ -218,7 +224,9 @@ public final class MetaServerCommand implements Callable<Integer> {
                 groups,
                 blockCacheMib << 20,
                 writeBufferMib << 20,
-                RaftSettings.DEFAULT.withElectionMillis(electionMillis),
+                RaftSettings.DEFAULT
+                    .withElectionMillis(electionMillis)
+                    .withSnapshotEntriesMin(snapshotEntries),
                 new ClusterKeyConfig(open, tokenFile),
                 new LeasePeriods(
                     Duration.ofMillis(sessionLeaseMillis),

@@ -166,6 +166,7 @@ public final class ServerMetrics implements AutoCloseable {
     position("curvefs.raft.leader", group, position -> position.leads() ? 1 : 0);
     gauge("curvefs.raft.leader.known", group.id(), () -> group.leader().isPresent() ? 1 : 0);
     position("curvefs.raft.term", group, ReplicaRaftProgress::term);
+    gauge("curvefs.raft.first.index", group.id(), group::firstLogIndex);
     position("curvefs.raft.last.index", group, ReplicaRaftProgress::lastIndex);
     position("curvefs.raft.committed.index", group, ReplicaRaftProgress::committedIndex);
     position("curvefs.raft.applied.index", group, ReplicaRaftProgress::appliedIndex);

@@ -287,6 +287,11 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
   }
 
   @Override
+  public long firstLogIndex() {
+    return entries.getFirstLogIndex();
+  }
+
+  @Override
   public long logBytes() {
     return entries.bytes();
   }

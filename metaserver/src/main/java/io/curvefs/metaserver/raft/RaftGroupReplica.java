@@ -160,6 +160,9 @@ public interface RaftGroupReplica<O> extends AutoCloseable {
   /** Returns the approximate size of the log on disk. */
   long logBytes();
 
+  /** Returns the index before which the log has been truncated. */
+  long firstLogIndex();
+
   /** Returns the memory and disk usage of the rows. */
   ReplicaRowStore.SizeStats storeStats();
 

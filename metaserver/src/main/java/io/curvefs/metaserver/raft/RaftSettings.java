@@ -27,6 +27,10 @@ public record RaftSettings(
     }
   }
 
+  public RaftSettings withSnapshotEntriesMin(int entries) {
+    return new RaftSettings(electionMillis, snapshotSeconds, entries, flushEntries);
+  }
+
   public RaftSettings withElectionMillis(int millis) {
     return new RaftSettings(millis, snapshotSeconds, snapshotEntriesMin, flushEntries);
   }

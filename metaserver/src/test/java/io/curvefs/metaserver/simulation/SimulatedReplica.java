@@ -399,6 +399,11 @@ final class SimulatedReplica<O> implements RaftGroupReplica<O> {
   }
 
   @Override
+  public long firstLogIndex() {
+    return 1;
+  }
+
+  @Override
   public long logBytes() {
     return 0;
   }

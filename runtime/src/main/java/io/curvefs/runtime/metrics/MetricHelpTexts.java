@@ -132,6 +132,7 @@ final class MetricHelpTexts {
       curvefs.raft.leader 1 if this server leads the group, else 0.
       curvefs.raft.leader.known 1 if this server leads the group or is in contact with its leader, else 0.
       curvefs.raft.term Newest term in which this server led or followed.
+      curvefs.raft.first.index First entry in this server's log; rises when the log is truncated.
       curvefs.raft.last.index Last entry in this server's log.
       curvefs.raft.committed.index Last entry that a majority has, as far as this server knows.
       curvefs.raft.applied.index Last entry applied on this server.
