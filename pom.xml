@@ -39,6 +39,7 @@
     <!-- Run time. docs/internals/decisions.md says why some of these are not the newest. -->
     <jnr-fuse.version>0.5.8</jnr-fuse.version>
     <jnr-ffi.version>2.2.16</jnr-ffi.version>
+    <asm.version>9.2</asm.version>
     <awssdk.version>2.57.8</awssdk.version>
     <s3proxy.version>4.1.0</s3proxy.version>
     <jackson-bom.version>3.2.4</jackson-bom.version>
@@ -158,6 +159,8 @@
       <dependency><groupId>com.google.guava</groupId><artifactId>guava</artifactId><version>${guava.version}</version></dependency>
       <dependency><groupId>com.github.serceman</groupId><artifactId>jnr-fuse</artifactId><version>${jnr-fuse.version}</version></dependency>
       <dependency><groupId>com.github.jnr</groupId><artifactId>jnr-ffi</artifactId><version>${jnr-ffi.version}</version></dependency>
+      <!-- The version that jnr-ffi needs; JRaft asks for an older one. -->
+      <dependency><groupId>org.ow2.asm</groupId><artifactId>asm</artifactId><version>${asm.version}</version></dependency>
       <dependency><groupId>org.rocksdb</groupId><artifactId>rocksdbjni</artifactId><version>${rocksdbjni.version}</version></dependency>
       <dependency>
         <groupId>com.alipay.sofa</groupId><artifactId>jraft-core</artifactId><version>${jraft.version}</version>
