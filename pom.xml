@@ -290,6 +290,7 @@
             <arg>-Xlint:all,-processing,-serial,-classfile,-options,-path</arg>
             <arg>-Werror</arg>
             <arg>-XDcompilePolicy=simple</arg>
+            <arg>-XDprocloader=PooledLinterLoader</arg>
             <arg>--should-stop=ifError=FLOW</arg>
             <arg>${errorprone} -XepExcludedPaths:.*/target/generated.* -Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=io.curvefs -XepOpt:NullAway:UnannotatedSubPackages=io.curvefs.proto,io.curvefs.csi.proto -XepOpt:NullAway:ExcludedFieldAnnotations=picocli.CommandLine.Option,picocli.CommandLine.Parameters,picocli.CommandLine.Spec,picocli.CommandLine.Mixin,picocli.CommandLine.ParentCommand,org.junit.jupiter.api.io.TempDir</arg>
           </compilerArgs>
@@ -308,6 +309,7 @@
                 <arg>-Xlint:all,-processing,-serial,-classfile,-options,-path</arg>
                 <arg>-Werror</arg>
                 <arg>-XDcompilePolicy=simple</arg>
+                <arg>-XDprocloader=PooledLinterLoader</arg>
                 <arg>--should-stop=ifError=FLOW</arg>
                 <arg>${errorprone} -XepCompilingTestOnlyCode -XepExcludedPaths:.*/(target/generated.*|(${unlinted.tests})[.]java)</arg>
               </compilerArgs>

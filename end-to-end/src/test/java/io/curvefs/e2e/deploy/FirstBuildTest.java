@@ -83,6 +83,7 @@ class FirstBuildTest {
         for tool in %s; do cp /bin/false java/bin/$tool; done
         export JAVA_HOME=$PWD/java
         install -D path/mvn .ci/test-report
+        install "$checkout"/.ci/*.java .ci
         install -d -o 65534 target
         $user bin/test -pl cache || true
         """;
