@@ -1,8 +1,6 @@
 package io.curvefs.cli.cache;
 
-import io.curvefs.client.control.WarmupControlClient;
 import io.curvefs.client.control.warmup.WarmupJobState;
-import io.curvefs.client.control.warmup.WarmupJobStatus;
 import java.io.IOException;
 import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
@@ -34,17 +32,17 @@ final class FailedPathListOptions {
    * Writes the failed paths, if requested. Skipped if the job ended early, because the list would
    * omit the files that it never reached.
    */
-  void write(WarmupControlClient warmups, WarmupJobStatus job) throws IOException {
+  void write(WarmupStatusPrinter result) throws IOException {
     if (file == null) {
       return;
     }
-    if (job.state().isEnd() && job.state() != WarmupJobState.DONE) {
+    if (result.job().state().isEnd() && result.job().state() != WarmupJobState.DONE) {
       System.err.println(
           "curvefs: "
               + file
               + " was not changed because the job did not finish: start the job again");
     } else {
-      WarmupStatusPrinter.writeFailedList(warmups, job, file, nulls);
+      result.writeFailedList(file, nulls);
     }
   }
 }

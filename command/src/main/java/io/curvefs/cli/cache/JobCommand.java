@@ -39,12 +39,6 @@ import picocli.CommandLine.Parameters;
 public final class JobCommand {
   private JobCommand() {}
 
-  private static List<MountControlClient> mounts(@Nullable Path directory) throws IOException {
-    return directory == null
-        ? MountControlClient.all()
-        : List.of(MountControlClient.containing(directory.toAbsolutePath()));
-  }
-
   private record ListedJob(String mount, MountJob job) {
     long uid() {
       return Integer.toUnsignedLong(job.getUid());
@@ -103,7 +97,7 @@ public final class JobCommand {
 
     @Override
     public Integer call() throws IOException {
-      List<MountControlClient> mounts = mounts(directory);
+      List<MountControlClient> mounts = WarmupCommand.mounts(directory);
       Map<WarmupControlClient, List<MountJob>> answers =
           WarmupCommand.queryAll(mounts, client -> client.mount().jobs());
       List<ListedJob> jobs = new ArrayList<>();
@@ -168,7 +162,8 @@ public final class JobCommand {
         return WarmupCommand.find(number, directory).mount().cancel(number);
       }
       return id.matches(TreeJobDescription.ID_PREFIX + "[0-9a-f]{1,32}")
-          && WarmupCommand.queryAll(mounts(directory), client -> client.mount().cancelTreeJob(id))
+          && WarmupCommand.queryAll(
+                  WarmupCommand.mounts(directory), client -> client.mount().cancelTreeJob(id))
               .containsValue(true);
     }
   }

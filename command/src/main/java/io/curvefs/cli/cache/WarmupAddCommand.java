@@ -1,7 +1,6 @@
 package io.curvefs.cli.cache;
 
 import io.curvefs.admin.support.JsonOutput;
-import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.control.WarmupControlClient;
 import io.curvefs.client.control.warmup.WarmupJobKind;
 import io.curvefs.client.control.warmup.WarmupJobRequest;
@@ -123,24 +122,19 @@ final class WarmupAddCommand implements Callable<Integer> {
     long windowBytes = windowBytes();
     WarmupControlClient warmups;
     int id;
-    try (RereadableList given =
-        list == null ? null : RereadableList.open(list, failed.separator())) {
-      if (given != null && given.isEmpty() && paths.isEmpty()) {
+    try (WarmupPaths given = WarmupPaths.open(paths, list, failed.separator())) {
+      if (given.isEmptyList()) {
         System.err.println("curvefs: the list is empty: nothing to warm");
         return 0;
       }
-      MountControlClient mount =
-          WarmupPathTranslator.mountOf(
-              paths, given == null ? null : given.newStream(), failed.separator());
+      warmups = given.mount();
       if (detached) {
-        WarmupPathTranslator.requireAny(
-            paths, given == null ? null : given.newStream(), failed.separator(), order != null);
+        given.requireAny(order != null);
       }
-      warmups = new WarmupControlClient(mount);
       WarmupJobRequest named =
           new WarmupJobRequest(
               WarmupJobKind.ADD,
-              paths.isEmpty() ? String.valueOf(list) : String.join(" ", paths),
+              given.title(),
               storage == null ? usual : storage,
               threads == null ? WarmupJobRequest.THREADS_DEFAULT : threads,
               bandwidth == null ? 0 : ByteSize.parse("--bandwidth", bandwidth),
@@ -149,14 +143,7 @@ final class WarmupAddCommand implements Callable<Integer> {
               share,
               windowBytes);
       WarmupJobRequest wanted = storage == null ? named.withDefaultTiers() : named;
-      WarmupControlClient.JobSubmission request =
-          warmups.request(threads == null ? wanted.withAutoThreads() : wanted);
-      WarmupPathTranslator translate = new WarmupPathTranslator(mount.root());
-      translate.addArguments(paths, request);
-      if (given != null) {
-        translate.addList(given.newStream(), failed.separator(), request);
-      }
-      id = request.begin();
+      id = given.submit(warmups, threads == null ? wanted.withAutoThreads() : wanted);
       if (wanted.optionalTier() != null) {
         warnIfMemcachedIsIgnored(warmups, id);
       }
@@ -227,12 +214,13 @@ final class WarmupAddCommand implements Callable<Integer> {
     } finally {
       Runtime.getRuntime().removeShutdownHook(leaving);
     }
-    failed.write(warmups, job);
+    WarmupStatusPrinter result = new WarmupStatusPrinter(warmups, job);
+    failed.write(result);
     if (json) {
-      JsonOutput.print(WarmupStatusPrinter.json(warmups, job));
+      JsonOutput.print(result.json());
       WarmupStatusPrinter.printWarnings(job);
     } else {
-      WarmupStatusPrinter.printResult(warmups, job);
+      result.printResult();
     }
     return WarmupStatusPrinter.exitStatus(job);
   }

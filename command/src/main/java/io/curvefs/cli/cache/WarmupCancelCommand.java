@@ -22,7 +22,7 @@ final class WarmupCancelCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
-    WarmupCommand.MountJob found = WarmupCommand.find(id, directory);
+    WarmupStatusPrinter found = WarmupCommand.find(id, directory);
     if (found.job().state().isEnd()) {
       System.out.println("job " + id + " has already finished");
       return 0;

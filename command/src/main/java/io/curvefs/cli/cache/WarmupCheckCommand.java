@@ -32,11 +32,11 @@ final class WarmupCheckCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    WarmupCommand.MountJob done = files.run(WarmupJobKind.CHECK, WarmupTierSelection.BOTH);
+    WarmupStatusPrinter done = files.run(WarmupJobKind.CHECK, WarmupTierSelection.BOTH);
     WarmupJobStatus job = done.job();
     if (json) {
       JsonOutput.print(values(job));
-      WarmupStatusPrinter.printSkipReasons(done.mount(), job);
+      done.printSkipReasons();
     } else {
       System.out.printf("%d files, %s%n", job.filesCached(), ByteSize.text(job.bytesDone()));
       for (WarmupTierUsage count : job.tiers()) {
@@ -47,11 +47,7 @@ final class WarmupCheckCommand implements Callable<Integer> {
               "curvefs: the counts are incomplete: " + TerminalEscaper.escape(count.problem()));
         }
       }
-      if (job.filesFailed() > 0) {
-        WarmupStatusPrinter.printResult(done.mount(), job);
-      } else {
-        WarmupStatusPrinter.printSkipReasons(done.mount(), job);
-      }
+      done.printProblems();
     }
     boolean isKnown = job.tiers().stream().allMatch(count -> count.problem().isEmpty());
     return isKnown ? WarmupStatusPrinter.exitStatus(job) : 1;

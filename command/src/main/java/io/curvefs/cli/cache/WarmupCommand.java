@@ -56,27 +56,32 @@ public final class WarmupCommand {
     }
   }
 
-  /** A job and the mount it belongs to. */
-  record MountJob(WarmupControlClient mount, WarmupJobStatus job) {}
+  /** Returns the mount that contains a path, or all mounts. */
+  static List<MountControlClient> mounts(@Nullable Path directory) throws IOException {
+    return directory == null
+        ? MountControlClient.all()
+        : List.of(MountControlClient.containing(directory.toAbsolutePath()));
+  }
 
   /**
    * Finds a job by its number.
    *
    * @param directory any path in the job's mount; null searches all mounts on this host
    */
-  static MountJob find(int id, @Nullable Path directory) throws IOException {
-    List<MountJob> found = new ArrayList<>();
+  static WarmupStatusPrinter find(int id, @Nullable Path directory) throws IOException {
+    List<WarmupStatusPrinter> found = new ArrayList<>();
     boolean isComplete = true;
     if (directory != null) {
       WarmupControlClient handle =
           new WarmupControlClient(MountControlClient.containing(directory.toAbsolutePath()));
-      handle.job(id).ifPresent(job -> found.add(new MountJob(handle, job)));
+      handle.job(id).ifPresent(job -> found.add(new WarmupStatusPrinter(handle, job)));
     } else {
       List<MountControlClient> mounts = MountControlClient.all();
       Map<WarmupControlClient, Optional<WarmupJobStatus>> answers =
           queryAll(mounts, handle -> handle.job(id));
       answers.forEach(
-          (handle, job) -> job.ifPresent(there -> found.add(new MountJob(handle, there))));
+          (handle, job) ->
+              job.ifPresent(there -> found.add(new WarmupStatusPrinter(handle, there))));
       isComplete = answers.size() == mounts.size();
     }
     if (found.isEmpty() && !isComplete) {
@@ -90,7 +95,7 @@ public final class WarmupCommand {
           "several mounts have a warmup job "
               + id
               + ": pass --mount DIR, such as "
-              + found.get(0).mount.mount().root());
+              + found.get(0).mount().mount().root());
     }
     return found.get(0);
   }

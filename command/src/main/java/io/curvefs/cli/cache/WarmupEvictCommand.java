@@ -29,10 +29,10 @@ final class WarmupEvictCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    WarmupCommand.MountJob done = files.run(WarmupJobKind.EVICT, storage);
+    WarmupStatusPrinter done = files.run(WarmupJobKind.EVICT, storage);
     WarmupJobStatus job = done.job();
     if (json) {
-      JsonOutput.print(WarmupStatusPrinter.json(done.mount(), job));
+      JsonOutput.print(done.json());
       return WarmupStatusPrinter.exitStatus(job);
     }
     for (WarmupTierUsage count : job.tiers()) {
@@ -42,11 +42,7 @@ final class WarmupEvictCommand implements Callable<Integer> {
           count.files(),
           ByteSize.text(count.bytes()));
     }
-    if (job.filesFailed() > 0) {
-      WarmupStatusPrinter.printResult(done.mount(), job);
-    } else {
-      WarmupStatusPrinter.printSkipReasons(done.mount(), job);
-    }
+    done.printProblems();
     return WarmupStatusPrinter.exitStatus(job);
   }
 }

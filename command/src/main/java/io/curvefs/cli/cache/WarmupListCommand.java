@@ -32,10 +32,7 @@ final class WarmupListCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
-    List<MountControlClient> mounts =
-        directory == null
-            ? MountControlClient.all()
-            : List.of(MountControlClient.containing(directory.toAbsolutePath()));
+    List<MountControlClient> mounts = WarmupCommand.mounts(directory);
     Map<String, List<WarmupJobStatus>> all = new LinkedHashMap<>();
     WarmupCommand.queryAll(mounts, WarmupControlClient::jobs)
         .forEach((mount, jobs) -> all.put(FileNameCodec.of(mount.mount().root()), jobs));

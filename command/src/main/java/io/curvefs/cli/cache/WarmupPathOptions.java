@@ -1,6 +1,8 @@
 package io.curvefs.cli.cache;
 
+import io.curvefs.client.control.WarmupControlClient;
 import io.curvefs.client.control.warmup.WarmupJobKind;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
 import io.curvefs.client.control.warmup.WarmupTierSelection;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -31,12 +33,19 @@ final class WarmupPathOptions {
       description = "Paths in the list are separated by NUL characters instead of newlines.")
   private boolean nulls;
 
-  WarmupCommand.MountJob run(WarmupJobKind kind, WarmupTierSelection storage)
+  WarmupStatusPrinter run(WarmupJobKind kind, WarmupTierSelection storage)
       throws IOException, InterruptedException {
     if (paths.isEmpty() && fileList == null) {
       throw new ParameterException(
           command.commandLine(), "Missing required parameter: 'PATH' or --filelist");
     }
-    return BlockingWarmupJob.run(kind, storage, paths, fileList, nulls ? '\0' : '\n');
+    try (WarmupPaths given = WarmupPaths.open(paths, fileList, nulls ? '\0' : '\n')) {
+      if (given.isEmptyList()) {
+        throw new IOException("the list is empty: it needs at least one path");
+      }
+      WarmupControlClient mount = given.mount();
+      return WarmupProgressDisplay.awaitDone(
+          mount, given.submit(mount, WarmupJobRequest.of(kind, given.title(), storage)));
+    }
   }
 }

@@ -114,6 +114,22 @@ final class WarmupProgressDisplay {
     }
   }
 
+  /** Waits quietly for a job to complete. */
+  static WarmupStatusPrinter awaitDone(WarmupControlClient mount, int id)
+      throws IOException, InterruptedException {
+    WarmupJobStatus job = await(mount, id, true);
+    requireDone(job);
+    return new WarmupStatusPrinter(mount, job);
+  }
+
+  /** Fails if a job has ended in another state, which makes its counts meaningless. */
+  static void requireDone(WarmupJobStatus job) throws IOException {
+    if (job.state() != WarmupJobState.DONE) {
+      String why = job.message().isEmpty() ? "" : ": " + job.message();
+      throw new IOException("job " + job.id() + " is " + WarmupStatusPrinter.state(job) + why);
+    }
+  }
+
   /** Explains why the job has no progress to show yet. */
   private static String waitingReason(WarmupJobStatus job) {
     return job.state() == WarmupJobState.WAITING

@@ -44,14 +44,15 @@ final class WarmupStatusCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    WarmupCommand.MountJob found = WarmupCommand.find(id, directory);
+    WarmupStatusPrinter found = WarmupCommand.find(id, directory);
     WarmupControlClient mount = found.mount();
     WarmupJobStatus job = watch ? WarmupProgressDisplay.await(mount, id, json) : found.job();
-    failed.write(mount, job);
+    WarmupStatusPrinter result = new WarmupStatusPrinter(mount, job);
+    failed.write(result);
     if (json) {
-      JsonOutput.print(WarmupStatusPrinter.json(mount, job));
+      JsonOutput.print(result.json());
     } else if (job.state().isEnd()) {
-      WarmupStatusPrinter.printResult(mount, job);
+      result.printResult();
     } else {
       System.out.println(WarmupStatusPrinter.line(job));
       System.out.println(WarmupStatusPrinter.rate(job));
@@ -60,7 +61,7 @@ final class WarmupStatusCommand implements Callable<Integer> {
       }
     }
     if (skipped && !json) {
-      WarmupStatusPrinter.printSkipped(mount, job);
+      result.printSkipped();
     }
     return job.state().isEnd() ? WarmupStatusPrinter.exitStatus(job) : 0;
   }

@@ -1,5 +1,6 @@
 package io.curvefs.cli.cache;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.admin.support.DurationFormat;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.client.control.WarmupControlClient;
@@ -27,7 +28,7 @@ import java.util.Locale;
 import java.util.Map;
 
 /** Formats and prints the status and results of warmup jobs. */
-final class WarmupStatusPrinter {
+record WarmupStatusPrinter(WarmupControlClient mount, WarmupJobStatus job) {
   /**
    * The maximum number of failures printed to standard error; {@code --failed-to} lists all of
    * them.
@@ -36,8 +37,6 @@ final class WarmupStatusPrinter {
 
   private static final int JSON_NAMES_MAX = 10_000;
   private static final double MILLIS = 1000;
-
-  private WarmupStatusPrinter() {}
 
   /** Formats the progress, such as {@code 3 of 12 files, 1.2 MiB of 4.0 MiB}. */
   static String progress(WarmupJobStatus job) {
@@ -114,7 +113,7 @@ final class WarmupStatusPrinter {
   }
 
   /** Prints a job's result to standard output, and its failures to standard error. */
-  static void printResult(WarmupControlClient mount, WarmupJobStatus job) throws IOException {
+  void printResult() throws IOException {
     if (job.state() == WarmupJobState.DONE) {
       System.out.printf(
           "cached %d files (%s; %s transferred), failed %d, skipped %d, in %s%n",
@@ -135,21 +134,28 @@ final class WarmupStatusPrinter {
       System.err.println("curvefs: " + TerminalEscaper.escape(job.message()));
     }
     if (job.filesFailed() > 0) {
-      printFailures(mount, job);
+      printFailures();
     }
-    printSkipReasons(mount, job);
+    printSkipReasons();
+  }
+
+  /** Prints what a check or an eviction has left out. */
+  void printProblems() throws IOException {
+    if (job.filesFailed() > 0) {
+      printResult();
+    } else {
+      printSkipReasons();
+    }
   }
 
   /** Prints each reason for a skip to standard error, with its first path. */
-  static void printSkipReasons(WarmupControlClient mount, WarmupJobStatus job) throws IOException {
+  void printSkipReasons() throws IOException {
     if (job.filesSkipped() == 0) {
       return;
     }
     Map<String, String> firstPaths = new LinkedHashMap<>();
     Map<String, Integer> counts = new HashMap<>();
     visit(
-        mount,
-        job,
         mount::skipped,
         (path, reason) -> {
           if (counts.merge(reason, 1, Integer::sum) == 1) {
@@ -176,18 +182,13 @@ final class WarmupStatusPrinter {
   }
 
   /** Visits the failed or skipped files. Returns false if the visitor stopped early. */
-  private static boolean visit(
-      WarmupControlClient mount,
-      WarmupJobStatus job,
-      ResultPageSource source,
-      FileOutcomeVisitor visitor)
-      throws IOException {
-    WarmupPathTranslator paths = translator(mount, job);
+  private boolean visit(ResultPageSource source, FileOutcomeVisitor visitor) throws IOException {
+
     long offset = 0;
     do {
       ResultPage records = source.read(job.id(), offset);
       for (int i = 0; i < records.paths().size(); i++) {
-        byte[] path = paths.toHostPath(records.paths().get(i).toByteArray());
+        byte[] path = hostPath(records.paths().get(i));
         if (!visitor.accept(path, records.reasons().get(i))) {
           return false;
         }
@@ -197,13 +198,12 @@ final class WarmupStatusPrinter {
     return true;
   }
 
-  private static void printFailures(WarmupControlClient mount, WarmupJobStatus job)
-      throws IOException {
-    WarmupPathTranslator paths = translator(mount, job);
+  private void printFailures() throws IOException {
+
     ResultPage records = mount.failed(job.id(), 0);
     int named = Math.min(NAMED_MAX, records.paths().size());
     for (int i = 0; i < named; i++) {
-      byte[] path = paths.toHostPath(records.paths().get(i).toByteArray());
+      byte[] path = hostPath(records.paths().get(i));
       System.err.println(
           "failed: " + text(path) + ": " + TerminalEscaper.escape(records.reasons().get(i)));
     }
@@ -215,12 +215,13 @@ final class WarmupStatusPrinter {
   }
 
   /** On the host, the paths of a container's job are shown as that container sees them. */
-  private static WarmupPathTranslator translator(WarmupControlClient mount, WarmupJobStatus job) {
+  private byte[] hostPath(ByteString path) {
     WarmupSubtree subtree = job.request().subtree();
-    return new WarmupPathTranslator(
+    return WarmupPaths.toHostPath(
         subtree == null || mount.mount().isSubdirectory()
             ? mount.mount().root()
-            : FileNameCodec.path(subtree.mountPoint()));
+            : FileNameCodec.path(subtree.mountPoint()),
+        path.toByteArray());
   }
 
   private static String text(byte[] path) {
@@ -228,10 +229,8 @@ final class WarmupStatusPrinter {
   }
 
   /** Prints the skipped files to standard output. */
-  static void printSkipped(WarmupControlClient mount, WarmupJobStatus job) throws IOException {
+  void printSkipped() throws IOException {
     visit(
-        mount,
-        job,
         mount::skipped,
         (path, reason) -> {
           System.out.println("skipped: " + text(path) + ": " + TerminalEscaper.escape(reason));
@@ -244,14 +243,11 @@ final class WarmupStatusPrinter {
    *
    * @param nulls separate them with NULs instead of newlines
    */
-  static void writeFailedList(
-      WarmupControlClient mount, WarmupJobStatus job, Path file, boolean nulls) throws IOException {
+  void writeFailedList(Path file, boolean nulls) throws IOException {
     FileOutcomeVisitor hasNoNewline = (path, reason) -> FileNameCodec.of(path).indexOf('\n') < 0;
-    boolean hasNewlineInName = !nulls && !visit(mount, job, mount::failed, hasNoNewline);
+    boolean hasNewlineInName = !nulls && !visit(mount::failed, hasNoNewline);
     try (OutputStream out = new BufferedOutputStream(Files.newOutputStream(file))) {
       visit(
-          mount,
-          job,
           mount::failed,
           (path, reason) -> {
             out.write(path);
@@ -268,20 +264,17 @@ final class WarmupStatusPrinter {
   }
 
   /** Returns the job and its first 10,000 failed and skipped files as JSON. */
-  static JsonObject json(WarmupControlClient mount, WarmupJobStatus job) throws IOException {
+  JsonObject json() throws IOException {
     return new JsonObject()
         .with("mount", FileNameCodec.of(mount.mount().root()))
         .with("job", job)
-        .with("failed", names(mount, job, mount::failed))
-        .with("skipped", names(mount, job, mount::skipped));
+        .with("failed", names(mount::failed))
+        .with("skipped", names(mount::skipped));
   }
 
-  private static List<Map<String, String>> names(
-      WarmupControlClient mount, WarmupJobStatus job, ResultPageSource source) throws IOException {
+  private List<Map<String, String>> names(ResultPageSource source) throws IOException {
     List<Map<String, String>> all = new ArrayList<>();
     visit(
-        mount,
-        job,
         source,
         (path, reason) -> {
           all.add(Map.of("path", new String(path, StandardCharsets.UTF_8), "reason", reason));

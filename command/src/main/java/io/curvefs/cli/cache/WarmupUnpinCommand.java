@@ -31,8 +31,8 @@ final class WarmupUnpinCommand implements Callable<Integer> {
         new WarmupControlClient(MountControlClient.containing(directory.toAbsolutePath()));
     WarmupJobRequest unpin =
         WarmupJobRequest.of(WarmupJobKind.UNPIN, directory.toString(), WarmupTierSelection.DISK);
-    WarmupJobStatus job = WarmupProgressDisplay.await(mount, mount.request(unpin).begin(), true);
-    BlockingWarmupJob.requireDone(job);
+    WarmupJobStatus job =
+        WarmupProgressDisplay.awaitDone(mount, mount.request(unpin).begin()).job();
     System.out.println(ByteSize.text(job.bytesDone()) + " unpinned");
     return 0;
   }

@@ -1,8 +1,7 @@
 package io.curvefs.cli.clone;
 
-import com.google.protobuf.ByteString;
-import io.curvefs.cli.terminal.ProgressLine;
-import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.cli.support.JobOptions;
+import io.curvefs.cli.tree.JobReport;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
@@ -18,7 +17,6 @@ import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
-import java.util.Map;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -66,7 +64,7 @@ public final class CloneCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
-    TreeJobRunner.requireThreads(threads);
+    JobOptions.requireThreads(threads);
     Path original = source.toRealPath();
     Path directory = destinationDirectory(original);
     PerFileClone.requireMount(source, original);
@@ -128,18 +126,17 @@ public final class CloneCommand implements Callable<Integer> {
     CloneTree.Builder clone =
         CloneTree.newBuilder()
             .setSource(ticket)
-            .setName(ByteString.copyFrom(FileNameCodec.bytes(destination.getFileName())));
+            .setName(FileNameCodec.byteString(destination.getFileName()));
     for (Path point : MountTable.below(original)) {
-      clone.addMountPoints(ByteString.copyFrom(FileNameCodec.bytes(point)));
+      clone.addMountPoints(FileNameCodec.byteString(point));
     }
     TreeJobHandle job =
         TreeJobHandle.start(
             directory, TreeRequest.newBuilder().setThreads(threads).setClone(clone).build());
     boolean isTree = Files.isDirectory(original);
     TreeStatus last;
-    try (job;
-        ProgressLine progress = new ProgressLine()) {
-      last = TreeJobRunner.await(job, listener(original, isTree, progress));
+    try {
+      last = report(original, isTree).run(job);
     } catch (IOException e) {
       throw new IOException(e.getMessage() + advice(isTree), e);
     }
@@ -151,7 +148,7 @@ public final class CloneCommand implements Callable<Integer> {
       throw alreadyExists();
     }
     throw new IOException(
-        TreeJobRunner.describe(destination, last.getFailure())
+        JobReport.describe(destination, last.getFailure())
             + (hasStarted || !isTree ? advice(isTree) : ""));
   }
 
@@ -168,29 +165,27 @@ public final class CloneCommand implements Callable<Integer> {
             : "remove it before you try again");
   }
 
-  private TreeJobRunner.Listener listener(Path original, boolean isTree, ProgressLine line) {
-    return new TreeJobRunner.Listener() {
+  private JobReport report(Path original, boolean isTree) {
+    return new JobReport() {
       @Override
-      public void progressed(Map<String, Long> counts) {
+      public void progressed() {
         CloneTotals soFar = new CloneTotals(counts);
-        line.show(
+        progress.show(
             "cloned %d entries, %s; %d found so far"
                 .formatted(soFar.entries(), soFar.size(), soFar.count(CloneCounts.FOUND)));
       }
 
       @Override
-      public void skipped(TreeProblem problem) {
-        line.clear();
-        System.err.println("curvefs: skipped: " + TreeJobRunner.describe(original, problem));
+      public void received(TreeProblem problem) {
+        warn("skipped: " + JobReport.describe(original, problem));
       }
 
       @Override
       public void interrupted(TreeStatus last) {
-        line.clear();
-        System.err.println(
+        warn(
             last.hasFailure()
-                ? "curvefs: interrupted" + advice(isTree)
-                : "curvefs: interrupted after the clone was complete");
+                ? "interrupted" + advice(isTree)
+                : "interrupted after the clone was complete");
       }
     };
   }

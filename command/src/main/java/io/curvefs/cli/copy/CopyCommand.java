@@ -1,9 +1,10 @@
 package io.curvefs.cli.copy;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cli.support.JobOptions;
+import io.curvefs.cli.tree.JobReport;
 import io.curvefs.cli.tree.ProcessStatus;
 import io.curvefs.cli.tree.TreeDestination;
-import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
@@ -97,7 +98,7 @@ public final class CopyCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
-    TreeJobRunner.requireThreads(threads);
+    JobOptions.requireThreads(threads);
     if (check && overwrite) {
       throw new IllegalArgumentException("--check copies nothing: omit --overwrite or --check");
     }
@@ -165,9 +166,9 @@ public final class CopyCommand implements Callable<Integer> {
       Thread thread = new Thread(sender, "copy-sender");
       thread.setDaemon(true); // it may be waiting for its source when the job fails
       thread.start();
-      TreeStatus last = TreeJobRunner.await(job, report);
+      TreeStatus last = report.await(job);
       Throwable failure = sender.failure();
-      entries.notes().forEach(report::note);
+      entries.notes().forEach(report::warn);
       if (entries instanceof TarSource && !trustTimes) {
         report.warnIfNotCompared();
       }
@@ -183,7 +184,7 @@ public final class CopyCommand implements Callable<Integer> {
       if (last.hasFailure()
           && (failure == null || last.getFailure().getErrno() != ErrorCode.EINTR.code())) {
         throw new IOException(
-            TreeJobRunner.describe(destination, last.getFailure())
+            JobReport.describe(destination, last.getFailure())
                 + "; the copy is incomplete: the same command resumes it");
       }
       if (failure instanceof IOException unreadable) {
@@ -222,7 +223,7 @@ public final class CopyCommand implements Callable<Integer> {
       }
       report.warnIfInherited(acls);
       if (!new LocalXattrs(target).supportsAcls()) {
-        report.note("warning: ACLs were not compared: they need a mount without the option noacl");
+        report.warn("warning: ACLs were not compared: they need a mount without the option noacl");
       }
       report.checked(result);
       return result.differences() == 0 ? 0 : 1;

@@ -84,8 +84,7 @@ final class CopyEntryScanner implements Closeable {
     ByteString prefix = parent.entry().getPath();
     String relative = (prefix.isEmpty() ? "" : "/") + FileNameCodec.of(name);
     CopyEntry.Builder entry =
-        CopyEntry.newBuilder()
-            .setPath(prefix.concat(ByteString.copyFrom(FileNameCodec.bytes(relative))));
+        CopyEntry.newBuilder().setPath(prefix.concat(FileNameCodec.byteString(relative)));
     Path copy = parent.copy() == null ? null : parent.copy().resolve(name);
     try {
       FileStatus status = FileStatus.of(path);

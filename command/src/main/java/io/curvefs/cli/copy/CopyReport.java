@@ -2,12 +2,10 @@ package io.curvefs.cli.copy;
 
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
-import io.curvefs.cli.terminal.ProgressLine;
-import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.cli.tree.JobReport;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.copy.CopyJob;
 import io.curvefs.client.tree.copy.CopyPermissions;
@@ -16,33 +14,25 @@ import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 
 /** Prints the progress and the result of a copy or a check. Not thread-safe. */
-final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
+final class CopyReport extends JobReport {
   private static final int SEARCH_BY_OTHER_USERS = 011;
 
   private final boolean json;
-  private final long begun = System.nanoTime();
-  private final ProgressLine progress = new ProgressLine();
   private final List<JsonObject> problems = new ArrayList<>();
-  private Map<String, Long> counts = Map.of();
 
   CopyReport(boolean json) {
     this.json = json;
   }
 
-  private long count(String name) {
-    return counts.getOrDefault(name, 0L);
-  }
-
-  private double seconds() {
-    return Math.round((System.nanoTime() - begun) / 1e6) / 1e3;
+  @Override
+  protected double seconds() {
+    return Math.round(super.seconds() * 1e3) / 1e3;
   }
 
   @Override
-  public void progressed(Map<String, Long> latest) {
-    counts = latest;
+  public void progressed() {
     double bytes = (double) count(CopyJob.BYTES_READ);
     progress.show(
         "copied %d files, %d unchanged; read %s at %s/s"
@@ -54,14 +44,13 @@ final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
   }
 
   @Override
-  public void skipped(TreeProblem problem) {
+  public void received(TreeProblem problem) {
     problem("skipped", FileNameCodec.of(problem.getPath()), TreeJobHandle.reason(problem));
   }
 
   private void problem(String kind, String path, String reason) {
     String name = path.isEmpty() ? "." : path;
-    progress.clear();
-    System.err.println("curvefs: " + kind + ": " + TerminalEscaper.escape(name + ": " + reason));
+    warn(kind + ": " + name + ": " + reason);
     if (json && problems.size() < CopyChecker.LISTED_MAX) {
       problems.add(new JsonObject().with("path", name).with("reason", reason));
     }
@@ -73,14 +62,9 @@ final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
     System.err.println("curvefs: interrupted: run the same command again to resume");
   }
 
-  void note(String text) {
-    progress.clear();
-    System.err.println("curvefs: " + text);
-  }
-
   void warnIfNotCompared() {
     if (count(CopyJob.UNCHANGED) > 0 && !counts.containsKey(CopyJob.COMPARED)) {
-      note(
+      warn(
           "warning: the mount runs an older version, which compares only sizes and times:"
               + " if the archive has changed, copy it with --overwrite");
     }
@@ -94,12 +78,12 @@ final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
   void warnOfAcls(boolean hasSentXattrs, boolean overridesDefaultAcl) {
     if (!counts.containsKey(CopyJob.ACLS_LOST)) {
       if (hasSentXattrs || overridesDefaultAcl) {
-        note(
+        warn(
             "warning: the mount runs an older version, which drops ACLs and extended attributes"
                 + " and applies the destination's default ACL: run 'curvefs upgrade' on it and copy again");
       }
     } else if (count(CopyJob.ACLS_LOST) > 0) {
-      note(
+      warn(
           "warning: the mount has the option noacl: %d entries lost their ACLs and the access that these gave"
               .formatted(count(CopyJob.ACLS_LOST)));
     }
@@ -107,7 +91,7 @@ final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
 
   void warnIfInherited(CopyAclPolicy acls) {
     if (acls.inherits()) {
-      note(
+      warn(
           "warning: the destination's default ACL applies instead of the source's ACLs, and may"
               + " give more access: --exact-acls prevents that");
     }
@@ -122,14 +106,10 @@ final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
             ? source
             : CopyPermissions.forAnotherGroup(CopyPermissions.withoutAcls(source));
     if ((destination.getMode() & ~allowed.getMode() & SEARCH_BY_OTHER_USERS) != 0) {
-      note(
+      warn(
           "warning: the destination existed and keeps its permissions, which may admit more users"
               + " than the source's: restrict it with chmod or setfacl");
     }
-  }
-
-  boolean hasSkipped() {
-    return count(TreeJobContext.SKIPPED) > 0;
   }
 
   /**
@@ -145,12 +125,12 @@ final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
           count(CopyJob.OWNERS_LOST));
     }
     if (count(CopyJob.ACCESS_REDUCED) > 0) {
-      note(
+      warn(
           count(CopyJob.ACCESS_REDUCED)
               + " entries got another group, without the old group's access: grant it with chmod or setfacl");
     }
     if (count(CopyJob.ACCESS_SHARED) > 0) {
-      note(
+      warn(
           "warning: "
               + count(CopyJob.ACCESS_SHARED)
               + " entries give their group's access to that of a setgid directory: --exact-acls prevents that");
@@ -206,10 +186,5 @@ final class CopyReport implements TreeJobRunner.Listener, AutoCloseable {
         result.differences() == 0
             ? "no differences"
             : result.differences() + " differ; copy again, with --overwrite if contents differ");
-  }
-
-  @Override
-  public void close() {
-    progress.close();
   }
 }

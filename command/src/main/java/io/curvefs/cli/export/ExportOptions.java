@@ -1,6 +1,6 @@
 package io.curvefs.cli.export;
 
-import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.cli.support.JobOptions;
 
 /**
  * The choices of one export.
@@ -15,6 +15,6 @@ record ExportOptions(
     boolean delete, boolean dryRun, boolean overwrite, boolean followLinks, int threads) {
 
   ExportOptions {
-    TreeJobRunner.requireThreads(threads);
+    JobOptions.requireThreads(threads);
   }
 }

@@ -1,13 +1,13 @@
 package io.curvefs.cli.importing;
 
-import com.google.protobuf.ByteString;
 import io.curvefs.admin.fs.SourceRegistryClient;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.source.SourceAccessOptions;
+import io.curvefs.cli.support.JobOptions;
 import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.tree.JobReport;
 import io.curvefs.cli.tree.ProcessStatus;
 import io.curvefs.cli.tree.TreeDestination;
-import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.control.MountSourceAddress;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.control.TreeJobHandle;
@@ -159,7 +159,7 @@ public final class ImportCommand extends MetaServerRequestCommand {
 
   @Override
   public Integer call() throws IOException {
-    TreeJobRunner.requireThreads(threads);
+    JobOptions.requireThreads(threads);
     S3Prefix from = S3Prefix.parse(url);
     ImportTree patterns = FilterArguments.translate(filterRules());
     ImportFilter filter = new ImportFilter(patterns);
@@ -195,7 +195,7 @@ public final class ImportCommand extends MetaServerRequestCommand {
         }
         listing.start(bucket, threads);
         if (!dryRun && !noReadCheck) {
-          List<SourceObject> samples = listing.awaitSamples(() -> report.progressed(Map.of()));
+          List<SourceObject> samples = listing.awaitSamples(report::progressed);
           MountReadCheck.run(client, latest.getFileSystem(), source, target.existing(), samples);
         }
         if (!dryRun) {
@@ -213,7 +213,7 @@ public final class ImportCommand extends MetaServerRequestCommand {
                 tree.build(),
                 !ImportSources.beforeMoves(latest.getFileSystem(), source).isEmpty())) {
           ImportSender.start(listing, job);
-          TreeStatus last = TreeJobRunner.await(job, report);
+          TreeStatus last = report.await(job);
           return finish(last, report, listing.exampleIfNoFileIncluded(), listing.failure());
         }
       }
@@ -254,7 +254,7 @@ public final class ImportCommand extends MetaServerRequestCommand {
     try (ImportReport report = new ImportReport(Map::of, json, dryRun);
         TreeJobHandle job =
             TreeJobHandle.start(dryRun ? target.existing() : target.path(), request)) {
-      TreeStatus last = TreeJobRunner.await(job, report);
+      TreeStatus last = report.await(job);
       hasStarted = last.containsCounts(OpenSourceImportJob.STARTED);
       if (!hasStarted) {
         throw new IOException(
@@ -306,7 +306,7 @@ public final class ImportCommand extends MetaServerRequestCommand {
             .setNoDestination(dryRun && !Files.exists(target.path()))
             .setUmask(ProcessStatus.umask());
     for (Path point : MountTable.mountPointsBelow(target.mount(), target.path())) {
-      tree.addMountPoints(ByteString.copyFrom(FileNameCodec.bytes(point)));
+      tree.addMountPoints(FileNameCodec.byteString(point));
     }
     return tree;
   }
@@ -354,9 +354,7 @@ public final class ImportCommand extends MetaServerRequestCommand {
       throw new IllegalStateException("listing the source failed unexpectedly", cause);
     }
     throw new IOException(
-        (cause != null
-                ? cause.getMessage()
-                : TreeJobRunner.describe(destination, last.getFailure()))
+        (cause != null ? cause.getMessage() : JobReport.describe(destination, last.getFailure()))
             + "; the import is incomplete: the same command resumes it",
         cause);
   }

@@ -2,8 +2,7 @@ package io.curvefs.cli.importing;
 
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
-import io.curvefs.cli.terminal.ProgressLine;
-import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.cli.tree.JobReport;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.tree.TreeJobContext;
@@ -19,7 +18,7 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** Prints the progress and the result of an import. Not thread-safe. */
-final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
+final class ImportReport extends JobReport {
   private static final int LISTED_MAX = 10_000;
 
   /** Supplies the counts of the command's own listing; those of the mount's come with the job. */
@@ -27,12 +26,9 @@ final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
 
   private final boolean json;
   private final boolean dryRun;
-  private final long begun = System.nanoTime();
-  private final ProgressLine progress = new ProgressLine();
   private final List<JsonObject> skipped = new ArrayList<>();
   private final List<JsonObject> kept = new ArrayList<>();
   private final List<JsonObject> changes = new ArrayList<>();
-  private Map<String, Long> counts = Map.of();
   private @Nullable String excludedExample;
 
   ImportReport(Supplier<Map<String, Long>> listingCounts, boolean json, boolean dryRun) {
@@ -41,13 +37,13 @@ final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
     this.dryRun = dryRun;
   }
 
-  private long count(String name) {
-    return listingCounts.get().getOrDefault(name, counts.getOrDefault(name, 0L));
+  @Override
+  protected long count(String name) {
+    return listingCounts.get().getOrDefault(name, super.count(name));
   }
 
   @Override
-  public void progressed(Map<String, Long> latest) {
-    counts = latest;
+  public void progressed() {
     long done = count(ImportJob.OBJECTS);
     if (count(ImportListing.COMPLETE) == 0) {
       progress.show(
@@ -61,7 +57,7 @@ final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
   }
 
   @Override
-  public void skipped(TreeProblem problem) {
+  public void received(TreeProblem problem) {
     String path = problem.getPath().isEmpty() ? "." : problem.getPath().toStringUtf8();
     if (problem.getExcludedExample()) {
       excludedExample = path;
@@ -78,8 +74,7 @@ final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
   }
 
   private void warn(String kind, List<JsonObject> listed, String path, String reason) {
-    progress.clear();
-    System.err.println("curvefs: " + kind + ": " + TerminalEscaper.escape(path + ": " + reason));
+    warn(kind + ": " + path + ": " + reason);
     if (json && listed.size() < LISTED_MAX) {
       listed.add(new JsonObject().with("path", path).with("reason", reason));
     }
@@ -112,14 +107,10 @@ final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
         TerminalEscaper.escape(example));
   }
 
-  boolean hasSkipped() {
-    return count(TreeJobContext.SKIPPED) > 0;
-  }
-
   /** Prints the result. {@code hasReachedEnd} means that the whole listing was processed. */
   void printResult(boolean hasReachedEnd) {
     progress.clear();
-    double seconds = Math.round((System.nanoTime() - begun) / 1e6) / 1e3;
+    double seconds = Math.round(seconds() * 1e3) / 1e3;
     if (json) {
       JsonOutput.print(
           new JsonObject()
@@ -164,10 +155,5 @@ final class ImportReport implements TreeJobRunner.Listener, AutoCloseable {
     if (count > 0) {
       line.add(count + " " + what);
     }
-  }
-
-  @Override
-  public void close() {
-    progress.close();
   }
 }

@@ -2,21 +2,19 @@ package io.curvefs.cli.importing;
 
 import io.curvefs.admin.fs.SourceRegistryClient;
 import io.curvefs.admin.support.AdminClient;
-import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.cli.tree.JobReport;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.objectstore.SourceObject;
 import io.curvefs.proto.CheckSource;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
-import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import io.curvefs.slice.ImportSources;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.Map;
 import java.util.UUID;
 
 /**
@@ -27,7 +25,7 @@ import java.util.UUID;
  *
  * <p>Any local user can start the check, so the mount also demands the source's nonce.
  */
-final class MountReadCheck implements TreeJobRunner.Listener, AutoCloseable {
+final class MountReadCheck extends JobReport {
   private final AdminClient client;
   private final FileSystem fileSystem;
   private final boolean isTemporary;
@@ -64,7 +62,7 @@ final class MountReadCheck implements TreeJobRunner.Listener, AutoCloseable {
                 + " source: read an imported file to test it");
         return;
       }
-      TreeStatus last = TreeJobRunner.await(job, check);
+      TreeStatus last = check.await(job);
       if (last.hasFailure()) {
         throw new IOException(
             "nothing was imported: "
@@ -86,12 +84,6 @@ final class MountReadCheck implements TreeJobRunner.Listener, AutoCloseable {
     }
     return TreeRequest.newBuilder().setThreads(1).setCheckSource(check).build();
   }
-
-  @Override
-  public void progressed(Map<String, Long> counts) {}
-
-  @Override
-  public void skipped(TreeProblem problem) {}
 
   @Override
   public void interrupted(TreeStatus last) {

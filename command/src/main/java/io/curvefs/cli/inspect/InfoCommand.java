@@ -1,6 +1,5 @@
 package io.curvefs.cli.inspect;
 
-import com.google.protobuf.ByteString;
 import io.curvefs.admin.inspect.FileObjectRange;
 import io.curvefs.admin.inspect.InodeWithPaths;
 import io.curvefs.admin.inspect.SessionlessFileSystemReader;
@@ -10,10 +9,13 @@ import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.FileSystemStatusReport;
 import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.cli.tree.JobResults;
+import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.inspect.InodePathResolver;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.client.tree.inspect.InodeInfoJob;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -21,10 +23,13 @@ import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
 import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.proto.DescribeInode;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.InodeFacts;
 import io.curvefs.proto.Session;
+import io.curvefs.proto.TreeRequest;
 import java.io.IOException;
 import java.math.BigInteger;
 import java.nio.file.Files;
@@ -87,7 +92,13 @@ public final class InfoCommand extends PathArgumentCommand {
     }
     MountedPath mounted = target == null ? detectMount(false) : null;
     if (mounted != null && lacksToken(mounted.mount())) {
-      print(MountInodeQuery.run(mounted.mount(), mounted.path(), piecesMax));
+      List<String> paths = List.of(FileNameCodec.of(mounted.mount().inFileSystem(mounted.path())));
+      InodeReport report = new InodeReport(inode -> new InodeWithPaths(inode, paths), piecesMax);
+      new JobResults<>(InodeFacts.parser(), report::receive)
+          .query(
+              mounted.path(),
+              TreeRequest.newBuilder().setDescribeInode(DescribeInode.getDefaultInstance()));
+      print(report);
       return 0;
     }
     try (AdminClient client = connect();
@@ -106,8 +117,9 @@ public final class InfoCommand extends PathArgumentCommand {
           report.print();
         }
       } else {
-        InodeReport report =
-            InodeReport.of(reads, resolveWithPaths(reads, mounted, bars::showTask), piecesMax);
+        InodeWithPaths named = resolveWithPaths(reads, mounted, bars::showTask);
+        InodeReport report = new InodeReport(inode -> named, piecesMax);
+        InodeInfoJob.describe(reads, JobCaller.ROOT, named.inode(), report::receive);
         bars.clear();
         print(report);
       }
@@ -144,10 +156,7 @@ public final class InfoCommand extends PathArgumentCommand {
         && !mounted.path().equals(mounted.mount().point())) {
       InodeId parent = mounted.inode(Objects.requireNonNull(mounted.path().getParent()));
       return new InodeWithPaths(
-          inode,
-          List.of(
-              paths.of(
-                  parent, ByteString.copyFrom(FileNameCodec.bytes(mounted.path().getFileName())))));
+          inode, List.of(paths.of(parent, FileNameCodec.byteString(mounted.path().getFileName()))));
     }
     return new InodeWithPaths(
         inode, paths.of(List.of(inode)).getOrDefault(inode.getId(), List.of()));

@@ -3,7 +3,6 @@ package io.curvefs.cli.inspect;
 import io.curvefs.admin.inspect.FileObjectRange;
 import io.curvefs.admin.inspect.InodeWithPaths;
 import io.curvefs.admin.inspect.SourceObjectDescription;
-import io.curvefs.admin.inspect.UncachedMetadataReader;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.cli.support.FileSystemStatusReport;
 import io.curvefs.cli.terminal.TextTable;
@@ -28,7 +27,6 @@ import io.curvefs.slice.PendingWrites;
 import io.curvefs.slice.ReferencedObjectSet;
 import io.curvefs.space.VolumeLayout;
 import io.curvefs.space.VolumeUri;
-import java.io.IOException;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -36,6 +34,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.function.Function;
 
 /**
  * The output of {@code info} for an inode: its attributes and the locations of its metadata and
@@ -44,14 +43,13 @@ import java.util.Map;
 final class InodeReport {
   private static final int VOLUME_SHIFT = 48;
 
-  private FileSystem fileSystem;
-  private final InodeWithPaths named;
-  private final Inode inode;
-  private final int group;
-  private final List<String> servers;
+  private FileSystem fileSystem = FileSystem.getDefaultInstance();
+  private Inode inode = Inode.getDefaultInstance();
 
-  /** Whether the user may know the contents: the entries, or the location of the data. */
-  private final boolean isReadable;
+  /** The first result, which describes the inode. */
+  private InodeFacts facts = InodeFacts.getDefaultInstance();
+
+  private final Function<Inode, InodeWithPaths> naming;
 
   private final int piecesMax;
   private final List<ExtentLocation> pieces = new ArrayList<>();
@@ -71,39 +69,20 @@ final class InodeReport {
    */
   private record ExtentLocation(long offset, long length, String place, long placeOffset) {}
 
-  /** Begins a report that lists at most {@code piecesMax} extents. Its chunks are added later. */
-  InodeReport(InodeFacts first, List<String> paths, int piecesMax) {
-    this.inode = first.getInode();
-    this.named = new InodeWithPaths(inode, paths);
-    this.group = first.getGroup();
-    this.servers = first.getMetaserversList();
-    this.isReadable = first.getReadable();
-    this.fileSystem = first.getFileSystem();
+  /** Begins a report that lists at most {@code piecesMax} extents. */
+  InodeReport(Function<Inode, InodeWithPaths> naming, int piecesMax) {
+    this.naming = naming;
     this.piecesMax = piecesMax;
   }
 
-  /** Collects a complete report from the metaservers. */
-  static InodeReport of(UncachedMetadataReader reads, InodeWithPaths named, int piecesMax)
-      throws IOException {
-    int group = reads.groupOf(new InodeId(named.id()));
-    InodeFacts facts =
-        InodeFacts.newBuilder()
-            .setInode(named.inode())
-            .setReadable(true)
-            .setGroup(group)
-            .addAllMetaservers(reads.servers(group))
-            .setFileSystem(reads.fileSystem())
-            .build();
-    InodeReport report = new InodeReport(facts, named.paths(), piecesMax);
-    reads.chunks(named.inode(), report::add);
-    return report;
-  }
-
-  /** Adds a later result of the mount's job. */
-  void addChunks(InodeFacts more) {
-    fileSystem =
-        fileSystem.toBuilder().addAllSources(more.getFileSystem().getSourcesList()).build();
-    more.getChunksList().forEach(this::add);
+  /** Adds the next result of an {@link InodeInfoJob}. */
+  void receive(InodeFacts result) {
+    if (result.hasInode()) {
+      facts = result;
+      inode = result.getInode();
+    }
+    fileSystem = fileSystem.toBuilder().mergeFrom(result.getFileSystem()).build();
+    result.getChunksList().forEach(this::add);
   }
 
   private boolean isOnVolumes() {
@@ -212,7 +191,8 @@ final class InodeReport {
 
   JsonObject toJson() {
     JsonObject described = new JsonObject().with("file_system", fileSystem.getName());
-    described.putAll(named.toJson());
+    described.putAll(naming.apply(inode).toJson());
+    boolean isReadable = facts.getReadable();
     boolean isRegular = isReadable && inode.getType() == FileType.REGULAR;
     String place = isOnVolumes() ? "volume" : "object";
     return described
@@ -230,8 +210,8 @@ final class InodeReport {
         .withIf(isReadable && inode.getType() == FileType.DIRECTORY, "entries", inode.getEntries())
         .withIf(inode.getType() == FileType.SYMLINK, "target", target())
         .with("partition", new InodeId(inode.getId()).partition())
-        .with("raft_group", group)
-        .with("metaservers", servers)
+        .with("raft_group", facts.getGroup())
+        .with("metaservers", facts.getMetaserversList())
         .withIf(isOnVolumes(), "pool_set", poolSet())
         .withIf(!isReadable, "readable", false)
         .withIf(isReadable && !isOnVolumes(), "bucket", FileSystemStatusReport.bucket(fileSystem))
@@ -264,7 +244,8 @@ final class InodeReport {
   }
 
   void print() {
-    printLine("path", named);
+    boolean isReadable = facts.getReadable();
+    printLine("path", naming.apply(inode));
     printLine("inode", "%d of '%s'".formatted(inode.getId(), fileSystem.getName()));
     printLine(
         "type",
@@ -306,7 +287,10 @@ final class InodeReport {
     printLine(
         "metadata",
         "partition %d, raft group %d, on %s"
-            .formatted(new InodeId(inode.getId()).partition(), group, String.join(", ", servers)));
+            .formatted(
+                new InodeId(inode.getId()).partition(),
+                facts.getGroup(),
+                String.join(", ", facts.getMetaserversList())));
     if (isOnVolumes()) {
       printLine("pool set", poolSet());
     } else if (inode.getType() == FileType.REGULAR && !isReadable) {

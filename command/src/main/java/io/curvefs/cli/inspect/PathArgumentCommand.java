@@ -66,13 +66,13 @@ public abstract class PathArgumentCommand extends MetaServerRequestCommand
   @CanIgnoreReturnValue
   public @Nullable MountedPath detectMount(boolean followsLink) throws IOException {
     Path typed = FileNameCodec.path(first);
-    boolean isPath = first.contains("/") || first.equals(".") || first.equals("..");
-    if (!(isPath || Files.exists(typed, LinkOption.NOFOLLOW_LINKS))) {
+
+    if (!(isPath(first) || Files.exists(typed, LinkOption.NOFOLLOW_LINKS))) {
       return null;
     }
     Path real = followsLink ? typed.toRealPath() : resolveWithoutFollowing(typed);
     Optional<MountTable.MountEntry> mount = MountTable.containing(real);
-    if (mount.isEmpty() && isPath) {
+    if (mount.isEmpty() && isPath(first)) {
       throw new IOException(
           ("%s is not in a CurveFS mount: for a path within a file system, use 'curvefs %s"
                   + " NAME PATH'")
@@ -121,7 +121,7 @@ public abstract class PathArgumentCommand extends MetaServerRequestCommand
     try {
       return mounted != null
           ? reads.inode(mounted.inode(mounted.path))
-          : reads.find(AbstractQuotaCommand.bytes(path == null ? "/" : path));
+          : reads.find(FileNameCodec.byteString(path == null ? "/" : path));
     } catch (ErrorCodeException e) {
       if (!List.of(ErrorCode.ENOENT, ErrorCode.ENOTDIR, ErrorCode.ESTALE).contains(e.errorCode())) {
         throw e;

@@ -10,11 +10,9 @@ import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.JobResults;
 import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.control.MountTable;
-import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.inspect.UsageScan;
 import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.SummarizeTree;
 import io.curvefs.proto.TreeRequest;
@@ -71,6 +69,7 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
   private String by;
 
   private final TreeUsage total = new TreeUsage("");
+  private final ProgressLine bars = new ProgressLine();
   private long unreadable;
 
   /** The first of the unreadable directories. */
@@ -93,11 +92,11 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
       throw new IllegalArgumentException("option --top=" + top + " must be 1 or more");
     }
     MountedPath mounted = path == null ? detectMount(true) : null;
-    try (ProgressLine bars = new ProgressLine()) {
+    try (bars) {
       if (mounted != null && lacksToken(mounted.mount())) {
-        scanInMount(mounted.path(), bars);
+        scanInMount(mounted.path());
       } else {
-        scanWithToken(bars);
+        scanWithToken();
       }
     }
     UsageReport report = new UsageReport(total, displayPath(path), shownMax);
@@ -124,9 +123,12 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
     } else {
       total.addByDirectory(record, depth);
     }
+    if (record.getUnreadable()) {
+      reportUnreadable(FileNameCodec.of(record.getPath()));
+    }
   }
 
-  private void scanWithToken(ProgressLine bars) throws IOException {
+  private void scanWithToken() throws IOException {
     try (AdminClient client = connect()) {
       UncachedMetadataReader reads =
           new UncachedMetadataReader(new SessionlessFileSystemReader(client, fileSystem()));
@@ -138,29 +140,21 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
   }
 
   /** Leaves out the directories that other mounts cover, which a mount of 0.5 does not. */
-  private void scanInMount(Path tree, ProgressLine bars) throws IOException {
+  private void scanInMount(Path tree) throws IOException {
     List<ByteString> covered =
         MountTable.below(tree).stream()
-            .map(point -> ByteString.copyFrom(FileNameCodec.bytes(point)).concat(SLASH))
+            .map(point -> FileNameCodec.byteString(point).concat(SLASH))
             .toList();
-    TreeRequest request =
-        TreeRequest.newBuilder()
-            .setThreads(1)
-            .setSummarize(SummarizeTree.getDefaultInstance())
-            .build();
+
     new JobResults<>(
             UsageRecord.parser(),
             record -> {
               if (covered.stream().noneMatch(record.getPath().concat(SLASH)::startsWith)) {
                 add(record);
-                if (record.getUnreadable()) {
-                  bars.clear();
-                  reportUnreadable(FileNameCodec.of(record.getPath()));
-                }
               }
             },
             counts -> bars.showTask("listing names", total.files() + total.directories(), 0))
-        .await(TreeJobHandle.start(tree, request), tree);
+        .query(tree, TreeRequest.newBuilder().setSummarize(SummarizeTree.getDefaultInstance()));
   }
 
   private void reportUnreadable(String relative) {
@@ -169,7 +163,6 @@ public final class TreeSizeSummaryCommand extends PathArgumentCommand {
     if (unreadable++ < UNREADABLE_PATHS_MAX) {
       unreadablePaths.add(shown);
     }
-    System.err.println(
-        "curvefs: cannot read directory " + TerminalEscaper.escape(shown) + ": permission denied");
+    bars.warn("cannot read directory " + shown + ": permission denied");
   }
 }

@@ -42,10 +42,6 @@ public abstract class AbstractQuotaCommand extends FileSystemArgumentCommand {
     return new NamespaceClient(meta, MetaOptions.DEFAULTS);
   }
 
-  public static ByteString bytes(String path) {
-    return ByteString.copyFrom(FileNameCodec.bytes(path));
-  }
-
   /** Formats a path with exactly one slash before each component. */
   static String displayPath(ByteString path) {
     return FileNameCodec.names(path).stream()
@@ -54,13 +50,13 @@ public abstract class AbstractQuotaCommand extends FileSystemArgumentCommand {
   }
 
   public static String displayPath(String path) {
-    return displayPath(bytes(path));
+    return displayPath(FileNameCodec.byteString(path));
   }
 
   @CanIgnoreReturnValue
   InodeId directory(MetaClient meta, String path) throws IOException {
     try {
-      return new DirectoryPathResolver(namespace(meta)).find(bytes(path));
+      return new DirectoryPathResolver(namespace(meta)).find(FileNameCodec.byteString(path));
     } catch (ErrorCodeException e) {
       if (!List.of(ErrorCode.ENOENT, ErrorCode.ENOTDIR, ErrorCode.EINVAL).contains(e.errorCode())) {
         throw e;

@@ -4,7 +4,6 @@ import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.tree.JobResults;
 import io.curvefs.client.control.MountTable;
-import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.usage.QuotaClient.QuotaUsageReport;
 import io.curvefs.client.text.FileNameCodec;
@@ -18,11 +17,12 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -64,7 +64,7 @@ final class GetQuotaCommand extends AbstractQuotaCommand {
 
   /** A plain name stays the name of a file system for everyone who can use it as such. */
   private boolean isPathInMount() throws IOException {
-    if (name.contains("/") || name.equals(".") || name.equals("..")) {
+    if (isPath(name)) {
       return true;
     }
     Path typed = FileNameCodec.path(name);
@@ -80,11 +80,10 @@ final class GetQuotaCommand extends AbstractQuotaCommand {
       InodeId directory = directory(meta, within);
       QuotaUsageReport counted = fetchUsage(meta);
       QuotaUse use = requireQuota(counted.uses().get(directory), within);
-      if (json) {
-        JsonOutput.print(QuotaCommand.toJson(displayPath(within), use, counted.isRecounting()));
-      } else {
-        QuotaCommand.print(Map.of(displayPath(within), use), counted.isRecounting());
-      }
+      print(
+          QuotaLimits.newBuilder().addQuotas(use).setRecounting(counted.isRecounting()),
+          Map.of(use.getDirectory(), displayPath(within)),
+          "/");
     } catch (ErrorCodeException e) {
       throw suggestPathForm(e, "quota get PATH");
     }
@@ -98,63 +97,42 @@ final class GetQuotaCommand extends AbstractQuotaCommand {
               + " is not in a CurveFS mount: for a path within a file system, use 'curvefs quota"
               + " get NAME PATH'");
     }
-    TreeRequest request =
-        TreeRequest.newBuilder().setThreads(1).setFindQuota(FindQuota.getDefaultInstance()).build();
     QuotaLimits.Builder found = QuotaLimits.newBuilder();
-    new JobResults<>(QuotaLimits.parser(), found::mergeFrom, counts -> {})
-        .await(TreeJobHandle.start(real, request), real);
-    List<QuotaUse> uses = found.getQuotasList();
-    if (uses.isEmpty()) {
+    new JobResults<>(QuotaLimits.parser(), found::mergeFrom)
+        .query(real, TreeRequest.newBuilder().setFindQuota(FindQuota.getDefaultInstance()));
+    if (found.getQuotasCount() == 0) {
       throw new IOException("no quota limits " + name + ": 'df' shows the available space");
     }
-    boolean hasSnapshotQuota = found.hasSnapshots() && !uses.contains(found.getSnapshots());
-    if (json) {
-      JsonObject described = toJson(mount, real, uses.get(0), found.getRecounting());
-      if (uses.size() > 1) {
-        described.put("inode_quota", toJson(mount, real, uses.get(1), found.getRecounting()));
-      }
-      if (hasSnapshotQuota) {
-        described.put(
-            "snapshot_quota", toJson(mount, real, found.getSnapshots(), found.getRecounting()));
-      }
-      JsonOutput.print(described);
-      return;
-    }
-    Map<String, QuotaUse> rows = new LinkedHashMap<>();
-    List<QuotaUse> shown = new ArrayList<>(uses);
-    if (hasSnapshotQuota) {
-      shown.add(found.getSnapshots());
-    }
-    for (QuotaUse use : shown) {
-      String label = locate(mount, real, use);
-      if (label == null) {
-        String above = " above " + FileNameCodec.of(mount.point()) + ")";
-        label =
-            Stream.of("(a directory", "(another", "(a third")
-                .map(start -> start + above)
-                .filter(text -> !rows.containsKey(text))
-                .findFirst()
-                .orElseThrow();
-      }
-      rows.put(label, use);
-    }
-    QuotaCommand.print(rows, found.getRecounting());
-  }
-
-  private static JsonObject toJson(
-      MountTable.MountEntry mount, Path real, QuotaUse use, boolean isCounting) throws IOException {
-    return QuotaCommand.toJson(
-        Objects.requireNonNullElse(locate(mount, real, use), ""), use, isCounting);
-  }
-
-  /** Finds a quota's directory with the caller's own system calls; null if the mount hides it. */
-  private static @Nullable String locate(MountTable.MountEntry mount, Path real, QuotaUse use)
-      throws IOException {
+    Map<Long, String> paths = new HashMap<>(); // found with the caller's own system calls
     for (Path at = real; at != null && at.startsWith(mount.point()); at = at.getParent()) {
-      if ((Long) Files.getAttribute(at, "unix:ino") == use.getDirectory()) {
-        return FileNameCodec.of(at);
-      }
+      paths.putIfAbsent((Long) Files.getAttribute(at, "unix:ino"), FileNameCodec.of(at));
     }
-    return null;
+    print(found, paths, FileNameCodec.of(mount.point()));
+  }
+
+  /** The {@code paths} are by inode, and lack the directories above {@code top}. */
+  private void print(QuotaLimits.Builder found, Map<Long, String> paths, String top) {
+    List<QuotaUse> uses = new ArrayList<>(found.getQuotasList());
+    if (found.hasSnapshots() && !uses.contains(found.getSnapshots())) {
+      uses.add(found.getSnapshots());
+    }
+    JsonObject described = new JsonObject();
+    Map<String, QuotaUse> rows = new LinkedHashMap<>();
+    Iterator<String> hidden = List.of("(a directory", "(another", "(a third").iterator();
+    for (QuotaUse use : uses) {
+      String at = paths.getOrDefault(use.getDirectory(), "");
+      JsonObject one = QuotaCommand.toJson(at, use, found.getRecounting());
+      if (rows.isEmpty()) {
+        described.putAll(one);
+      } else {
+        described.put(rows.size() < found.getQuotasCount() ? "inode_quota" : "snapshot_quota", one);
+      }
+      rows.put(at.isEmpty() ? hidden.next() + " above " + top + ")" : at, use);
+    }
+    if (json) {
+      JsonOutput.print(described);
+    } else {
+      QuotaCommand.print(rows, found.getRecounting());
+    }
   }
 }

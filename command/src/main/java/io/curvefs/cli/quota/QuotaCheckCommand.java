@@ -8,6 +8,7 @@ import io.curvefs.cli.quota.QuotaUsageScan.MischargedDirectory;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.usage.QuotaClient;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -56,13 +57,13 @@ final class QuotaCheckCommand extends AbstractQuotaCommand {
               meta,
               () -> awaitUsage(meta, top),
               names -> progress.show("checked " + names + " entries"));
-      findings = check.check(top, bytes(path));
+      findings = check.check(top, FileNameCodec.byteString(path));
       if (repair && !findings.directories().isEmpty()) {
         recounted = findings.directories();
         for (MischargedDirectory one : recounted) {
           recount(meta, one.directory());
         }
-        findings = check.check(top, bytes(path));
+        findings = check.check(top, FileNameCodec.byteString(path));
       }
     }
 

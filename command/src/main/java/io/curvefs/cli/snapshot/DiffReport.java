@@ -2,8 +2,7 @@ package io.curvefs.cli.snapshot;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.admin.support.JsonOutput;
-import io.curvefs.cli.terminal.ProgressLine;
-import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.cli.tree.JobReport;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.tree.TreeJobContext;
@@ -21,13 +20,12 @@ import java.util.Locale;
 import java.util.Map;
 
 /** Prints the changes that a diff job finds, in sorted batches, so memory is bounded. */
-final class DiffReport implements TreeJobRunner.Listener {
+final class DiffReport extends JobReport {
   private static final int BATCH = 100_000;
   private static final int BUFFER_CHARS = 64 << 10;
 
   private final Path tree;
   private final boolean json;
-  private final ProgressLine progress;
   private final Runnable cancel;
   private final List<TreeProblem> pending = new ArrayList<>();
   private final Map<ChangeLabel, Long> totals = new EnumMap<>(ChangeLabel.class);
@@ -65,39 +63,30 @@ final class DiffReport implements TreeJobRunner.Listener {
    *
    * @param cancel stops the job when standard output is closed
    */
-  DiffReport(Path tree, boolean json, ProgressLine progress, Runnable cancel) {
+  DiffReport(Path tree, boolean json, Runnable cancel) {
     this.tree = tree;
     this.json = json;
-    this.progress = progress;
     this.cancel = cancel;
     output.append(json ? "{\n  \"changes\" : [" : "");
   }
 
   @Override
-  public void progressed(Map<String, Long> counts) {
+  public void progressed() {
     progress.show(
         "compared %d entries, found %d changes"
-            .formatted(
-                counts.getOrDefault(SnapshotDiffJob.COMPARED, 0L), printed + pending.size()));
+            .formatted(count(SnapshotDiffJob.COMPARED), printed + pending.size()));
   }
 
   @Override
-  public void skipped(TreeProblem problem) {
+  public void received(TreeProblem problem) {
     if (!problem.hasChange()) {
-      progress.clear();
-      System.err.println("curvefs: skipped: " + TreeJobRunner.describe(tree, problem));
+      warn("skipped: " + describe(tree, problem));
       return;
     }
     pending.add(problem);
     if (pending.size() == BATCH) {
       printPending();
     }
-  }
-
-  @Override
-  public void notice(String message) {
-    progress.clear();
-    TreeJobRunner.Listener.super.notice(message);
   }
 
   private void printPending() {
@@ -148,7 +137,7 @@ final class DiffReport implements TreeJobRunner.Listener {
       return 1;
     }
     if (last.hasFailure()) {
-      throw new IOException(TreeJobRunner.describe(tree, last.getFailure()));
+      throw new IOException(describe(tree, last.getFailure()));
     }
     printPending();
     long skipped = last.getCountsOrDefault(TreeJobContext.SKIPPED, 0);

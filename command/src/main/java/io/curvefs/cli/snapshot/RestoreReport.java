@@ -3,8 +3,7 @@ package io.curvefs.cli.snapshot;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
-import io.curvefs.cli.terminal.ProgressLine;
-import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.cli.tree.JobReport;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
@@ -17,19 +16,15 @@ import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.util.Map;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /** Prints the progress and the result of a restore, and the state in which a failure leaves it. */
-final class RestoreReport implements TreeJobRunner.Listener {
+final class RestoreReport extends JobReport {
   private final String snapshot;
   private final Path tree;
   private final @Nullable Path saved;
   private final boolean json;
-  private final ProgressLine progress = new ProgressLine();
-  private final long begun = System.nanoTime();
-  private volatile Map<String, Long> counts = Map.of();
 
   /**
    * Creates the report.
@@ -42,10 +37,6 @@ final class RestoreReport implements TreeJobRunner.Listener {
     this.tree = tree;
     this.saved = saved;
     this.json = json;
-  }
-
-  private long count(String name) {
-    return counts.getOrDefault(name, 0L);
   }
 
   private String savedName() {
@@ -67,8 +58,7 @@ final class RestoreReport implements TreeJobRunner.Listener {
   }
 
   @Override
-  public void progressed(Map<String, Long> latest) {
-    counts = latest;
+  public void progressed() {
     long removed = count(RestoreCounts.CLEANUP + RemoveJob.FILES);
     progress.show(phase() + (removed > 0 ? "; removed " + removed + " temporary files" : ""));
   }
@@ -98,18 +88,8 @@ final class RestoreReport implements TreeJobRunner.Listener {
   }
 
   @Override
-  public void skipped(TreeProblem problem) {
-    warn(TreeJobRunner.describe(tree, problem));
-  }
-
-  @Override
-  public void notice(String message) {
-    warn(message);
-  }
-
-  private void warn(String message) {
-    progress.clear();
-    System.err.println("curvefs: " + message);
+  public void received(TreeProblem problem) {
+    warn(describe(tree, problem));
   }
 
   @Override
@@ -142,7 +122,7 @@ final class RestoreReport implements TreeJobRunner.Listener {
     progress.clear();
     if (last.hasFailure()) {
       warn(
-          TreeJobRunner.describe(tree, last.getFailure())
+          describe(tree, last.getFailure())
               + (hasChangedTree()
                   ? "; the tree is partly rolled back: run the command again to finish, or restore '"
                       + savedName()
@@ -161,7 +141,7 @@ final class RestoreReport implements TreeJobRunner.Listener {
       warn(keptAdvice());
     }
     boolean isComplete = count(RestoreCounts.MOUNT_POINTS) == 0;
-    double seconds = (System.nanoTime() - begun) / 1e9;
+    double seconds = seconds();
     if (json) {
       JsonOutput.print(
           new JsonObject()

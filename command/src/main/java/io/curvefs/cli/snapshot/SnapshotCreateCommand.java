@@ -2,27 +2,27 @@ package io.curvefs.cli.snapshot;
 
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
-import io.curvefs.cli.terminal.ProgressLine;
-import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.cli.support.JobOptions;
+import io.curvefs.cli.tree.JobReport;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.clone.CloneCounts;
 import io.curvefs.client.tree.snapshot.SnapshotCounts;
 import io.curvefs.client.tree.snapshot.SnapshotDirectory;
+import io.curvefs.client.tree.snapshot.SnapshotLayout;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
-import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -35,7 +35,7 @@ import picocli.CommandLine.Parameters;
     },
     footerHeading = "%nExample:%n",
     footer = "  curvefs snapshot create /mnt/train/imagenet v3 --keep 10")
-public final class SnapshotCreateCommand implements Callable<Integer> {
+public final class SnapshotCreateCommand extends JobReport implements Callable<Integer> {
   @Parameters(index = "0", paramLabel = "DIR", description = "Directory in a mount.")
   private String directory;
 
@@ -50,82 +50,62 @@ public final class SnapshotCreateCommand implements Callable<Integer> {
               + " numbers, such as v9 and v10. Other snapshots are kept.")
   private @Nullable Integer keep;
 
-  @Option(
-      names = "--threads",
-      paramLabel = "N",
-      defaultValue = "8",
-      description = "Number of batches of files processed in parallel. Default: ${DEFAULT-VALUE}")
-  private int threads;
+  @Mixin private JobOptions options;
 
-  @Option(names = "--json", description = "Print JSON.")
-  private boolean json;
-
-  private final long begun = System.nanoTime();
-  private final ProgressLine progress = new ProgressLine();
   private final List<String> deleted = new ArrayList<>();
-  private Map<String, Long> counts = Map.of();
+
+  private long restarts;
+  private @Nullable SnapshotSource started;
 
   @Override
   public Integer call() throws IOException {
-    TreeJobRunner.requireThreads(threads);
+    JobOptions.requireThreads(options.threads());
     if (keep != null && keep < 1) {
       throw new IllegalArgumentException("option --keep must be at least 1");
     }
     SnapshotSource source = SnapshotSource.of(directory);
-    Path path = source.snapshot(name);
-    TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(threads);
+    SnapshotLayout.requireValidName(FileNameCodec.byteString(name));
+    started = source;
+    TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(options.threads());
     request
         .getCreateSnapshotBuilder()
         .setSource(source.name())
-        .setName(SnapshotSource.bytes(name))
+        .setName(FileNameCodec.byteString(name))
         .setKeep(keep == null ? 0 : keep);
-    try (progress;
-        TreeJobHandle job = TreeJobHandle.start(source.parent(), request.build())) {
-      TreeStatus last = TreeJobRunner.await(job, listener(source, path));
-      report(source, path, last);
-      return last.hasFailure() || count(TreeJobContext.SKIPPED) > 0 ? 1 : 0;
+    TreeStatus last = run(TreeJobHandle.start(source.parent(), request.build()));
+    report(last);
+    return last.hasFailure() || hasSkipped() ? 1 : 0;
+  }
+
+  @Override
+  public void progressed() {
+
+    if (count(SnapshotCounts.RESTARTS) > restarts) {
+      restarts = count(SnapshotCounts.RESTARTS);
+      warn(
+          "a metaserver was lost, a replica was moved or the directory was replaced; starting again");
+    }
+    progress.show(progressText());
+  }
+
+  @Override
+  public void waiting(String message) {
+    progress.show(message);
+  }
+
+  @Override
+  public void received(TreeProblem problem) {
+    String old = FileNameCodec.of(problem.getPath());
+    if (problem.getKind() == TreeProblem.Kind.SNAPSHOT_DELETED) {
+      deleted.add(old);
+    } else {
+      warn("cannot delete snapshot '" + old + "': " + TreeJobHandle.reason(problem));
     }
   }
 
-  private TreeJobRunner.Listener listener(SnapshotSource source, Path path) {
-    return new TreeJobRunner.Listener() {
-      @Override
-      public void progressed(Map<String, Long> latest) {
-        long restarts = count(SnapshotCounts.RESTARTS);
-        counts = latest;
-        if (count(SnapshotCounts.RESTARTS) > restarts) {
-          warn(
-              "a metaserver was lost, a replica was moved or the directory was replaced; starting again");
-        }
-        progress.show(progressText());
-      }
-
-      @Override
-      public void waiting(String message) {
-        progress.show(message);
-      }
-
-      @Override
-      public void notice(String message) {
-        progress.clear();
-        TreeJobRunner.Listener.super.notice(message);
-      }
-
-      @Override
-      public void skipped(TreeProblem problem) {
-        String old = FileNameCodec.of(problem.getPath());
-        if (problem.getKind() == TreeProblem.Kind.SNAPSHOT_DELETED) {
-          deleted.add(old);
-        } else {
-          warn("cannot delete snapshot '" + old + "': " + TreeJobHandle.reason(problem));
-        }
-      }
-
-      @Override
-      public void interrupted(TreeStatus last) {
-        report(source, path, last);
-      }
-    };
+  @Override
+  public void interrupted(TreeStatus last) {
+    report(last);
   }
 
   private String progressText() {
@@ -138,12 +118,11 @@ public final class SnapshotCreateCommand implements Callable<Integer> {
     return removed == 0 ? added : added + "; removed " + removed;
   }
 
-  private void report(SnapshotSource source, Path path, TreeStatus last) {
+  private void report(TreeStatus last) {
+    SnapshotSource source = Objects.requireNonNull(started);
     progress.clear();
     if (count(SnapshotCounts.PUBLISHED) == 0) {
-      System.err.println(
-          "curvefs: cannot create the snapshot: "
-              + TreeJobRunner.describe(source.tree(), last.getFailure()));
+      warn("cannot create the snapshot: " + describe(source.tree(), last.getFailure()));
       return;
     }
     if (count(SnapshotCounts.UNVERSIONED) > 0) {
@@ -160,15 +139,15 @@ public final class SnapshotCreateCommand implements Callable<Integer> {
               + " also contains other files, so it stays in listings and programs that walk its"
               + " parent find the snapshots: move those files elsewhere");
     }
-    print(FileNameCodec.of(path));
+    print(FileNameCodec.of(source.snapshots()) + "/" + name);
     if (last.hasFailure()) {
       warn("cannot delete older snapshots: " + TreeJobHandle.reason(last.getFailure()));
     }
   }
 
   private void print(String path) {
-    double seconds = (System.nanoTime() - begun) / 1e9;
-    if (json) {
+    double seconds = seconds();
+    if (options.json()) {
       JsonOutput.print(
           new JsonObject()
               .with("name", name)
@@ -197,14 +176,5 @@ public final class SnapshotCreateCommand implements Callable<Integer> {
           "--keep ignored %d snapshots whose names differ from '%s' in more than their numbers%n",
           count(SnapshotCounts.OTHER_SERIES), TerminalEscaper.escape(name));
     }
-  }
-
-  private long count(String counter) {
-    return counts.getOrDefault(counter, 0L);
-  }
-
-  private void warn(String message) {
-    progress.clear();
-    System.err.println("curvefs: " + TerminalEscaper.escape(message));
   }
 }

@@ -3,19 +3,17 @@ package io.curvefs.cli.snapshot;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.JobOptions;
-import io.curvefs.cli.terminal.ProgressLine;
-import io.curvefs.cli.tree.TreeJobRunner;
+import io.curvefs.cli.tree.JobReport;
 import io.curvefs.client.control.TreeJobHandle;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.tree.snapshot.SnapshotDirectory;
 import io.curvefs.error.ErrorCode;
-import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -31,7 +29,7 @@ import picocli.CommandLine.Parameters;
     },
     footerHeading = "%nExample:%n",
     footer = "  curvefs snapshot delete /mnt/train/imagenet v1 v2")
-public final class SnapshotDeleteCommand implements Callable<Integer> {
+public final class SnapshotDeleteCommand extends JobReport implements Callable<Integer> {
   @Parameters(
       index = "0",
       paramLabel = "DIR",
@@ -46,67 +44,52 @@ public final class SnapshotDeleteCommand implements Callable<Integer> {
   private List<String> names;
 
   @Mixin private JobOptions options;
-
-  private final long begun = System.nanoTime();
-  private final ProgressLine progress = new ProgressLine();
   private final List<String> deleted = new ArrayList<>();
   private final List<JsonObject> failed = new ArrayList<>();
-  private long entries;
+  private String current = "";
 
   @Override
   public Integer call() throws IOException {
-    TreeJobRunner.requireThreads(options.threads());
+    JobOptions.requireThreads(options.threads());
     TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(options.threads());
     SnapshotSource source = SnapshotSource.ofTreeOrSnapshots(directory);
     for (String name : names) {
       request
           .getDeleteSnapshotBuilder()
           .setSource(source.name())
-          .setName(SnapshotSource.bytes(name));
-      try (TreeJobHandle job = TreeJobHandle.start(source.parent(), request.build())) {
-        report(name, TreeJobRunner.await(job, listener(name)));
-      }
+          .setName(FileNameCodec.byteString(name));
+      current = name;
+      report(run(TreeJobHandle.start(source.parent(), request.build())));
     }
     printJson();
     return failed.isEmpty() ? 0 : 1;
   }
 
-  private TreeJobRunner.Listener listener(String name) {
-    long before = entries;
-    return new TreeJobRunner.Listener() {
-      @Override
-      public void progressed(Map<String, Long> counts) {
-        entries = before + counts.getOrDefault(SnapshotDirectory.REMOVED, 0L);
-        progress.show("removed " + entries + " entries");
-      }
+  @Override
+  public void progressed() {
 
-      @Override
-      public void skipped(TreeProblem problem) {
-        // The job skips nothing.
-      }
-
-      @Override
-      public void interrupted(TreeStatus last) {
-        report(name, last);
-        printJson();
-      }
-    };
+    progress.show("removed " + count(SnapshotDirectory.REMOVED) + " entries");
   }
 
-  private void report(String name, TreeStatus last) {
+  @Override
+  public void interrupted(TreeStatus last) {
+    report(last);
+    printJson();
+  }
+
+  private void report(TreeStatus last) {
     progress.clear();
     if (last.hasFailure()) {
       String reason =
           last.getFailure().getErrno() == ErrorCode.EINTR.code()
               ? "interrupted: run the command again to free the rest"
               : TreeJobHandle.reason(last.getFailure());
-      failed.add(new JsonObject().with("name", name).with("reason", reason));
-      System.err.println(
-          TerminalEscaper.escape("curvefs: cannot delete snapshot '" + name + "': " + reason));
+      failed.add(new JsonObject().with("name", current).with("reason", reason));
+      warn("cannot delete snapshot '" + current + "': " + reason);
     } else {
-      deleted.add(name);
+      deleted.add(current);
       if (!options.json()) {
-        System.out.println(TerminalEscaper.escape("deleted snapshot '" + name + "'"));
+        System.out.println(TerminalEscaper.escape("deleted snapshot '" + current + "'"));
       }
     }
   }
@@ -117,8 +100,8 @@ public final class SnapshotDeleteCommand implements Callable<Integer> {
           new JsonObject()
               .with("deleted", deleted)
               .with("failed", failed)
-              .with("entries", entries)
-              .with("seconds", (System.nanoTime() - begun) / 1e9));
+              .with("entries", count(SnapshotDirectory.REMOVED))
+              .with("seconds", seconds()));
     }
   }
 }

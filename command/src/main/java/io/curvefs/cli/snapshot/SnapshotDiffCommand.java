@@ -1,8 +1,6 @@
 package io.curvefs.cli.snapshot;
 
 import io.curvefs.cli.support.JobOptions;
-import io.curvefs.cli.terminal.ProgressLine;
-import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.proto.TreeRequest;
 import java.io.IOException;
@@ -44,16 +42,13 @@ public final class SnapshotDiffCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
-    TreeJobRunner.requireThreads(options.threads());
+    JobOptions.requireThreads(options.threads());
     SnapshotSource source = SnapshotSource.ofTreeOrSnapshots(directory);
     TreeRequest.Builder request = TreeRequest.newBuilder();
     request.getDiffSnapshotBuilder().setSnapshot(source.ticket(older));
     Path other = newer == null ? source.tree() : source.existingSnapshot(newer);
-    try (TreeJobHandle job =
-            TreeJobHandle.start(other, request.setThreads(options.threads()).build());
-        ProgressLine progress = new ProgressLine()) {
-      DiffReport report = new DiffReport(other, options.json(), progress, job::cancel);
-      return report.finish(TreeJobRunner.await(job, report));
-    }
+    TreeJobHandle job = TreeJobHandle.start(other, request.setThreads(options.threads()).build());
+    DiffReport report = new DiffReport(other, options.json(), job::cancel);
+    return report.finish(report.run(job));
   }
 }

@@ -64,7 +64,8 @@ public final class SnapshotListCommand implements Callable<Integer> {
     }
     // DIR as given, which may be the directory that holds the snapshots.
     Path top = SnapshotSource.of(directory).tree();
-    boolean isComplete = !recursive || !Files.isDirectory(top) || SnapshotSearch.run(top, found);
+    boolean isComplete =
+        !recursive || !Files.isDirectory(top) || new SnapshotSearch(top, found).search();
     for (Map.Entry<Path, SnapshotInfo> snapshot :
         found.entrySet().stream().sorted(ORDER).toList()) {
       SnapshotInfo info = snapshot.getValue();

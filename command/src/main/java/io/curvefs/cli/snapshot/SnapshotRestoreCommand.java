@@ -1,8 +1,6 @@
 package io.curvefs.cli.snapshot;
 
-import com.google.protobuf.ByteString;
 import io.curvefs.cli.support.JobOptions;
-import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
@@ -65,7 +63,7 @@ public final class SnapshotRestoreCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException {
-    TreeJobRunner.requireThreads(options.threads());
+    JobOptions.requireThreads(options.threads());
     if (inPlace == (destination != null)) {
       throw new IllegalArgumentException(
           "give either a new directory DST, or --in-place to roll DIR back");
@@ -97,7 +95,7 @@ public final class SnapshotRestoreCommand implements Callable<Integer> {
     request
         .getRestoreSnapshotBuilder()
         .setSnapshot(ticket)
-        .setName(ByteString.copyFrom(FileNameCodec.bytes(tree.getFileName())));
+        .setName(FileNameCodec.byteString(tree.getFileName()));
     return run(parent, request, new RestoreReport(name, tree, null, options.json()));
   }
 
@@ -107,9 +105,9 @@ public final class SnapshotRestoreCommand implements Callable<Integer> {
         RollBackTree.newBuilder()
             .setSnapshot(source.ticket(name))
             .setSource(source.name())
-            .setSaveAs(SnapshotSource.bytes(savedAs));
+            .setSaveAs(FileNameCodec.byteString(savedAs));
     for (Path point : MountTable.below(source.tree())) {
-      rollBack.addMountPoints(ByteString.copyFrom(FileNameCodec.bytes(point)));
+      rollBack.addMountPoints(FileNameCodec.byteString(point));
     }
     return run(
         source.parent(),
@@ -121,7 +119,7 @@ public final class SnapshotRestoreCommand implements Callable<Integer> {
       throws IOException {
     TreeJobHandle job = TreeJobHandle.start(parent, request.setThreads(options.threads()).build());
     try (job) {
-      return report.finish(TreeJobRunner.await(job, report));
+      return report.finish(report.await(job));
     } catch (IOException e) {
       throw report.lost(e);
     }

@@ -43,21 +43,17 @@ record SnapshotSource(MountTable.MountEntry mount, Path parent, ByteString name)
         MountTable.containing(parent)
             .orElseThrow(() -> new IOException(argument + " is not in a CurveFS mount")),
         parent,
-        isRoot ? ByteString.EMPTY : bytes(FileNameCodec.of(tree.getFileName())));
+        isRoot ? ByteString.EMPTY : FileNameCodec.byteString(FileNameCodec.of(tree.getFileName())));
   }
 
   /** Like {@link #of}, but also accepts the directory that holds the snapshots. */
   static SnapshotSource ofTreeOrSnapshots(String argument) throws IOException {
     SnapshotSource given = of(argument);
-    ByteString suffix = bytes(SnapshotLayout.SUFFIX);
+    ByteString suffix = FileNameCodec.byteString(SnapshotLayout.SUFFIX);
     return given.name.endsWith(suffix) && !Files.exists(given.snapshots())
         ? new SnapshotSource(
             given.mount, given.parent, given.name.substring(0, given.name.size() - suffix.size()))
         : given;
-  }
-
-  static ByteString bytes(String name) {
-    return ByteString.copyFrom(FileNameCodec.bytes(name));
   }
 
   Path tree() {
@@ -92,7 +88,7 @@ record SnapshotSource(MountTable.MountEntry mount, Path parent, ByteString name)
 
   Path existingSnapshot(String snapshotName) throws IOException {
     Path top = snapshot(snapshotName);
-    if (!TreeJobHandle.snapshotInfo(top).getName().equals(bytes(snapshotName))) {
+    if (!TreeJobHandle.snapshotInfo(top).getName().equals(FileNameCodec.byteString(snapshotName))) {
       throw new IOException(
           "%s has no snapshot '%s': see 'curvefs snapshot list'"
               .formatted(FileNameCodec.of(tree()), snapshotName));
@@ -106,7 +102,7 @@ record SnapshotSource(MountTable.MountEntry mount, Path parent, ByteString name)
   }
 
   Path snapshot(String snapshotName) throws ErrorCodeException {
-    SnapshotLayout.requireValidName(bytes(snapshotName));
+    SnapshotLayout.requireValidName(FileNameCodec.byteString(snapshotName));
     return snapshots().resolve(FileNameCodec.path(snapshotName));
   }
 }

@@ -1,5 +1,6 @@
 package io.curvefs.cli.support;
 
+import io.curvefs.client.control.TreeProtocol;
 import picocli.CommandLine.Option;
 
 /** The options of a command that runs a tree job. */
@@ -20,5 +21,12 @@ public final class JobOptions {
 
   public int threads() {
     return threads;
+  }
+
+  public static void requireThreads(int threads) {
+    if (threads < 1 || threads > TreeProtocol.THREADS_MAX) {
+      throw new IllegalArgumentException(
+          "option --threads must be from 1 to " + TreeProtocol.THREADS_MAX);
+    }
   }
 }

@@ -188,4 +188,9 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
       throw KnownClusters.ofThisUser().explain(e, metaservers());
     }
   }
+
+  /** Whether an argument cannot be the name of a file system. */
+  protected static boolean isPath(String argument) {
+    return argument.contains("/") || argument.equals(".") || argument.equals("..");
+  }
 }

@@ -9,8 +9,8 @@ import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.cli.support.PointInTime;
 import io.curvefs.cli.terminal.ProgressLine;
+import io.curvefs.cli.tree.JobReport;
 import io.curvefs.cli.tree.MountedTrash;
-import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -67,10 +67,6 @@ import picocli.CommandLine.Parameters;
 public final class TrashCommand {
   private TrashCommand() {}
 
-  private static ByteString bytes(String path) {
-    return ByteString.copyFrom(FileNameCodec.bytes(path));
-  }
-
   private static TrashPathFinder tree(MetaClient meta) throws IOException {
     return new TrashPathFinder(
         new NamespaceClient(meta, MetaOptions.DEFAULTS), meta, TrashScope.ALL);
@@ -79,11 +75,6 @@ public final class TrashCommand {
   private static String formatTotals(TrashTotals totals) {
     return "%d files (%s) and %d directories"
         .formatted(totals.files(), ByteSize.text(totals.bytes()), totals.directories());
-  }
-
-  /** Whether an argument cannot be the name of a file system. */
-  private static boolean isPath(String argument) {
-    return argument.contains("/") || argument.equals(".") || argument.equals("..");
   }
 
   /** Connects with a token. If there is none, the error names the form that needs none. */
@@ -132,12 +123,13 @@ public final class TrashCommand {
     @Override
     public Integer call() throws IOException {
       if (isPath(first)) {
-        listInMount();
+        List<String> paths = path == null ? List.of(first) : List.of(first, path);
+        MountedTrash.of(paths, null, TrashSelection.getDefaultInstance()).list(this::show);
       } else {
         try (MetaClient meta = TrashCommand.connect(this, first, "list")) {
           tree(meta)
               .list(
-                  bytes(path == null ? "/" : path),
+                  FileNameCodec.byteString(path == null ? "/" : path),
                   (found, line) -> show(FileNameCodec.of(found), line));
         }
       }
@@ -147,21 +139,6 @@ public final class TrashCommand {
         printHeaderOnce();
       }
       return 0;
-    }
-
-    private void listInMount() throws IOException {
-      List<String> paths = path == null ? List.of(first) : List.of(first, path);
-      MountedTrash trash = MountedTrash.of(paths, null, TrashSelection.getDefaultInstance());
-      trash.list(
-          new TreeJobRunner.Listener() {
-            @Override
-            public void progressed(Map<String, Long> counts) {}
-
-            @Override
-            public void skipped(TreeProblem line) {
-              show(trash.pathOf(line.getPath()), line.getTrash());
-            }
-          });
     }
 
     private void printHeaderOnce() {
@@ -262,8 +239,8 @@ public final class TrashCommand {
     private @Nullable String sinceText;
 
     private final TrashSelection.Builder selection = TrashSelection.newBuilder();
-    private final ProgressLine progress = new ProgressLine();
-    private Map<String, Long> counts = Map.of();
+    private final ProgressLine line = new ProgressLine();
+    private Map<String, Long> totals = Map.of();
     private int failures;
 
     @Override
@@ -282,18 +259,16 @@ public final class TrashCommand {
           restoreWithToken(arguments.get(0), arguments.subList(1, arguments.size()));
         }
       } catch (IOException e) {
-        if (counts.isEmpty()) {
+        if (totals.isEmpty()) {
           throw e;
         }
         throw new IOException(
             "%s (%s before that; run the command again for the rest)"
                 .formatted(e.getMessage(), restored()),
             e);
-      } finally {
-        progress.clear();
       }
       System.out.println(restored());
-      if (sinceText == null && counts.containsKey(TrashRestoreJob.LAST_REMOVAL)) {
+      if (sinceText == null && totals.containsKey(TrashRestoreJob.LAST_REMOVAL)) {
         System.out.printf(
             "%d of them had been deleted before the last removal; --since '%s' restores only the"
                 + " last removal%n",
@@ -305,9 +280,9 @@ public final class TrashCommand {
 
     /** Runs the job in this process. */
     private void restoreWithToken(String name, List<String> paths) throws IOException {
-      paths.forEach(path -> selection.addPaths(bytes(path)));
+      paths.forEach(path -> selection.addPaths(FileNameCodec.byteString(path)));
       if (to != null) {
-        selection.setTo(bytes(to));
+        selection.setTo(FileNameCodec.byteString(to));
       }
       NestedPaths nested = new NestedPaths(selection.getPathsList());
       TreeJobContext job = new TreeJobContext(JobCaller.ROOT, InodeId.ROOT, 1);
@@ -324,7 +299,7 @@ public final class TrashCommand {
                   }
                 });
       } finally {
-        counts = job.progress().getCountsMap();
+        totals = job.progress().getCountsMap();
       }
     }
 
@@ -332,29 +307,28 @@ public final class TrashCommand {
       MountedTrash trash = MountedTrash.of(arguments, to, selection.build());
       List<MountedTrash> parts = trash.parts();
       NestedPaths nested = new NestedPaths(trash.selection().getPathsList());
-      for (MountedTrash part : parts) {
-        Map<String, Long> earlier = counts;
-        part.restore(
-            new TreeJobRunner.Listener() {
-              @Override
-              public void progressed(Map<String, Long> latest) {
-                counts = new HashMap<>(earlier);
-                latest.forEach((name, count) -> counts.merge(name, count, Long::sum));
-                if (parts.size() > 1) {
-                  counts.remove(TrashRestoreJob.LAST_REMOVAL); // each job knows only its own
-                }
-                progress.show(restored());
+      JobReport report =
+          new JobReport() {
+            @Override
+            public void progressed() {
+              totals = new HashMap<>(counts);
+              if (parts.size() > 1) {
+                totals.remove(TrashRestoreJob.LAST_REMOVAL); // each job knows only its own
               }
+              progress.show(restored());
+            }
 
-              @Override
-              public void skipped(TreeProblem problem) {
-                ByteString path = problem.getPath();
-                if (!(mayBeRestored(nested, path, problem.getErrno()) && trash.exists(path))) {
-                  reportFailure(
-                      trash.pathOf(path), problem.getErrno(), FileNameCodec.of(trash.directory()));
-                }
+            @Override
+            public void received(TreeProblem problem) {
+              ByteString path = problem.getPath();
+              if (!(mayBeRestored(nested, path, problem.getErrno()) && trash.exists(path))) {
+                reportFailure(
+                    trash.pathOf(path), problem.getErrno(), FileNameCodec.of(trash.directory()));
               }
-            });
+            }
+          };
+      for (MountedTrash part : parts) {
+        part.restore(report);
       }
     }
 
@@ -364,7 +338,7 @@ public final class TrashCommand {
     }
 
     private long count(String name) {
-      return counts.getOrDefault(name, 0L);
+      return totals.getOrDefault(name, 0L);
     }
 
     private String restored() {
@@ -379,8 +353,7 @@ public final class TrashCommand {
     /** Prints a failure; {@code listed} is the argument of the suggested {@code trash list}. */
     private void reportFailure(String path, int errno, String listed) {
       failures++;
-      progress.clear();
-      System.err.println("curvefs: " + TerminalEscaper.escape(path + " " + reason(errno, listed)));
+      line.warn(path + " " + reason(errno, listed));
     }
 
     private String reason(int errno, String listed) {
@@ -442,8 +415,8 @@ public final class TrashCommand {
                 tree.visitRecursively(removed, emptier::add);
               }
             };
-        purge.visit(tree.at(bytes(path)));
-        tree.visitBelow(bytes(path), purge);
+        purge.visit(tree.at(FileNameCodec.byteString(path)));
+        tree.visitBelow(FileNameCodec.byteString(path), purge);
         System.out.println("permanently deleted: " + formatTotals(emptier.finish()));
         kept = emptier.held();
       }

@@ -5,7 +5,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Parser;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.proto.TreeProblem;
-import io.curvefs.proto.TreeStatus;
+import io.curvefs.proto.TreeRequest;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
@@ -13,39 +13,34 @@ import java.util.Map;
 import java.util.function.Consumer;
 
 /** Reassembles the messages that a job sends with {@code TreeJobContext.sendResult}. */
-public final class JobResults<T> implements TreeJobRunner.Listener {
+public final class JobResults<T> extends JobReport {
   private final Parser<T> parser;
   private final Consumer<T> results;
-  private final Consumer<Map<String, Long>> progress;
+  private final Consumer<Map<String, Long>> onProgress;
   private ByteString received = ByteString.EMPTY;
 
-  public JobResults(Parser<T> parser, Consumer<T> results, Consumer<Map<String, Long>> progress) {
+  public JobResults(Parser<T> parser, Consumer<T> results, Consumer<Map<String, Long>> onProgress) {
     this.parser = parser;
     this.results = results;
-    this.progress = progress;
+    this.onProgress = onProgress;
   }
 
-  /**
-   * Follows a job to its end, and closes it.
-   *
-   * @param path where the job runs, for the error if it fails
-   */
-  public void await(TreeJobHandle started, Path path) throws IOException {
-    try (TreeJobHandle job = started) {
-      TreeStatus last = TreeJobRunner.await(job, this);
-      if (last.hasFailure()) {
-        throw new IOException(TreeJobRunner.describe(path, last.getFailure()));
-      }
-    }
+  public JobResults(Parser<T> parser, Consumer<T> results) {
+    this(parser, results, latest -> {});
+  }
+
+  /** Runs a job on the inode at a path, which may be a symbolic link. */
+  public void query(Path path, TreeRequest.Builder request) throws IOException {
+    complete(TreeJobHandle.startWithoutFollowing(path, request.setThreads(1).build()), path);
   }
 
   @Override
-  public void progressed(Map<String, Long> counts) {
-    progress.accept(counts);
+  public void progressed() {
+    onProgress.accept(counts);
   }
 
   @Override
-  public void skipped(TreeProblem piece) {
+  public void received(TreeProblem piece) {
     received = received.concat(piece.getResult());
     if (!piece.getResultContinues()) {
       try {

@@ -7,7 +7,9 @@ import io.curvefs.client.control.MountTable.MountEntry;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.proto.ListTrashTree;
+import io.curvefs.proto.TrashListing;
 import io.curvefs.proto.TrashSelection;
+import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.TreeStatus;
 import java.io.IOException;
@@ -19,6 +21,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -63,7 +66,7 @@ public record MountedTrash(Path top, Path directory, TrashSelection selection) {
     }
     for (Path point : MountTable.mountPointsBelow(mount, start)) {
       Path belowTop = mount.point().relativize(start.resolve(point));
-      selection.addMountPoints(ByteString.copyFrom(FileNameCodec.bytes(belowTop)));
+      selection.addMountPoints(FileNameCodec.byteString(belowTop));
     }
     return new MountedTrash(mount.point(), start, selection.build());
   }
@@ -78,8 +81,7 @@ public record MountedTrash(Path top, Path directory, TrashSelection selection) {
   private static ByteString below(Path directory, Path path) {
     return path.equals(directory)
         ? ByteString.EMPTY
-        : ByteString.copyFrom(FileNameCodec.bytes(path))
-            .substring(FileNameCodec.bytes(directory).length);
+        : FileNameCodec.byteString(path).substring(FileNameCodec.bytes(directory).length);
   }
 
   /**
@@ -139,14 +141,20 @@ public record MountedTrash(Path top, Path directory, TrashSelection selection) {
     return Files.exists(FileNameCodec.path(pathOf(reported)), LinkOption.NOFOLLOW_LINKS);
   }
 
-  /** Lists the trash. The listener receives each line as a skipped entry. */
-  public void list(TreeJobRunner.Listener listener) throws IOException {
+  /** Lists the trash: each line with its absolute path. */
+  public void list(BiConsumer<String, TrashListing> lines) throws IOException {
     TreeRequest.Builder request =
         TreeRequest.newBuilder().setThreads(1).setListTrash(ListTrashTree.getDefaultInstance());
     try (TreeJobHandle job = TreeJobHandle.start(top, request.build())) {
       job.send(selection.toByteArray(), 0, selection.getSerializedSize());
       job.endInput();
-      await(job, listener);
+      requireSuccess(
+          new JobReport() {
+            @Override
+            protected void received(TreeProblem line) {
+              lines.accept(pathOf(line.getPath()), line.getTrash());
+            }
+          }.await(job));
     }
   }
 
@@ -168,15 +176,12 @@ public record MountedTrash(Path top, Path directory, TrashSelection selection) {
   }
 
   /** Restores one of the {@link #parts}. */
-  public void restore(TreeJobRunner.Listener listener) throws IOException {
+  public void restore(JobReport report) throws IOException {
     TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(1).setRestoreTrash(selection);
-    try (TreeJobHandle job = TreeJobHandle.start(top, request.build())) {
-      await(job, listener);
-    }
+    requireSuccess(report.run(TreeJobHandle.start(top, request.build())));
   }
 
-  private void await(TreeJobHandle job, TreeJobRunner.Listener listener) throws IOException {
-    TreeStatus last = TreeJobRunner.await(job, listener);
+  private void requireSuccess(TreeStatus last) throws IOException {
     if (last.hasFailure()) {
       throw new IOException(
           pathOf(selection.getPaths(0)) + ": " + TreeJobHandle.reason(last.getFailure()));

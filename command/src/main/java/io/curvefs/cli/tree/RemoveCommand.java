@@ -1,17 +1,14 @@
 package io.curvefs.cli.tree;
 
-import com.google.protobuf.ByteString;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.EmptyPathCheck;
 import io.curvefs.cli.support.JobOptions;
 import io.curvefs.cli.support.NioExceptionMessages;
-import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
-import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.remove.RemoveJob;
 import io.curvefs.proto.RemoveTree;
@@ -22,7 +19,6 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -39,59 +35,42 @@ import picocli.CommandLine.Parameters;
     },
     footerHeading = "%nExample:%n",
     footer = "  curvefs remove /mnt/train/imagenet-old")
-public final class RemoveCommand implements Callable<Integer>, EmptyPathCheck.ReportsEmptyPaths {
+public final class RemoveCommand extends JobReport
+    implements Callable<Integer>, EmptyPathCheck.ReportsEmptyPaths {
   private static final int LISTED_MAX = 10_000;
 
   @Parameters(arity = "1..*", paramLabel = "PATH", description = "File or directory in a mount.")
   private List<String> paths;
 
   @Mixin private JobOptions options;
-
-  private final long begun = System.nanoTime();
-  private final ProgressLine progress = new ProgressLine();
   private final List<JsonObject> failed = new ArrayList<>();
-  private Totals totals = new Totals(0, 0, 0, 0);
 
-  private record Totals(long files, long directories, long bytes, long errors) {
-    Totals plus(Map<String, Long> counts) {
-      return new Totals(
-          files + counts.getOrDefault(RemoveJob.FILES, 0L),
-          directories + counts.getOrDefault(RemoveJob.DIRECTORIES, 0L),
-          bytes + counts.getOrDefault(RemoveJob.BYTES, 0L),
-          errors + counts.getOrDefault(TreeJobContext.SKIPPED, 0L));
-    }
+  private long failedPaths;
 
-    Totals plusError() {
-      return new Totals(files, directories, bytes, errors + 1);
-    }
-
-    String text() {
-      return "removed %d files (%s) and %d directories"
-          .formatted(files, ByteSize.text(bytes), directories);
-    }
-  }
+  /** The path that is being removed. */
+  private String current = "";
 
   @Override
   public Integer call() {
-    TreeJobRunner.requireThreads(options.threads());
+    JobOptions.requireThreads(options.threads());
     TreeRequest.Builder request = TreeRequest.newBuilder().setThreads(options.threads());
     for (String path : paths) {
       try {
         remove(path, request);
       } catch (IOException e) {
-        totals = totals.plusError();
+        failedPaths++;
         String message = String.valueOf(NioExceptionMessages.withReason(e).getMessage());
         report(
             path, message.startsWith(path + ": ") ? message.substring(path.length() + 2) : message);
       }
     }
     printResult();
-    return totals.errors == 0 ? 0 : 1;
+    return errors() == 0 ? 0 : 1;
   }
 
   private void remove(String path, TreeRequest.Builder request) throws IOException {
-    String trimmed = path.replaceAll("(?<=.)/+$", "");
-    Path entry = resolve(trimmed);
+    current = path.replaceAll("(?<=.)/+$", "");
+    Path entry = resolve(current);
     Path directory = entry.getParent();
     if (directory == null || MountTable.isMountPoint(entry)) {
       throw new IOException("is a mount point: unmount it first, or name the entries in it");
@@ -99,16 +78,14 @@ public final class RemoveCommand implements Callable<Integer>, EmptyPathCheck.Re
     MountTable.MountEntry mount =
         MountTable.containing(directory)
             .orElseThrow(() -> new IOException("is not in a CurveFS mount: use 'rm -r'"));
-    String name = FileNameCodec.of(entry.getFileName());
-    RemoveTree.Builder tree = RemoveTree.newBuilder().setName(bytes(name));
+    RemoveTree.Builder tree =
+        RemoveTree.newBuilder().setName(FileNameCodec.byteString(entry.getFileName()));
     for (Path point : MountTable.mountPointsIn(mount, entry)) {
-      tree.addMountPoints(bytes(FileNameCodec.of(point)));
+      tree.addMountPoints(FileNameCodec.byteString(point));
     }
-    try (TreeJobHandle job = TreeJobHandle.start(directory, request.setRemove(tree).build())) {
-      TreeStatus last = TreeJobRunner.await(job, listener(trimmed));
-      if (last.hasFailure()) {
-        throw new IOException(TreeJobHandle.reason(last.getFailure()));
-      }
+    TreeStatus last = run(TreeJobHandle.start(directory, request.setRemove(tree).build()));
+    if (last.hasFailure()) {
+      throw new IOException(TreeJobHandle.reason(last.getFailure()));
     }
   }
 
@@ -125,38 +102,27 @@ public final class RemoveCommand implements Callable<Integer>, EmptyPathCheck.Re
     return parent == null ? absolute : parent.toRealPath().resolve(absolute.getFileName());
   }
 
-  private static ByteString bytes(String name) {
-    return ByteString.copyFrom(FileNameCodec.bytes(name));
+  @Override
+  public void progressed() {
+
+    progress.show(totals());
   }
 
-  private TreeJobRunner.Listener listener(String tree) {
-    Totals before = totals;
-    return new TreeJobRunner.Listener() {
-      @Override
-      public void progressed(Map<String, Long> counts) {
-        totals = before.plus(counts);
-        progress.show(totals.text());
-      }
+  @Override
+  public void received(TreeProblem problem) {
+    String directory = current.substring(0, current.lastIndexOf('/') + 1);
+    report(directory + FileNameCodec.of(problem.getPath()), TreeJobHandle.reason(problem));
+  }
 
-      @Override
-      public void skipped(TreeProblem problem) {
-        String directory = tree.substring(0, tree.lastIndexOf('/') + 1);
-        report(directory + FileNameCodec.of(problem.getPath()), TreeJobHandle.reason(problem));
-      }
-
-      @Override
-      public void interrupted(TreeStatus last) {
-        totals = totals.plusError();
-        report(tree, "interrupted: run the command again to remove the rest");
-        printResult();
-      }
-    };
+  @Override
+  public void interrupted(TreeStatus last) {
+    failedPaths++;
+    report(current, "interrupted: run the command again to remove the rest");
+    printResult();
   }
 
   private void report(String path, String reason) {
-    progress.clear();
-    System.err.println(
-        "curvefs: " + TerminalEscaper.escape("cannot remove " + path + ": " + reason));
+    warn("cannot remove " + path + ": " + reason);
     if (failed.size() < LISTED_MAX) {
       failed.add(new JsonObject().with("path", path).with("reason", reason));
     }
@@ -164,20 +130,31 @@ public final class RemoveCommand implements Callable<Integer>, EmptyPathCheck.Re
 
   private void printResult() {
     progress.clear();
-    double seconds = (System.nanoTime() - begun) / 1e9;
+    double seconds = seconds();
     if (options.json()) {
       JsonOutput.print(
           new JsonObject()
-              .with("files", totals.files)
-              .with("directories", totals.directories)
-              .with("bytes", totals.bytes)
+              .with("files", count(RemoveJob.FILES))
+              .with("directories", count(RemoveJob.DIRECTORIES))
+              .with("bytes", count(RemoveJob.BYTES))
               .with("seconds", seconds)
-              .with("errors", totals.errors)
+              .with("errors", errors())
               .with("failed", failed));
-    } else if (totals.files + totals.directories > 0) {
+    } else if (count(RemoveJob.FILES) + count(RemoveJob.DIRECTORIES) > 0) {
       System.out.printf(
-          "%s in %.1f s%s%n",
-          totals.text(), seconds, totals.errors == 0 ? "" : "; " + totals.errors + " errors");
+          "%s in %.1f s%s%n", totals(), seconds, errors() == 0 ? "" : "; " + errors() + " errors");
     }
+  }
+
+  private long errors() {
+    return failedPaths + count(TreeJobContext.SKIPPED);
+  }
+
+  private String totals() {
+    return "removed %d files (%s) and %d directories"
+        .formatted(
+            count(RemoveJob.FILES),
+            ByteSize.text(count(RemoveJob.BYTES)),
+            count(RemoveJob.DIRECTORIES));
   }
 }

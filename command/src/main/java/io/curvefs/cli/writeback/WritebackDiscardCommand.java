@@ -1,6 +1,5 @@
 package io.curvefs.cli.writeback;
 
-import com.google.protobuf.ByteString;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.CheckpointNames;
 import io.curvefs.client.text.FileNameCodec;
@@ -92,8 +91,7 @@ final class WritebackDiscardCommand implements Callable<Integer> {
       if (!keepsNames && file.getErrno() == 0 && !file.getRemoved()) {
         Path name = job.realPathOf(file);
         if (file.getLostName().isEmpty()) { // a mount of release 0.6 does not rename
-          result.setLostName(
-              ByteString.copyFrom(FileNameCodec.bytes(renameToLost(name).getFileName())));
+          result.setLostName(FileNameCodec.byteString(renameToLost(name).getFileName()));
         }
         leaveDanglingLink(job, name);
       }

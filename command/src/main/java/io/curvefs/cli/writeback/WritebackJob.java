@@ -3,7 +3,6 @@ package io.curvefs.cli.writeback;
 import com.google.protobuf.ByteString;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.tree.JobResults;
-import io.curvefs.cli.tree.TreeJobRunner;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.control.TreeJobHandle;
 import io.curvefs.client.text.CheckpointNames;
@@ -17,7 +16,6 @@ import io.curvefs.proto.RemovedEntry;
 import io.curvefs.proto.ResumeEvent;
 import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeRequest;
-import io.curvefs.proto.TreeStatus;
 import io.curvefs.proto.WritebackMode;
 import io.curvefs.proto.WritebackResult;
 import io.curvefs.proto.WritebackSetting;
@@ -78,18 +76,9 @@ final class WritebackJob {
       TreeRequest.Builder request, Consumer<PendingFile> files, Consumer<Map<String, Long>> counts)
       throws IOException {
     unreadableDirectories = 0;
-    try (progress;
-        TreeJobHandle job = TreeJobHandle.start(path, request.setThreads(1).build())) {
-
-      TreeStatus last =
-          TreeJobRunner.await(
-              job,
-              new JobResults<>(WritebackResult.parser(), result -> receive(result, files), counts));
-      if (last.hasFailure()) {
-        throw new IOException(
-            TreeJobRunner.describe(FileNameCodec.path(argument), last.getFailure()));
-      }
-    }
+    new JobResults<>(WritebackResult.parser(), result -> receive(result, files), counts)
+        .complete(
+            TreeJobHandle.start(path, request.setThreads(1).build()), FileNameCodec.path(argument));
   }
 
   private void receive(WritebackResult result, Consumer<PendingFile> files) {
@@ -122,8 +111,7 @@ final class WritebackJob {
   }
 
   void warn(String message) {
-    progress.clear();
-    System.err.println("curvefs: " + TerminalEscaper.escape(message));
+    progress.warn(message);
   }
 
   /** Null for a file. */

@@ -52,7 +52,7 @@ class WarmupOptionsTest {
             0,
             "the disk is full",
             List.of());
-    assertThatThrownBy(() -> BlockingWarmupJob.requireDone(broken))
+    assertThatThrownBy(() -> WarmupProgressDisplay.requireDone(broken))
         .hasMessage("job 7 is broken: the disk is full");
   }
 

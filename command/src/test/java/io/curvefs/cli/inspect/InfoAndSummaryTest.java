@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.tuple;
 
 import com.google.protobuf.Parser;
 import io.curvefs.admin.inspect.InodeWithPaths;
+import io.curvefs.admin.support.JsonObject;
 import io.curvefs.cli.tree.JobResults;
 import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.meta.usage.QuotaClient;
@@ -157,7 +158,7 @@ class InfoAndSummaryTest extends InspectionFixture {
     TreeStatus status;
     do {
       status = context.status();
-      status.getSkippedList().forEach(listener::skipped);
+      status.getSkippedList().forEach(listener::received);
     } while (!status.getDone());
     return results;
   }
@@ -230,22 +231,24 @@ class InfoAndSummaryTest extends InspectionFixture {
     TreeJob job = new InodeInfoJob(mount.meta);
 
     List<InodeFacts> member = results(job, user(7, 1000), file, InodeFacts.parser());
-    InodeReport report = new InodeReport(member.get(0), List.of("/file"), 100);
-    member.subList(1, member.size()).forEach(report::addChunks);
-    assertThat(report.toJson())
-        .isEqualTo(
-            InodeReport.of(reads, new InodeWithPaths(reads.inode(file), List.of("/file")), 100)
-                .toJson())
-        .containsEntry("piece_count", 1L);
+    List<InodeFacts> withToken = new ArrayList<>();
+    InodeInfoJob.describe(reads, JobCaller.ROOT, reads.inode(file), withToken::add);
+    assertThat(json(member)).isEqualTo(json(withToken)).containsEntry("piece_count", 1L);
     assertThat(mount.meta.fileSystem().toString()).contains("secret_key");
     assertThat(member.toString()).doesNotContain("secret_key", "access_key");
 
     List<InodeFacts> stranger = results(job, user(7), file, InodeFacts.parser());
     assertThat(stranger).hasSize(1);
     assertThat(stranger.toString()).doesNotContain(uuid, "bucket", "chunks");
-    assertThat(new InodeReport(stranger.get(0), List.of("/file"), 100).toJson())
+    assertThat(json(stranger))
         .containsEntry("size_bytes", 100L)
         .doesNotContainKeys("pieces", "objects", "bucket");
+  }
+
+  private static JsonObject json(List<InodeFacts> results) {
+    InodeReport report = new InodeReport(inode -> new InodeWithPaths(inode, List.of("/file")), 100);
+    results.forEach(report::receive);
+    return report.toJson();
   }
 
   private InodeId withQuota(InodeId parent, String name, long bytes, long inodes)

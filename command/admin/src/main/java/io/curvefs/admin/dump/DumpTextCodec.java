@@ -82,7 +82,7 @@ final class DumpTextCodec {
   static ByteString bytes(String text) {
     for (int i = 0; i < text.length(); i++) {
       if (Character.isSurrogate(text.charAt(i))) {
-        return ByteString.copyFrom(FileNameCodec.bytes(text));
+        return FileNameCodec.byteString(text);
       }
     }
     return ByteString.copyFromUtf8(text);

@@ -1,5 +1,6 @@
 package io.curvefs.cli.terminal;
 
+import io.curvefs.client.text.TerminalEscaper;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -40,6 +41,12 @@ public final class ProgressLine implements AutoCloseable {
     } else {
       show(task + ": " + done + (total >= done && total > 0 ? " of " + total : ""));
     }
+  }
+
+  /** Prints a message on a line of its own, escaped for a terminal. */
+  public void warn(String message) {
+    clear();
+    System.err.println("curvefs: " + TerminalEscaper.escape(message));
   }
 
   @Override

@@ -76,6 +76,14 @@ public final class FileNameCodec {
     return bytes(of(path));
   }
 
+  public static ByteString byteString(String text) {
+    return ByteString.copyFrom(bytes(text));
+  }
+
+  public static ByteString byteString(Path path) {
+    return byteString(of(path));
+  }
+
   /** Returns the bytes of a path followed by a NUL, for a system call. */
   public static byte[] cString(Path path) {
     return bytes(of(path) + "\0");

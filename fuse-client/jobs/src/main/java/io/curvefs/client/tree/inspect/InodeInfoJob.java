@@ -8,6 +8,7 @@ import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportRecord;
 import io.curvefs.proto.IndexedChunk;
@@ -31,11 +32,21 @@ public record InodeInfoJob(MetaClient meta) implements TreeJob {
   @Override
   public void run(TreeJobContext job) throws IOException {
     MetadataConnection connection = MetadataConnection.of(meta);
-    FileSystem fileSystem = connection.latestRouting().getFileSystem();
+    connection.latestRouting();
     UncachedInodeReader reads = new UncachedInodeReader(connection);
-    Inode inode = reads.inode(job.directory());
-    boolean isReadable = job.caller().may(inode, JobCaller.READ);
-    int group = reads.groupOf(job.directory());
+    describe(reads, job.caller(), reads.inode(job.directory()), job::sendResult);
+  }
+
+  /** Reports the inode, and then each chunk. A command with a token calls this itself, as root. */
+  public static void describe(
+      UncachedInodeReader reads,
+      JobCaller caller,
+      Inode inode,
+      UncachedInodeReader.ResultVisitor<InodeFacts> results)
+      throws IOException {
+    boolean isReadable = caller.may(inode, JobCaller.READ);
+    int group = reads.groupOf(new InodeId(inode.getId()));
+    FileSystem fileSystem = reads.fileSystem();
     InodeFacts.Builder facts =
         InodeFacts.newBuilder()
             .setInode(visible(inode, isReadable))
@@ -43,12 +54,12 @@ public record InodeInfoJob(MetaClient meta) implements TreeJob {
             .setGroup(group)
             .addAllMetaservers(reads.servers(group))
             .setFileSystem(visible(fileSystem, isReadable));
-    job.sendResult(facts.build());
+    results.visit(facts.build());
     if (isReadable) {
-      VisibleSources sources = new VisibleSources(job.caller().uid(), job.caller()::isInGroup);
+      VisibleSources sources = new VisibleSources(caller.uid(), caller::isInGroup);
       Set<Integer> sentSources = new HashSet<>();
       reads.chunks(
-          inode, chunk -> job.sendResult(withSources(chunk, fileSystem, sources, sentSources)));
+          inode, chunk -> results.visit(withSources(chunk, fileSystem, sources, sentSources)));
     }
   }
 

@@ -6,6 +6,7 @@ import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.bulk.BatchWriter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
@@ -245,11 +246,8 @@ final class StagedRollback {
 
   private InodeId resolve(InodeId top, ByteString path) throws ErrorCodeException {
     InodeId found = top;
-    for (int begin = 0, end = 0; begin < path.size(); end++) {
-      if (end == path.size() || path.byteAt(end) == '/') {
-        found = namespace.fetchChild(found, path.substring(begin, end));
-        begin = end + 1;
-      }
+    for (ByteString name : FileNameCodec.names(path)) {
+      found = namespace.fetchChild(found, name);
     }
     return found;
   }

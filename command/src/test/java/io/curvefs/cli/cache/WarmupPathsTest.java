@@ -7,11 +7,10 @@ import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 
 /** Names of files between the mount and its users. */
-class WarmupPathTranslatorTest {
+class WarmupPathsTest {
   private static String shown(String root, String listed) {
     byte[] path = listed.getBytes(StandardCharsets.UTF_8);
-    return new String(
-        new WarmupPathTranslator(Path.of(root)).toHostPath(path), StandardCharsets.UTF_8);
+    return new String(WarmupPaths.toHostPath(Path.of(root), path), StandardCharsets.UTF_8);
   }
 
   @Test

@@ -1,8 +1,11 @@
 package io.curvefs.cli.cache;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.control.MountControlClient;
 import io.curvefs.client.control.MountTable;
+import io.curvefs.client.control.WarmupControlClient;
 import io.curvefs.client.control.WarmupControlClient.JobSubmission;
+import io.curvefs.client.control.warmup.WarmupJobRequest;
 import io.curvefs.client.control.warmup.WarmupPathListReader;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
@@ -20,30 +23,36 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Translates between paths as users give them and paths within the mount. Paths may contain any
- * bytes, so each byte is held as one ISO 8859-1 character.
+ * The paths that a user gives to a warmup command, as arguments and in a list. Paths may contain
+ * any bytes, so each byte of a list is held as one ISO 8859-1 character.
  */
-final class WarmupPathTranslator {
-
+record WarmupPaths(
+    List<String> arguments, @Nullable RereadableList list, char separator, String title)
+    implements AutoCloseable {
   private static final Charset BYTES = StandardCharsets.ISO_8859_1;
 
-  private final String root;
-
-  WarmupPathTranslator(Path root) {
-    this.root = bytesOf(root);
+  @FunctionalInterface
+  private interface PathTest {
+    boolean test(String path) throws IOException;
   }
 
-  private static String bytesOf(Path path) {
-    return new String(FileNameCodec.bytes(path), BYTES);
+  static WarmupPaths open(List<String> arguments, @Nullable String list, char separator)
+      throws IOException {
+    String title = arguments.isEmpty() ? String.valueOf(list) : String.join(" ", arguments);
+    return new WarmupPaths(
+        arguments, list == null ? null : RereadableList.open(list, separator), separator, title);
+  }
+
+  boolean isEmptyList() throws IOException {
+    return list != null && list.isEmpty() && arguments.isEmpty();
   }
 
   /** Returns the mount of the first path that is inside a mount. */
-  static MountControlClient mountOf(List<String> arguments, @Nullable InputStream list, char end)
-      throws IOException {
+  WarmupControlClient mount() throws IOException {
     List<MountTable.MountEntry> table = MountTable.entries();
     String path =
-        firstOrLast(arguments, list, end, given -> MountTable.containing(table, given).isPresent());
-    return MountControlClient.containing(FileNameCodec.path(path));
+        firstOrLast(given -> MountTable.containing(table, FileNameCodec.path(given)).isPresent());
+    return new WarmupControlClient(MountControlClient.containing(FileNameCodec.path(path)));
   }
 
   /**
@@ -51,16 +60,14 @@ final class WarmupPathTranslator {
    *
    * @param filesOnly whether directories do not count
    */
-  static void requireAny(
-      List<String> arguments, @Nullable InputStream list, char end, boolean filesOnly)
-      throws IOException {
+  void requireAny(boolean filesOnly) throws IOException {
     List<MountTable.MountEntry> table = MountTable.entries();
     Predicate<Path> isUsable =
         path ->
             Files.isReadable(path)
                 && (!filesOnly || Files.isRegularFile(path))
                 && MountTable.containing(table, path).isPresent();
-    String path = firstOrLast(arguments, list, end, isUsable);
+    String path = firstOrLast(given -> isUsable.test(FileNameCodec.path(given)));
     if (!isUsable.test(FileNameCodec.path(path))) {
       throw new IOException(
           "nothing to warm: no path leads to a readable file in the mount, such as "
@@ -69,22 +76,33 @@ final class WarmupPathTranslator {
     }
   }
 
+  /** Starts a job for the paths, and returns its number. */
+  int submit(WarmupControlClient mount, WarmupJobRequest request) throws IOException {
+    JobSubmission submission = mount.request(request);
+    firstOrLast(
+        path -> {
+          submission.addPath(path);
+          return false;
+        });
+    return submission.begin();
+  }
+
   /** Returns the first path that matches, or else the last one. */
-  private static String firstOrLast(
-      List<String> arguments, @Nullable InputStream list, char end, Predicate<Path> matches)
-      throws IOException {
+  @CanIgnoreReturnValue
+  private String firstOrLast(PathTest matches) throws IOException {
     String last = null;
     for (String argument : arguments) {
       last = argument;
-      if (matches.test(FileNameCodec.path(last))) {
+      if (matches.test(last)) {
         return last;
       }
     }
     if (list != null) {
-      WarmupListParser parser = new WarmupListParser(end, WarmupPathTranslator::exists);
-      for (String line = next(list, parser); line != null; line = next(list, parser)) {
+      InputStream in = list.newStream();
+      WarmupListParser parser = new WarmupListParser(separator, WarmupPaths::exists);
+      for (String line = next(in, parser); line != null; line = next(in, parser)) {
         last = FileNameCodec.of(line.getBytes(BYTES));
-        if (matches.test(FileNameCodec.path(last))) {
+        if (matches.test(last)) {
           return last;
         }
       }
@@ -93,25 +111,6 @@ final class WarmupPathTranslator {
       throw new IOException("no files given: pass a PATH or --filelist");
     }
     return last;
-  }
-
-  /** Adds command-line arguments to the request, as the raw bytes that were typed. */
-  void addArguments(List<String> arguments, JobSubmission request) throws IOException {
-    for (String argument : arguments) {
-      request.addPath(argument);
-    }
-  }
-
-  /**
-   * Adds the lines of a list to the request.
-   *
-   * @param end the line terminator: newline or NUL
-   */
-  void addList(InputStream list, char end, JobSubmission request) throws IOException {
-    WarmupListParser parser = new WarmupListParser(end, WarmupPathTranslator::exists);
-    for (String line = next(list, parser); line != null; line = next(list, parser)) {
-      request.addPath(FileNameCodec.of(line.getBytes(BYTES)));
-    }
   }
 
   /** Returns the next path of a list, or null at the end. */
@@ -135,10 +134,18 @@ final class WarmupPathTranslator {
   }
 
   /** Converts a path that the mount reports to a path on this host. */
-  byte[] toHostPath(byte[] path) {
+  static byte[] toHostPath(Path mountPoint, byte[] path) {
+    String root = new String(FileNameCodec.bytes(mountPoint), BYTES);
     String listed = new String(path, BYTES);
     boolean outside = listed.indexOf(WarmupPathListReader.OUTSIDE) == 0;
     String mount = root.equals("/") ? "" : root;
     return (outside ? listed.substring(1) : mount + listed).getBytes(BYTES);
+  }
+
+  @Override
+  public void close() throws IOException {
+    if (list != null) {
+      list.close();
+    }
   }
 }
