@@ -13,7 +13,7 @@ import io.curvefs.client.control.warmup.WarmupTierUsage;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
-import io.curvefs.client.warmup.WarmupJobScheduler.ResultPageSource;
+import io.curvefs.client.warmup.WarmupJobs.ResultPageSource;
 import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;

@@ -10,8 +10,6 @@ import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.proto.CoordinateReply;
-import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Session;
 import io.curvefs.runtime.auth.TokenSource;
 import io.curvefs.runtime.rpc.ClientCredentials;
@@ -22,7 +20,6 @@ import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
@@ -134,14 +131,6 @@ public abstract class MetaServerRequestCommand implements Callable<Integer> {
             ErrorCode.NO_TOKEN,
             "%s. With a path in a mount, 'curvefs %s' needs no token"
                 .formatted(failure.getMessage(), form));
-  }
-
-  /** Like {@link AdminClient#callCoordinator}, over a temporary connection. */
-  public CoordinateReply callCoordinatorOnce(CoordinateRequest.Builder request, Duration timeout)
-      throws IOException {
-    try (AdminClient client = connect()) {
-      return client.callCoordinator(request, timeout);
-    }
   }
 
   /**

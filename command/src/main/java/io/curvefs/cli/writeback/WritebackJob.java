@@ -14,7 +14,6 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.proto.PendingFile;
 import io.curvefs.proto.RemovedEntry;
 import io.curvefs.proto.ResumeEvent;
-import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeRequest;
 import io.curvefs.proto.WritebackMode;
 import io.curvefs.proto.WritebackResult;
@@ -202,6 +201,6 @@ final class WritebackJob {
     }
     return file.getErrno() == ErrorCode.EMLINK.code()
         ? "it has other hard links; remove them, or name a directory that has them all"
-        : TreeJobHandle.reason(TreeProblem.newBuilder().setErrno(file.getErrno()).build());
+        : TreeJobHandle.reason(file.getErrno());
   }
 }

@@ -12,7 +12,6 @@ import io.curvefs.proto.PendingFile;
 import io.curvefs.proto.RemovedEntry;
 import io.curvefs.proto.RemovedEntry.Outcome;
 import io.curvefs.proto.RestoreAfterLoss;
-import io.curvefs.proto.TreeProblem;
 import io.curvefs.proto.TreeRequest;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -89,12 +88,7 @@ final class WritebackRestoreCommand implements Callable<Integer> {
     entries.add(entry);
     String path = job.pathOf(entry.getPath());
     if (entry.getOutcome() == Outcome.FAILED) {
-      job.warn(
-          "cannot restore %s: %s"
-              .formatted(
-                  path,
-                  TreeJobHandle.reason(
-                      TreeProblem.newBuilder().setErrno(entry.getErrno()).build())));
+      job.warn("cannot restore %s: %s".formatted(path, TreeJobHandle.reason(entry.getErrno())));
     } else if (!json) {
       job.progress().clear();
       print("%s", describe(path, entry));

@@ -49,8 +49,8 @@ record PermittedGrowth(String pattern, long max, String limit) {
           mount(
               "SavedWarmupJob|Warmup(JobRequest|JobStatus|Owner|Share|TierUsage)",
               2 * 64,
-              "WarmupJobScheduler.ENDED_MAX"),
-          mount("WarmupJobScheduler.Upload|AddResponse", 256, "WarmupControlHandler.RESPONSES_MAX"),
+              "WarmupJobs.ENDED_MAX"),
+          mount("WarmupJobs.Upload|AddResponse", 256, "WarmupControlHandler.RESPONSES_MAX"),
           mount(
               "SessionRequestSlots(.RequestSlot)?|ChangeSignal|RaftGroupId",
               3 * 256,

@@ -6,7 +6,6 @@ import io.curvefs.client.control.BacklogStatusFormat;
 import io.curvefs.client.control.MountProtocol;
 import io.curvefs.client.control.warmup.WarmupProtocol;
 import io.curvefs.client.file.UploadBacklog;
-import io.curvefs.client.tree.control.TreeJobs;
 import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.metrics.MeterValues;
@@ -32,8 +31,6 @@ public final class MountControlHandler implements ControlXattrs {
   private final ActivitySampler activity;
   private final UploadBacklog backlog;
   private final MountControlAuthorizer authorizer;
-  private final ControlXattrs warmup;
-  private final ControlXattrs trees;
   private final MountJobs jobs;
   private final CacheDropper dropper;
   private final Runnable leaveBacklog;
@@ -63,8 +60,6 @@ public final class MountControlHandler implements ControlXattrs {
       ActivitySampler activity,
       UploadBacklog backlog,
       MountControlAuthorizer authorizer,
-      ControlXattrs warmup,
-      ControlXattrs trees,
       MountJobs jobs,
       CacheDropper dropper,
       Runnable leaveBacklog,
@@ -77,8 +72,6 @@ public final class MountControlHandler implements ControlXattrs {
     this.activity = activity;
     this.backlog = backlog;
     this.authorizer = authorizer;
-    this.warmup = warmup;
-    this.trees = trees;
     this.jobs = jobs;
     this.dropper = dropper;
     this.leaveBacklog = leaveBacklog;
@@ -89,12 +82,7 @@ public final class MountControlHandler implements ControlXattrs {
       throws IOException {
     String name = WarmupProtocol.canonicalName(given);
     authorizer.check(caller, inode, name, false);
-    if (name.startsWith(MountProtocol.JOBS)) {
-      return jobs.get(caller, inode, name);
-    }
-    if (TreeJobs.serves(name, false)) {
-      return trees.get(caller, inode, name);
-    }
+
     if (name.startsWith(MountProtocol.HANDOVER)) {
       succession.beginHandover(caller.uid(), name.substring(MountProtocol.HANDOVER.length()));
       return ByteString.EMPTY;
@@ -103,9 +91,7 @@ public final class MountControlHandler implements ControlXattrs {
       drop(name.substring(MountProtocol.DROP_CACHES_VIA_GET.length()));
       return ByteString.EMPTY;
     }
-    if (name.startsWith(WarmupProtocol.PREFIX)) {
-      return warmup.get(caller, inode, name);
-    }
+
     return switch (name) {
       case MountProtocol.PID ->
           ByteString.copyFromUtf8(Long.toString(ProcessHandle.current().pid()));
@@ -132,7 +118,7 @@ public final class MountControlHandler implements ControlXattrs {
       }
       case MountProtocol.WRITEBACK ->
           ByteString.copyFromUtf8(backlog.staged().map(BacklogStatusFormat::of).orElse(""));
-      default -> null;
+      default -> jobs.get(caller, inode, name);
     };
   }
 
@@ -141,17 +127,14 @@ public final class MountControlHandler implements ControlXattrs {
       throws IOException {
     String name = WarmupProtocol.canonicalName(given);
     authorizer.check(caller, inode, name, true);
-    if (TreeJobs.serves(name, true)) {
-      return trees.set(caller, inode, name, value);
-    }
-    if (name.startsWith(WarmupProtocol.PREFIX)) {
-      return warmup.set(caller, inode, name, value);
-    }
+
     if (name.equals(MountProtocol.WRITEBACK) && value.toStringUtf8().equals(MountProtocol.LEAVE)) {
       leaveBacklog.run();
       return true;
     }
-    return name.equals(MountProtocol.DROP_CACHES) && drop(value.toStringUtf8());
+    return name.equals(MountProtocol.DROP_CACHES)
+        ? drop(value.toStringUtf8())
+        : jobs.set(caller, inode, name, value);
   }
 
   private boolean drop(String what) throws IOException {

@@ -2,16 +2,19 @@ package io.curvefs.client.mount;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.control.MountProtocol;
+import io.curvefs.client.control.warmup.WarmupProtocol;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.paths.DirectoryPathResolver;
 import io.curvefs.client.tree.control.TreeJobDescription;
 import io.curvefs.client.tree.control.TreeJobs;
+import io.curvefs.client.vfs.ControlXattrs;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.MountJob;
 import io.curvefs.proto.MountJobPage;
+import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -19,16 +22,18 @@ import java.util.function.IntPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Serves {@code curvefs job}: lists tree jobs and warmups, and cancels tree jobs. A user reaches
- * only their own jobs. Root and the user who mounted reach all, but only through the mount's root,
- * which a container with a bind mount of a subdirectory lacks. Thread-safe.
+ * Receives the requests for all kinds of jobs. Serves {@code curvefs job} itself: lists tree jobs
+ * and warmups, and cancels tree jobs. A user reaches only their own jobs. Root and the user who
+ * mounted reach all, but only through the mount's root, which a container with a bind mount of a
+ * subdirectory lacks. Thread-safe.
  */
 record MountJobs(
     NamespaceClient namespace,
     InodeId root,
     MountControlAuthorizer authorizer,
     TreeJobs trees,
-    MountWarmupController warmups) {
+    MountWarmupController warmups)
+    implements ControlXattrs {
 
   /** With one more job, a page still fits in the 64 KiB of an extended attribute. */
   private static final int PAGE_BYTES = 32 << 10;
@@ -36,8 +41,19 @@ record MountJobs(
   private static final int PATH_BYTES_MAX = 4096;
   private static final ByteString SLASH = ByteString.copyFromUtf8("/");
 
-  @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
-      throws ErrorCodeException {
+  @Override
+  public boolean set(CallerCredentials caller, InodeId inode, String name, ByteString value)
+      throws IOException {
+    return handlerOf(name).set(caller, inode, name, value);
+  }
+
+  private ControlXattrs handlerOf(String name) {
+    return name.startsWith(WarmupProtocol.PREFIX) ? warmups : trees;
+  }
+
+  @Override
+  public @Nullable ByteString get(CallerCredentials caller, InodeId inode, String name)
+      throws IOException {
     boolean reachesAll = inode.equals(root) && authorizer.isAdmin(caller);
     IntPredicate users = uid -> reachesAll || uid == caller.uid();
     if (name.startsWith(MountProtocol.CANCEL_JOB)) {
@@ -47,7 +63,7 @@ record MountJobs(
       return ByteString.EMPTY;
     }
     if (!name.startsWith(MountProtocol.LIST_JOBS)) {
-      return null;
+      return handlerOf(name).get(caller, inode, name);
     }
     List<MountJob> jobs = treeJobs(inode, users);
     warmups.list(caller, inode).stream().filter(job -> users.test(job.getUid())).forEach(jobs::add);

@@ -339,8 +339,6 @@ public final class MountStartup {
                 path::memcachedDown),
             data.backlog(),
             authorizer,
-            warmup,
-            trees,
             new MountJobs(namespace, root, authorizer, trees, warmup),
             memoryOnly -> drop(path, Objects.requireNonNull(controlled.get()), memoryOnly),
             () -> leaveBacklog.set(true),

@@ -23,7 +23,7 @@ import io.curvefs.client.warmup.MountWarmupNamespace;
 import io.curvefs.client.warmup.WarmupCaller;
 import io.curvefs.client.warmup.WarmupControlHandler;
 import io.curvefs.client.warmup.WarmupControlHandler.Scope;
-import io.curvefs.client.warmup.WarmupJobScheduler;
+import io.curvefs.client.warmup.WarmupJobs;
 import io.curvefs.client.warmup.WarmupXattrs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -84,7 +84,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   private boolean closed;
 
   private record ActiveWarmup(
-      WarmupJobScheduler jobs, WarmupControlHandler attributes, WarmupXattrs curveFs) {}
+      WarmupJobs jobs, WarmupControlHandler attributes, WarmupXattrs curveFs) {}
 
   MountWarmupController(
       NamespaceClient namespace,
@@ -187,8 +187,8 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   }
 
   private ActiveWarmup openNow(WarmupCacheAccess filled) throws IOException {
-    WarmupJobScheduler jobs =
-        new WarmupJobScheduler(
+    WarmupJobs jobs =
+        new WarmupJobs(
             new MountWarmupNamespace(namespace, meta, filter, root, readOnly),
             ByteString.copyFromUtf8(mountPoint.toString()),
             filled,

@@ -34,7 +34,7 @@ public final class MountProtocol {
    */
   public static final String MEMORY_ONLY = "memory";
 
-  public static final String JOBS = TREE_PREFIX + "jobs.";
+  private static final String JOBS = TREE_PREFIX + "jobs.";
 
   /** Followed by the last id of the previous page, if any. Returns a {@code MountJobPage}. */
   public static final String LIST_JOBS = JOBS + "list.";

@@ -267,7 +267,7 @@ public final class TreeJobHandle implements AutoCloseable {
     return problem.getDetail().isEmpty() ? reason(problem.getErrno()) : problem.getDetail();
   }
 
-  private static String reason(int errno) {
+  public static String reason(int errno) {
     return switch (errno) {
       case Errno.EACCES, Errno.EPERM -> "permission denied";
       case Errno.ENOENT -> "does not exist";

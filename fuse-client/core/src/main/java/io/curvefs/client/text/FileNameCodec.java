@@ -171,6 +171,11 @@ public final class FileNameCodec {
     }
   }
 
+  /** Appends to a relative path, which is empty for the top of a tree. */
+  public static ByteString join(ByteString directory, ByteString name) {
+    return directory.isEmpty() ? name : directory.concat(ByteString.copyFromUtf8("/")).concat(name);
+  }
+
   /** Splits a path at its slashes, dropping empty names. */
   public static List<ByteString> names(ByteString path) {
     List<ByteString> names = new ArrayList<>();

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.job.JobReservation;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ImportRecord;
@@ -21,21 +22,11 @@ import java.util.Objects;
  * Measures the part of a tree that du(1) could for a caller. It reports each directory, and each
  * page of files by owner, and keeps no totals, so its memory does not grow with the output.
  */
-public final class UsageScan implements ParallelTreeLister.TreeVisitor<ByteString> {
-  private static final ByteString SLASH = ByteString.copyFromUtf8("/");
-
-  private final UncachedInodeReader reads;
-  private final JobCaller caller;
-  private final UncachedInodeReader.ResultVisitor<UsageRecord> records;
-
-  public UsageScan(
-      UncachedInodeReader reads,
-      JobCaller caller,
-      UncachedInodeReader.ResultVisitor<UsageRecord> records) {
-    this.reads = reads;
-    this.caller = caller;
-    this.records = records;
-  }
+public record UsageScan(
+    UncachedInodeReader reads,
+    JobCaller caller,
+    UncachedInodeReader.ResultVisitor<UsageRecord> records)
+    implements ParallelTreeLister.TreeVisitor<ByteString> {
 
   /** Measures a directory or a single file. */
   public void run(Inode top, TaskProgressListener progress, JobReservation reservation)
@@ -57,7 +48,7 @@ public final class UsageScan implements ParallelTreeLister.TreeVisitor<ByteStrin
 
   @Override
   public ByteString directory(ByteString parent, ByteString name) {
-    return parent.isEmpty() ? name : parent.concat(SLASH).concat(name);
+    return FileNameCodec.join(parent, name);
   }
 
   /** Stops at every mount point, like du -x. */

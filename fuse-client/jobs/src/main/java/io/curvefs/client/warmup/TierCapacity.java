@@ -5,7 +5,7 @@ import io.curvefs.cache.HeldSpace;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.WarmupCacheAccess;
-import java.util.Locale;
+import io.curvefs.client.text.ByteSize;
 import java.util.stream.Collectors;
 
 /**
@@ -16,7 +16,6 @@ import java.util.stream.Collectors;
  */
 record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, long blocksHeld) {
   private static final long DISK_BLOCK_BYTES = 4096;
-  private static final String UNITS = "KMGTP";
   private static final int STEP = 1024;
 
   static TierCapacity of(PersistentCacheTier tier, WarmupCacheAccess tiers) {
@@ -79,7 +78,7 @@ record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, lo
     String lack =
         charge(need) > room.bytesObtainable()
             ? "needs %s, the disk cache can take %s"
-                .formatted(text(charge(need)), text(room.bytesObtainable()))
+                .formatted(ByteSize.text(charge(need)), ByteSize.text(room.bytesObtainable()))
             : "needs %s files in the disk cache, which can take %s"
                 .formatted(need.blocks(), blocksObtainable());
     return lack
@@ -103,11 +102,12 @@ record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, lo
           ("needs %s, the disk cache can take %s: %s, evict"
                   + " pinned files ('curvefs warmup unpin' removes all pins, including those of"
                   + " deleted files)")
-              .formatted(text(needed), text(room.bytesObtainable()), diskAdvice());
+              .formatted(
+                  ByteSize.text(needed), ByteSize.text(room.bytesObtainable()), diskAdvice());
       case MEMCACHED ->
           ("needs %s, the memcached servers can take %s: give them more memory or SSD space"
                   + " or add servers")
-              .formatted(text(needed), text(room.bytesObtainable()));
+              .formatted(ByteSize.text(needed), ByteSize.text(room.bytesObtainable()));
     };
   }
 
@@ -119,7 +119,7 @@ record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, lo
             .map(
                 disk ->
                     "the disk of %s has %s of free space above cache_free"
-                        .formatted(disk.directory(), text(disk.spareBytes())))
+                        .formatted(disk.directory(), ByteSize.text(disk.spareBytes())))
             .collect(Collectors.joining(", "))
         + "; free some space, mount with a smaller cache_free or another cache_dir";
   }
@@ -132,17 +132,5 @@ record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, lo
             need.blocks(),
             blocksObtainable(),
             FileContentVersionId.blocksOf(FileContentVersionId.BYTES_MIN));
-  }
-
-  private static String text(long bytes) {
-    double value = bytes;
-    int power = 0;
-    while (value >= STEP && power < UNITS.length()) {
-      value /= STEP;
-      power++;
-    }
-    return power == 0
-        ? bytes + " B"
-        : String.format(Locale.ROOT, "%.1f %siB", value, UNITS.charAt(power - 1));
   }
 }

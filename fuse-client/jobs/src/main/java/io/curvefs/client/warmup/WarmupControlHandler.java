@@ -11,8 +11,8 @@ import io.curvefs.client.control.warmup.WarmupProtocol.AddResponse;
 import io.curvefs.client.control.warmup.WarmupProtocol.ResultPage;
 import io.curvefs.client.control.warmup.WarmupSubtree;
 import io.curvefs.client.text.ProcFiles;
-import io.curvefs.client.warmup.WarmupJobScheduler.ResultPageSource;
-import io.curvefs.client.warmup.WarmupJobScheduler.Upload;
+import io.curvefs.client.warmup.WarmupJobs.ResultPageSource;
+import io.curvefs.client.warmup.WarmupJobs.Upload;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -32,7 +32,7 @@ public final class WarmupControlHandler {
   /** The 64 KiB xattr limit, minus a margin for the kernel. */
   private static final int JOBS_BYTES_MAX = 63 << 10;
 
-  private final WarmupJobScheduler jobs;
+  private final WarmupJobs jobs;
   private final Cache<Upload, AddResponse> responses =
       Caffeine.newBuilder().maximumSize(RESPONSES_MAX).build();
 
@@ -93,7 +93,7 @@ public final class WarmupControlHandler {
     }
   }
 
-  public WarmupControlHandler(WarmupJobScheduler jobs) {
+  public WarmupControlHandler(WarmupJobs jobs) {
     this.jobs = jobs;
   }
 

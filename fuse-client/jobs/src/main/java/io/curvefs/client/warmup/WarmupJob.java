@@ -331,11 +331,7 @@ final class WarmupJob {
       throws IOException, InterruptedException {
     WarmupCapacityCheck room = new WarmupCapacityCheck(request, context.tiers, counted);
     WarmupTreeWalker walk =
-        new WarmupTreeWalker(
-            context.tree,
-            resolver,
-            reservation,
-            request.share(),
+        walker(
             (path, file) -> {
               cancellation.throwIfCancelled();
               count(file, room);
@@ -581,6 +577,10 @@ final class WarmupJob {
     }
   }
 
+  private WarmupTreeWalker walker(WarmupTreeWalker.WalkVisitor visitor) {
+    return new WarmupTreeWalker(context.tree, resolver, reservation, request.share(), visitor);
+  }
+
   private BlockListFetcher fetcher(boolean ordered, BlockListFetcher.FileSink sink) {
     return new BlockListFetcher(
         context.tree, request.share(), ordered, reservation, sink, cancellation);
@@ -588,13 +588,7 @@ final class WarmupJob {
 
   private void pass(BlockListFetcher parts, WarmupResults into)
       throws IOException, InterruptedException {
-    WarmupTreeWalker walk =
-        new WarmupTreeWalker(
-            context.tree,
-            resolver,
-            reservation,
-            request.share(),
-            new ProcessingVisitor(parts, into));
+    WarmupTreeWalker walk = walker(new ProcessingVisitor(parts, into));
     WarmupEntryFile.forEach(
         part(JobFileKind.LOOKED_AT),
         entry -> {
@@ -631,13 +625,7 @@ final class WarmupJob {
     long unnamed = failed.droppedCount();
     failed.moveTo(part(JobFileKind.RETRY));
     outcomes.beginRetry(unnamed);
-    WarmupTreeWalker walk =
-        new WarmupTreeWalker(
-            context.tree,
-            resolver,
-            reservation,
-            request.share(),
-            new ProcessingVisitor(parts, outcomes));
+    WarmupTreeWalker walk = walker(new ProcessingVisitor(parts, outcomes));
     WarmupEntryFile.forEach(
         part(JobFileKind.RETRY),
         entry -> {

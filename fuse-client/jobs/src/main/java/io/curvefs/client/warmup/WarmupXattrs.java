@@ -6,7 +6,7 @@ import io.curvefs.client.control.warmup.WarmupJobRequest;
 import io.curvefs.client.control.warmup.WarmupJobStatus;
 import io.curvefs.client.control.warmup.WarmupPathListReader;
 import io.curvefs.client.control.warmup.WarmupTierSelection;
-import io.curvefs.client.warmup.WarmupJobScheduler.Upload;
+import io.curvefs.client.warmup.WarmupJobs.Upload;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -37,7 +37,7 @@ public final class WarmupXattrs {
   private static final int LIST_BYTES_MAX = 60 << 10;
   private static final ByteString NUL = ByteString.copyFrom(new byte[1]);
 
-  private final WarmupJobScheduler jobs;
+  private final WarmupJobs jobs;
   private final ByteString mountPoint;
   private final MountFileReader reader;
 
@@ -58,7 +58,7 @@ public final class WarmupXattrs {
     }
   }
 
-  public WarmupXattrs(WarmupJobScheduler jobs, String mountPoint, MountFileReader reader) {
+  public WarmupXattrs(WarmupJobs jobs, String mountPoint, MountFileReader reader) {
     this.jobs = jobs;
     this.mountPoint = ByteString.copyFromUtf8(mountPoint);
     this.reader = reader;

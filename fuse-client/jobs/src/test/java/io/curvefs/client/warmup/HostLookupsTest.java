@@ -18,7 +18,7 @@ class HostLookupsTest extends JobsInMemory {
   private static final Scope SUBMITTER = new Scope(null, ADMIN);
   private static final WarmupJobRequest REQUEST = add().withMountPoint("/pod/volume");
 
-  private static String awaitLookup(WarmupJobScheduler jobs, int id) throws IOException {
+  private static String awaitLookup(WarmupJobs jobs, int id) throws IOException {
     WarmupControlHandler handler = new WarmupControlHandler(jobs);
     while (true) {
       ByteString path = Objects.requireNonNull(handler.get(SUBMITTER, "lookup." + id));
@@ -29,8 +29,8 @@ class HostLookupsTest extends JobsInMemory {
     }
   }
 
-  private static void serve(
-      WarmupJobScheduler jobs, int id, String path, String kind, String target) throws IOException {
+  private static void serve(WarmupJobs jobs, int id, String path, String kind, String target)
+      throws IOException {
     assertThat(awaitLookup(jobs, id)).isEqualTo(path);
     for (String part : List.of(path, kind, target)) {
       new WarmupControlHandler(jobs)
@@ -47,13 +47,13 @@ class HostLookupsTest extends JobsInMemory {
       tree.link(set, "f" + i, "/data/raw/f" + i);
     }
     tree.link(set, "last", "/bound/../bound/f0");
-    WarmupJobScheduler first = open();
+    WarmupJobs first = open();
     int id = begin(first, REQUEST, "/set");
     serve(first, id, "/data", "LINK", "pod/volume");
     assertThat(awaitLookup(first, id)).isEqualTo("/bound");
     first.close();
 
-    WarmupJobScheduler second = open();
+    WarmupJobs second = open();
     serve(second, id, "/bound", "MOUNT", "/raw");
 
     assertThat(end(second, id).filesCached()).isEqualTo(21);
@@ -65,7 +65,7 @@ class HostLookupsTest extends JobsInMemory {
       throws IOException {
     tree.link(root, "a", "/one");
     tree.link(root, "b", "/two");
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     int id = begin(jobs, REQUEST, "/");
     assertThat(awaitLookup(jobs, id)).isEqualTo("/one");
     Scope other =
@@ -84,7 +84,7 @@ class HostLookupsTest extends JobsInMemory {
     InodeId project = tree.directory(root, "project");
     tree.file(root, "secret", 10);
     tree.link(project, "link", "/bound/secret");
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     int id =
         begin(jobs, REQUEST.withSubtree(new WarmupSubtree(project.value(), "/pod/volume")), "/");
     serve(jobs, id, "/bound", "MOUNT", "/..");

@@ -38,7 +38,7 @@ abstract class JobsInMemory {
   final InodeId root = tree.root().id();
   FakeTiers tiers = FakeTiers.disk(PLENTY);
   final SimpleMeterRegistry registry = new SimpleMeterRegistry();
-  final List<WarmupJobScheduler> opened = new ArrayList<>();
+  final List<WarmupJobs> opened = new ArrayList<>();
   JobBudget budget = JobBudget.forHost(4L << 30, 128);
   long transferBytes = 32 * MIB;
   private int uploads;
@@ -46,7 +46,7 @@ abstract class JobsInMemory {
   @AfterEach
   void close() throws IOException {
     tiers.allowed.release(Integer.MAX_VALUE / 2);
-    for (WarmupJobScheduler jobs : opened) {
+    for (WarmupJobs jobs : opened) {
       jobs.close();
     }
   }
@@ -54,13 +54,13 @@ abstract class JobsInMemory {
   /** Nanoseconds by which the clock of jobs is ahead. */
   final AtomicLong passed = new AtomicLong();
 
-  WarmupJobScheduler open() throws IOException {
+  WarmupJobs open() throws IOException {
     return open(directory.resolve("jobs"));
   }
 
-  WarmupJobScheduler open(Path where) throws IOException {
-    WarmupJobScheduler jobs =
-        new WarmupJobScheduler(
+  WarmupJobs open(Path where) throws IOException {
+    WarmupJobs jobs =
+        new WarmupJobs(
             tree,
             ByteString.copyFromUtf8("/mnt"),
             tiers,
@@ -78,17 +78,16 @@ abstract class JobsInMemory {
     return WarmupJobRequest.of(WarmupJobKind.ADD, "test", WarmupTierSelection.DISK);
   }
 
-  int begin(WarmupJobScheduler jobs, WarmupJobRequest request, String... paths) throws IOException {
+  int begin(WarmupJobs jobs, WarmupJobRequest request, String... paths) throws IOException {
     return begin(jobs, WarmupOwner.ROOT, request, paths);
   }
 
-  int begin(WarmupJobScheduler jobs, WarmupOwner owner, WarmupJobRequest request, String... paths)
+  int begin(WarmupJobs jobs, WarmupOwner owner, WarmupJobRequest request, String... paths)
       throws IOException {
     String token = "t" + ++uploads;
-    jobs.upload(new WarmupJobScheduler.Upload(owner.uid(), token), ByteString.EMPTY);
+    jobs.upload(new WarmupJobs.Upload(owner.uid(), token), ByteString.EMPTY);
     for (String path : paths) {
-      jobs.upload(
-          new WarmupJobScheduler.Upload(owner.uid(), token), ByteString.copyFromUtf8(path + "\0"));
+      jobs.upload(new WarmupJobs.Upload(owner.uid(), token), ByteString.copyFromUtf8(path + "\0"));
     }
     return jobs.add(request, owner, token, null);
   }
@@ -101,7 +100,7 @@ abstract class JobsInMemory {
     }
   }
 
-  static WarmupJobStatus end(WarmupJobScheduler jobs, int id) {
+  static WarmupJobStatus end(WarmupJobs jobs, int id) {
     while (true) {
       WarmupJobStatus job = jobs.find(id).orElseThrow().status();
       if (job.state().isEnd()) {
@@ -112,7 +111,7 @@ abstract class JobsInMemory {
   }
 
   WarmupJobStatus run(WarmupJobRequest request, String... paths) throws IOException {
-    WarmupJobScheduler jobs = opened.isEmpty() ? open() : opened.get(0);
+    WarmupJobs jobs = opened.isEmpty() ? open() : opened.get(0);
     return end(jobs, begin(jobs, request, paths));
   }
 

@@ -28,7 +28,7 @@ class WarmupBudgetTest extends JobsInMemory {
   void a_single_job_on_a_small_mount_gets_its_default_threads() throws IOException {
     budget = JobBudget.forHost(384 * MIB, 2);
     tiers.allowed.drainPermits();
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     int threads = WarmupJobRequest.threadsFor(2);
     int id = begin(jobs, withThreads(threads), "/");
     while (tiers.allowed.getQueueLength() < threads) {
@@ -62,7 +62,7 @@ class WarmupBudgetTest extends JobsInMemory {
     budget = JobBudget.forHost(21L << 30, 128);
     transferBytes = 1L << 30;
     tiers.allowed.drainPermits();
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     int id = begin(jobs, withThreads(WarmupJobRequest.threadsFor(128)), "/");
     while (tiers.allowed.getQueueLength() < 1024) {
       pause();
@@ -124,7 +124,7 @@ class WarmupBudgetTest extends JobsInMemory {
   @Test
   void resumed_jobs_beyond_the_share_wait_with_the_reason_and_then_run() throws IOException {
     budget = new JobBudget(0, 1);
-    WarmupJobScheduler before = open();
+    WarmupJobs before = open();
     List<Integer> ids = new ArrayList<>();
     for (int i = 0; i < 20; i++) {
       ids.add(begin(before, with(false, false, WarmupShare.ALL, MIB), "/f1", "/f2"));
@@ -134,7 +134,7 @@ class WarmupBudgetTest extends JobsInMemory {
     budget = JobBudget.forHost(384 * MIB, 2);
     tiers.allowed.drainPermits();
 
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
 
     assertThat(jobs.all())
         .filteredOn(job -> job.status().message().equals(JobReservation.WAIT_REASON))

@@ -33,7 +33,7 @@ class WarmupControlHandlerTest extends JobsInMemory {
     InodeId d = tree.directory(root, "d");
     tree.file(d, "f", 10);
     InodeId list = tree.file(root, "list", 1);
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     WarmupXattrs attributes =
         new WarmupXattrs(
             jobs,
@@ -62,7 +62,7 @@ class WarmupControlHandlerTest extends JobsInMemory {
   @Test
   void a_request_comes_in_parts_of_any_size_also_to_a_read_only_mount() throws IOException {
     tree.file(root, "new\nline", 10);
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     for (boolean readOnly : List.of(false, true)) {
       WarmupControlHandler attributes = new WarmupControlHandler(jobs);
       ByteString all =
@@ -118,7 +118,7 @@ class WarmupControlHandlerTest extends JobsInMemory {
       ids.add(run(wordy, "/f").id());
     }
     tiers.allowed.drainPermits();
-    WarmupJobScheduler jobs = opened.get(0);
+    WarmupJobs jobs = opened.get(0);
     for (int i = 0; i < 64; i++) {
       ids.add(begin(jobs, wordy, "/f"));
     }
@@ -170,14 +170,14 @@ class WarmupControlHandlerTest extends JobsInMemory {
     tree.link(project, "absolute", "/data/file");
     tree.link(project, "up", "../outside");
     tree.link(project, "host", "/mnt/outside");
-    WarmupJobScheduler first = open();
+    WarmupJobs first = open();
     int id =
         submit(new WarmupControlHandler(first), new Scope(project, USER), add(), "/\0/../outside")
             .job();
     end(first, id);
     first.close();
 
-    WarmupJobScheduler second = open();
+    WarmupJobs second = open();
     WarmupJobStatus job = end(second, id);
 
     assertThat(job.request().subtree()).isEqualTo(new WarmupSubtree(project.value(), "/data"));

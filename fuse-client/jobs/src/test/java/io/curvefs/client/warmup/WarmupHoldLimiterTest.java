@@ -23,7 +23,7 @@ class WarmupHoldLimiterTest extends JobsInMemory {
   private static final WarmupOwner BOB = user(1002);
   private static final long LIMIT_NANOS = WarmupHoldLimiter.HOLD_TIME_MAX.toNanos();
 
-  private WarmupJobScheduler jobs;
+  private WarmupJobs jobs;
 
   private static WarmupOwner user(int uid) {
     return WarmupOwner.of(new JobCaller(uid, uid, Set.of(), 0, true), false, false);

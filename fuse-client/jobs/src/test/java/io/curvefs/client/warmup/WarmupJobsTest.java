@@ -198,7 +198,7 @@ class WarmupJobsTest extends JobsInMemory {
     }
     tiers.allowed.drainPermits();
     tiers.allowed.release(5);
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     int id = begin(jobs, add(), "/");
     tiers.waiting.await();
 
@@ -214,7 +214,7 @@ class WarmupJobsTest extends JobsInMemory {
   @Test
   void a_job_is_seen_to_have_ended_once_it_holds_nothing_and_is_saved() throws Exception {
     tree.file(root, "f", 10);
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     List<WarmupJobState> seen = new CopyOnWriteArrayList<>();
     tiers.releasing = job -> seen.add(jobs.find(job).orElseThrow().status().state());
 
@@ -240,7 +240,7 @@ class WarmupJobsTest extends JobsInMemory {
   void a_job_that_waits_for_its_turn_is_cancelled_at_once() throws Exception {
     tree.file(root, "f", 10);
     tiers.allowed.drainPermits();
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     for (int i = 0; i < 8; i++) {
       begin(jobs, add(), "/f");
     }
@@ -260,7 +260,7 @@ class WarmupJobsTest extends JobsInMemory {
   void a_check_and_an_eviction_wait_for_no_warmup() throws Exception {
     tree.file(root, "f", 10);
     tiers.allowed.drainPermits();
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     for (int i = 0; i < 9; i++) {
       begin(jobs, add(), "/f");
     }
@@ -338,7 +338,7 @@ class WarmupJobsTest extends JobsInMemory {
     for (int i = 0; i < 50; i++) {
       tree.file(root, "f" + i, 10);
     }
-    WarmupJobScheduler first = open();
+    WarmupJobs first = open();
     WarmupJobStatus ended = run(add(), "/f0");
     tiers.allowed.drainPermits();
     int id = begin(first, add(), "/");
@@ -361,7 +361,7 @@ class WarmupJobsTest extends JobsInMemory {
     assertThat(tiers.blocks(PersistentCacheTier.DISK)).hasSizeLessThan(50);
 
     for (Path where : List.of(directory.resolve("jobs"), crashed)) {
-      WarmupJobScheduler next = open(where);
+      WarmupJobs next = open(where);
       assertThat(next.find(ended.id()).map(SavedWarmupJob::status).orElseThrow()).isEqualTo(ended);
       assertThat(end(next, id).state()).isEqualTo(WarmupJobState.DONE);
       assertThat(next.find(id).orElseThrow().status().filesCached()).isEqualTo(50);
@@ -370,7 +370,7 @@ class WarmupJobsTest extends JobsInMemory {
   }
 
   /** Once it refuses jobs, those that run have been told to end. */
-  private static void awaitEnding(WarmupJobScheduler jobs) {
+  private static void awaitEnding(WarmupJobs jobs) {
     while (true) {
       try {
         jobs.add(add(), WarmupOwner.ROOT, "none", null);
@@ -406,7 +406,7 @@ class WarmupJobsTest extends JobsInMemory {
     int files = 50_000;
     tree.hugeDirectory(root, "huge", files);
     tiers.allowed.drainPermits();
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     int id = begin(jobs, add(), "/huge");
     tiers.waiting.await();
     long counted = files; // the first pass lists everything once
@@ -472,7 +472,7 @@ class WarmupJobsTest extends JobsInMemory {
     tiers.failures.put(root.value() + 1, Integer.MAX_VALUE);
     tiers.allowed.drainPermits();
     tiers.allowed.release(1);
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     int id = begin(jobs, with(false, false, WarmupShare.ALL, 0), "/a", "/b");
     tiers.waiting.await();
     tree.remove(root, "a"); // has failed once
@@ -507,7 +507,7 @@ class WarmupJobsTest extends JobsInMemory {
   void the_number_of_jobs_is_bounded_and_a_missing_tier_is_named() throws IOException {
     tree.file(root, "f", 10);
     tiers.allowed.drainPermits();
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     for (int i = 0; i < 64; i++) {
       begin(jobs, add(), "/f");
     }
@@ -541,7 +541,7 @@ class WarmupJobsTest extends JobsInMemory {
       tree.file(root, "f%03d".formatted(i), 10);
     }
     tiers.allowed.drainPermits();
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     int id =
         begin(jobs, WarmupJobRequest.of(WarmupJobKind.ADD, "", WarmupTierSelection.MEMCACHED), "/");
     tiers.allowed.release(200);

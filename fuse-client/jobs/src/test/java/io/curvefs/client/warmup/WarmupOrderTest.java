@@ -33,9 +33,8 @@ class WarmupOrderTest extends JobsInMemory {
     SliceBlockId pinned = new SliceBlockId(files.get(7).value(), 0, 4 * MIB);
     tiers.warm(pinned, PersistentCacheTier.DISK, new WarmupHold(1_000, true));
     tiers.asked.clear();
-    WarmupJobScheduler jobs = open();
-    jobs.upload(
-        new WarmupJobScheduler.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
+    WarmupJobs jobs = open();
+    jobs.upload(new WarmupJobs.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
     int id =
         jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), WarmupOwner.ROOT, "order", null);
     for (int i = 0; i < 40; i++) {
@@ -63,7 +62,7 @@ class WarmupOrderTest extends JobsInMemory {
     InodeId cold = tree.file(root, "cold", MIB);
     InodeId last = tree.file(root, "last", MIB);
     run(add(), "/warmed");
-    WarmupJobScheduler jobs = opened.get(0);
+    WarmupJobs jobs = opened.get(0);
 
     int id = begin(jobs, with(false, false, WarmupShare.ALL, MIB), "/warmed", "/cold", "/last");
     int cached = 0;
@@ -93,9 +92,8 @@ class WarmupOrderTest extends JobsInMemory {
       files.add(tree.file(root, name, 4 * MIB));
       paths.append('/').append(name).append('\0');
     }
-    WarmupJobScheduler jobs = open();
-    jobs.upload(
-        new WarmupJobScheduler.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
+    WarmupJobs jobs = open();
+    jobs.upload(new WarmupJobs.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
     int id =
         jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), WarmupOwner.ROOT, "order", null);
     while (tiers.askedFor() < 8) {
@@ -124,9 +122,8 @@ class WarmupOrderTest extends JobsInMemory {
       files.add(tree.file(root, name, MIB));
       paths.append('/').append(name).append('\0');
     }
-    WarmupJobScheduler jobs = open();
-    jobs.upload(
-        new WarmupJobScheduler.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
+    WarmupJobs jobs = open();
+    jobs.upload(new WarmupJobs.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
     int id =
         jobs.add(with(false, false, WarmupShare.ALL, 300 * MIB), WarmupOwner.ROOT, "order", null);
     for (int round = 0; round < 12; round++) {
@@ -163,9 +160,8 @@ class WarmupOrderTest extends JobsInMemory {
       files.add(tree.file(root, name, MIB));
       paths.append('/').append(name).append('\0');
     }
-    WarmupJobScheduler jobs = open();
-    jobs.upload(
-        new WarmupJobScheduler.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
+    WarmupJobs jobs = open();
+    jobs.upload(new WarmupJobs.Upload(0, "order"), ByteString.copyFromUtf8(paths.toString()));
     int id =
         jobs.add(with(false, false, WarmupShare.ALL, 32 * MIB), WarmupOwner.ROOT, "order", null);
     while (tiers.askedFor() < 32) {
@@ -187,7 +183,7 @@ class WarmupOrderTest extends JobsInMemory {
       tree.file(root, "f" + i, 4 * MIB);
       paths.add("/f" + i);
     }
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     List<Integer> ids = new ArrayList<>();
     for (int i = 0; i < 9; i++) {
       ids.add(
@@ -216,7 +212,7 @@ class WarmupOrderTest extends JobsInMemory {
       files.add(tree.file(root, name, 4 * MIB));
       paths.add("/" + name);
     }
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     int id =
         begin(jobs, with(false, false, WarmupShare.ALL, 32 * MIB), paths.toArray(new String[0]));
     while (tiers.askedFor() < 8) {
@@ -301,7 +297,7 @@ class WarmupOrderTest extends JobsInMemory {
       tree.file(root, "f%04d".formatted(i), 500);
       paths[i] = "/f%04d".formatted(i);
     }
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     int id = begin(jobs, with(false, false, WarmupShare.ALL, 100_000), paths);
     while (tiers.askedFor() == 0 && !jobs.find(id).orElseThrow().status().state().isEnd()) {
       pause();

@@ -57,7 +57,7 @@ class WarmupPermissionsTest extends JobsInMemory {
 
   private WarmupJobStatus runAs(WarmupCaller user, WarmupJobRequest request, String... paths)
       throws IOException {
-    WarmupJobScheduler jobs = opened.isEmpty() ? open() : opened.get(0);
+    WarmupJobs jobs = opened.isEmpty() ? open() : opened.get(0);
     return end(jobs, begin(jobs, user.asOwner(), request, paths));
   }
 
@@ -127,7 +127,7 @@ class WarmupPermissionsTest extends JobsInMemory {
         Files.writeString(store.part(1, WarmupJobStore.JobFileKind.LIST), "/team\0/private\0");
         store.save(new SavedWarmupJob(waiting, 0, owner));
       }
-      WarmupJobScheduler jobs = open(saved);
+      WarmupJobs jobs = open(saved);
 
       assertThat(end(jobs, 1).bytesTotal()).isEqualTo(owner == null ? 10_010 : 10_000);
       assertThat(MEMBER.view(jobs.find(1).orElseThrow()).isPresent()).isEqualTo(owner != null);
@@ -174,7 +174,7 @@ class WarmupPermissionsTest extends JobsInMemory {
     tree.file(root, "c\rd", 8);
     InodeId list = tree.chmod(tree.file(root, "list", 1), 1001, 0, 0622);
     String lines = "/mnt/a \r\n  \n/mnt/c\rd\r\n/mnt/a\t\n" + "/mnt/b \r".repeat(10_000);
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     WarmupXattrs xattrs =
         new WarmupXattrs(jobs, "/mnt", (file, part) -> part.take(ByteString.copyFromUtf8(lines)));
     ByteString request = ByteString.copyFromUtf8("add\nlist\n/list");
@@ -189,11 +189,11 @@ class WarmupPermissionsTest extends JobsInMemory {
 
   @Test
   void the_lists_of_one_user_have_a_size_limit() throws IOException {
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
     ByteString path = ByteString.copyFromUtf8("/team\0");
     tiers.allowed.drainPermits();
     int running = begin(jobs, OWNER.asOwner(), add(), "/private");
-    jobs.upload(new WarmupJobScheduler.Upload(OWNER.uid(), "first"), path);
+    jobs.upload(new WarmupJobs.Upload(OWNER.uid(), "first"), path);
     for (String name : List.of(running + ".list", "upload-1001-first")) {
       Path sparse = directory.resolve("sparse");
       try (RandomAccessFile file = new RandomAccessFile(sparse.toFile(), "rw")) {
@@ -205,10 +205,10 @@ class WarmupPermissionsTest extends JobsInMemory {
       }
       Files.move(sparse, directory.resolve("jobs").resolve(name), StandardCopyOption.ATOMIC_MOVE);
     }
-    WarmupJobScheduler.Upload second = new WarmupJobScheduler.Upload(OWNER.uid(), "second");
+    WarmupJobs.Upload second = new WarmupJobs.Upload(OWNER.uid(), "second");
 
     assertThatThrownBy(() -> jobs.upload(second, path)).hasMessageContaining("exceed 2 GiB");
-    jobs.upload(new WarmupJobScheduler.Upload(MEMBER.uid(), "second"), path);
+    jobs.upload(new WarmupJobs.Upload(MEMBER.uid(), "second"), path);
     jobs.cancel(running, 0);
     tiers.allowed.release(1000);
     end(jobs, running);
@@ -239,7 +239,7 @@ class WarmupPermissionsTest extends JobsInMemory {
   void one_user_takes_neither_all_slots_nor_the_history() throws IOException {
     tree.file(root, "empty", 0);
     int early = runAs(MEMBER, add(), "/empty").id();
-    WarmupJobScheduler jobs = opened.get(0);
+    WarmupJobs jobs = opened.get(0);
     for (int i = 0; i < 70; i++) {
       runAs(
           OWNER, WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTierSelection.DISK), "/empty");

@@ -59,7 +59,7 @@ class WarmupTiersTest extends JobsInMemory {
   @Test
   void an_attribute_that_names_no_tier_fills_both() throws IOException {
     tiers.tier(MEMCACHED, PLENTY);
-    WarmupJobScheduler jobs = open();
+    WarmupJobs jobs = open();
 
     new WarmupXattrs(jobs, "/mnt", (file, part) -> {})
         .set(ADMIN, root, ByteString.copyFromUtf8("add\nsingle\n/"));

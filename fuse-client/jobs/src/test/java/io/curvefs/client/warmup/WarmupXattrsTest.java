@@ -28,12 +28,12 @@ class WarmupXattrsTest {
   private final InodeId root = tree.root().id();
   private final FakeTiers tiers =
       FakeTiers.disk(1L << 40).tier(PersistentCacheTier.MEMCACHED, 1L << 40);
-  private WarmupJobScheduler jobs;
+  private WarmupJobs jobs;
 
   @BeforeEach
   void open() throws IOException {
     jobs =
-        new WarmupJobScheduler(
+        new WarmupJobs(
             tree,
             ByteString.copyFromUtf8("/mnt"),
             tiers,

@@ -110,24 +110,29 @@ public record WarmupJobRequest(
 
   /** Returns the request for a user who has named no number of threads. */
   public WarmupJobRequest withAutoThreads() {
-    return with(threads, true, subtree, mountPoint);
+    return with(optionalTier, threads, true, subtree, mountPoint);
   }
 
   /** Returns the request with which this mount runs the job. */
   public WarmupJobRequest withResolvedThreads() {
     return with(
-        Boolean.TRUE.equals(autoThreads) ? THREADS_DEFAULT : threads, null, subtree, mountPoint);
+        optionalTier,
+        Boolean.TRUE.equals(autoThreads) ? THREADS_DEFAULT : threads,
+        null,
+        subtree,
+        mountPoint);
   }
 
   public WarmupJobRequest withSubtree(@Nullable WarmupSubtree directory) {
-    return with(threads, autoThreads, directory, mountPoint);
+    return with(optionalTier, threads, autoThreads, directory, mountPoint);
   }
 
   public WarmupJobRequest withMountPoint(String point) {
-    return with(threads, autoThreads, subtree, point);
+    return with(optionalTier, threads, autoThreads, subtree, point);
   }
 
   private WarmupJobRequest with(
+      @Nullable PersistentCacheTier optional,
       int count,
       @Nullable Boolean auto,
       @Nullable WarmupSubtree directory,
@@ -142,7 +147,7 @@ public record WarmupJobRequest(
         force,
         share,
         windowBytes,
-        optionalTier,
+        optional,
         directory,
         point,
         auto);
@@ -152,20 +157,7 @@ public record WarmupJobRequest(
   public WarmupJobRequest withDefaultTiers() {
     return storage != WarmupTierSelection.DISK || windowBytes > 0
         ? this
-        : new WarmupJobRequest(
-            kind,
-            title,
-            storage,
-            threads,
-            bytesPerSecond,
-            pin,
-            force,
-            share,
-            windowBytes,
-            PersistentCacheTier.MEMCACHED,
-            subtree,
-            mountPoint,
-            autoThreads);
+        : with(PersistentCacheTier.MEMCACHED, threads, autoThreads, subtree, mountPoint);
   }
 
   /** Creates a request with default options. */

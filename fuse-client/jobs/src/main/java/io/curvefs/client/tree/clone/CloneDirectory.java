@@ -1,6 +1,7 @@
 package io.curvefs.client.tree.clone;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.id.InodeId;
 import org.jspecify.annotations.Nullable;
 
@@ -12,13 +13,9 @@ import org.jspecify.annotations.Nullable;
  * @param resumed whether an earlier run created it, so that it may have entries
  */
 public record CloneDirectory(InodeId id, @Nullable ByteString path, boolean resumed) {
-  private static final ByteString SLASH = ByteString.copyFromUtf8("/");
 
   /** Returns the path of an entry, relative to the tree. */
   public ByteString pathOf(ByteString name) {
-    if (path == null) {
-      return ByteString.EMPTY;
-    }
-    return path.isEmpty() ? name : path.concat(SLASH).concat(name);
+    return path == null ? ByteString.EMPTY : FileNameCodec.join(path, name);
   }
 }

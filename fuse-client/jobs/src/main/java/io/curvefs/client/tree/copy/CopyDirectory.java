@@ -23,8 +23,6 @@ public final class CopyDirectory {
   /** How long a change of the directory's permissions may go unnoticed. */
   private static final long ATTRIBUTES_NANOS = TimeUnit.SECONDS.toNanos(1);
 
-  private static final ByteString SLASH = ByteString.copyFromUtf8("/");
-
   public final InodeId id;
 
   /** Whether the job has just created it. */
@@ -81,7 +79,7 @@ public final class CopyDirectory {
   }
 
   ByteString pathOf(ByteString name) {
-    return path.isEmpty() ? name : path.concat(SLASH).concat(name);
+    return FileNameCodec.join(path, name);
   }
 
   public Attributes attributes() throws ErrorCodeException {

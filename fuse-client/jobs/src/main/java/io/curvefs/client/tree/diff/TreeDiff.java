@@ -9,6 +9,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
@@ -41,7 +42,6 @@ public final class TreeDiff {
   /** No path within PATH_MAX is deeper. */
   private static final int DEPTH_MAX = 2048;
 
-  private static final ByteString SLASH = ByteString.copyFromUtf8("/");
   private static final Comparator<ByteString> ORDER =
       ByteString.unsignedLexicographicalComparator();
 
@@ -73,7 +73,7 @@ public final class TreeDiff {
     }
 
     ByteString pathOf(ByteString entry) {
-      return parent == null ? entry : path().concat(SLASH).concat(entry);
+      return FileNameCodec.join(path(), entry);
     }
 
     public boolean isDirectoryInBoth() {

@@ -10,6 +10,7 @@ import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.bulk.PagedTreeWalker;
 import io.curvefs.client.meta.bulk.PagedTreeWalker.Cursor;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
@@ -51,7 +52,6 @@ public final class RemoveJob implements TreeJob {
 
   private static final String MOUNT_POINT = "is a mount point: unmount it first";
   private static final int PAGE = 1024;
-  private static final ByteString SLASH = ByteString.copyFromUtf8("/");
 
   private final NamespaceClient namespace;
   private final BatchRemover remover;
@@ -171,7 +171,7 @@ public final class RemoveJob implements TreeJob {
     ByteString pathOf(ByteString entry) {
       ByteString path = entry;
       for (Directory at = this; at.parent != null; at = at.parent) {
-        path = at.name.concat(SLASH).concat(path);
+        path = FileNameCodec.join(at.name, path);
       }
       return path;
     }

@@ -9,6 +9,7 @@ import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.job.MemoryAllowance;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.meta.usage.QuotaClient;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
 import io.curvefs.client.tree.clone.CloneTemplate;
@@ -198,7 +199,7 @@ final class RollbackPlan implements TreeDiff.Visitor {
             job.count(RestoreCounts.MOUNT_POINTS, 1);
             job.skip(path, ErrorCode.EXDEV, "not rolled back: " + mount.reason);
           } else {
-            job.notice(SnapshotLayout.pathIn(source, path), mount.reason);
+            job.notice(FileNameCodec.join(source, path), mount.reason);
           }
         });
   }

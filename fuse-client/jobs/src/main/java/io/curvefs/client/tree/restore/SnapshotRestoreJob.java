@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.caller.TreeServices;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.clone.CloneCounts;
@@ -42,7 +43,7 @@ public record SnapshotRestoreJob(TreeServices mount, InodeId snapshot, ByteStrin
       namespace.mutator().renameNoReplace(directory, name, parent, name);
       SnapshotLayout.infoOf(source.top())
           .getOmittedList()
-          .forEach(path -> job.notice(SnapshotLayout.pathIn(name, path), SnapshotLayout.OMITTED));
+          .forEach(path -> job.notice(FileNameCodec.join(name, path), SnapshotLayout.OMITTED));
     } finally {
       mount.invalidateKernelEntry(parent, name);
     }

@@ -9,6 +9,7 @@ import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.bulk.TreeView;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
 import io.curvefs.client.tree.TreeJobException;
@@ -145,8 +146,7 @@ public final class SnapshotCreateJob implements TreeJob {
         info.getOmittedList()
             .forEach(
                 path ->
-                    job.notice(
-                        SnapshotLayout.pathIn(request.getSource(), path), MountPoints.REASON));
+                    job.notice(FileNameCodec.join(request.getSource(), path), MountPoints.REASON));
         return true;
       } catch (TreeJobException e) {
         discard(job, snapshots, staging);

@@ -47,11 +47,6 @@ public final class SnapshotLayout {
     return source.concat(ByteString.copyFromUtf8(SUFFIX));
   }
 
-  /** Returns the path of an entry of a tree, relative to the directory in which its jobs start. */
-  public static ByteString pathIn(ByteString source, ByteString path) {
-    return source.isEmpty() ? path : source.concat(ByteString.copyFromUtf8("/")).concat(path);
-  }
-
   /** Checks that no mount denies a caller access to a tree, a snapshot or their directory. */
   public static void requireNoMount(
       JobCaller caller, InodeId directory, ByteString name, Access needed)

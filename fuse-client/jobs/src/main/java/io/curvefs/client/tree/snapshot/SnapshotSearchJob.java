@@ -6,6 +6,7 @@ import io.curvefs.client.caller.MountPoints.Access;
 import io.curvefs.client.meta.bulk.BatchClient;
 import io.curvefs.client.meta.bulk.DirectoryPager;
 import io.curvefs.client.meta.namespace.NamespaceClient;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.tree.TaskGroup;
 import io.curvefs.client.tree.TreeJob;
 import io.curvefs.client.tree.TreeJobContext;
@@ -33,8 +34,6 @@ public record SnapshotSearchJob(NamespaceClient namespace, Listener listener) im
 
   /** The link count of a directory without subdirectories. */
   private static final int LEAF_LINKS = 2;
-
-  private static final ByteString SLASH = ByteString.copyFromUtf8("/");
 
   /** Receives the top directory of each snapshot, from several threads. */
   @FunctionalInterface
@@ -95,7 +94,7 @@ public record SnapshotSearchJob(NamespaceClient namespace, Listener listener) im
       }
       for (Inode child : namespace.remover().inodes(names.keySet()).values()) {
         ByteString name = Objects.requireNonNull(names.get(new InodeId(child.getId())));
-        ByteString below = path.isEmpty() ? name : path.concat(SLASH).concat(name);
+        ByteString below = FileNameCodec.join(path, name);
         if (SnapshotLayout.infoOf(child).getName().equals(name)) {
           listener.found(job, below, child);
         } else {

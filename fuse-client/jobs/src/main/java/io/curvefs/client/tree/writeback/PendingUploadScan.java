@@ -11,6 +11,7 @@ import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.RpcFutures;
+import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.trash.TrashEntry;
 import io.curvefs.client.trash.TrashPathFinder;
 import io.curvefs.client.trash.TrashScope;
@@ -42,7 +43,6 @@ import java.util.function.Predicate;
  */
 final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteString> {
   private static final int FILES_PER_REQUEST = 1024;
-  private static final ByteString SLASH = ByteString.copyFromUtf8("/");
 
   private final TreeServices mount;
   private final TreeJobContext job;
@@ -125,7 +125,7 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
 
   @Override
   public ByteString directory(ByteString parent, ByteString name) {
-    return parent.isEmpty() ? name : parent.concat(SLASH).concat(name);
+    return FileNameCodec.join(parent, name);
   }
 
   @Override

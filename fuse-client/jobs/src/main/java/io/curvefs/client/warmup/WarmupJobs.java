@@ -46,8 +46,8 @@ import org.slf4j.LoggerFactory;
  * outlive the command that submitted them, and jobs that fill tiers also survive a remount.
  * Thread-safe.
  */
-public final class WarmupJobScheduler implements AutoCloseable {
-  private static final Logger log = LoggerFactory.getLogger(WarmupJobScheduler.class);
+public final class WarmupJobs implements AutoCloseable {
+  private static final Logger log = LoggerFactory.getLogger(WarmupJobs.class);
 
   /**
    * Maximum concurrent jobs that fill tiers, and separately of other kinds. Further jobs are
@@ -120,7 +120,7 @@ public final class WarmupJobScheduler implements AutoCloseable {
    * @param bytesInFlightMax the maximum bytes that all jobs transfer at once; at least one block
    * @throws IOException with a message for the user, if another process holds the directory
    */
-  public WarmupJobScheduler(
+  public WarmupJobs(
       WarmupNamespace tree,
       ByteString mountPoint,
       WarmupCacheAccess tiers,
