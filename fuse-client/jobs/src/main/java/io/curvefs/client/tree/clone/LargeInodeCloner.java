@@ -37,6 +37,7 @@ record LargeInodeCloner(CloneMode mode) {
     Inode inode = template.entry().getInode();
     if (inode.getExtras().hasImported()) { // cloning the data has marked the record as modified
       mode.destination()
+          .content()
           .commit(
               CommitExtents.newBuilder()
                   .setInode(copy.value())
