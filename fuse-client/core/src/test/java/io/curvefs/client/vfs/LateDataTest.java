@@ -182,6 +182,32 @@ class LateDataTest extends WritebackFixture {
     assertEndsAs(FIRST, THEIRS);
   }
 
+  @ParameterizedTest
+  @CsvSource({"false,false", "false,true", "true,false", "true,true"})
+  void a_stalled_host_resumes_from_a_length_without_the_appends_that_it_drops(
+      boolean usesJournal, boolean statsFirst) throws Exception {
+    startDownload(usesJournal);
+    mount.vfs.handles().setKillDetector(thread -> thread == THREAD);
+    int session = mount.meta.pendingWrites().session();
+    expireSession();
+    awaitThat("the mount notices", () -> mount.meta.pendingWrites().session() != session);
+
+    try {
+      if (statsFirst) {
+        assertThat(mount.vfs.requests().getattr(file).length()).isEqualTo(FIRST.length);
+      }
+      long successor = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
+      mount.vfs.writes().append(successor, ByteBuffer.wrap(THEIRS));
+      objects.heal();
+      mount.vfs.writes().flush(successor);
+    } finally {
+      objects.heal(); // or a failure would block the unmount
+    }
+    awaitUploaded();
+
+    assertEndsAs(FIRST, THEIRS);
+  }
+
   @Test
   void a_new_writer_gets_no_acknowledgement_for_appends_that_are_being_dropped() throws Exception {
     mount.vfs.handles().onAbandoned(startDownload(true));
@@ -194,7 +220,7 @@ class LateDataTest extends WritebackFixture {
             new FileWriters() {
               @Override
               public boolean areDead(boolean hasLostSession) {
-                return true;
+                return !judged.isDone(); // or the open would drop them itself
               }
 
               @Override

@@ -290,7 +290,7 @@ public final class JournaledWrites {
   /** Returns the journaled blocks, unless they reflect all changes up to a data version. */
   public List<PendingBlock> blocksToCheck(long version, boolean isLate) {
     synchronized (lock) {
-      boolean isChecked = conflicts.isChecked(version) && !(isLate && file.isChangedAt(version));
+      boolean isChecked = conflicts.isChecked(version) && !(isLate && file.isOutdatedAt(version));
       return isChecked ? List.of() : pending.journaledPrefix();
     }
   }

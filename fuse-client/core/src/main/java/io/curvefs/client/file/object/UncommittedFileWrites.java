@@ -417,9 +417,19 @@ public final class UncommittedFileWrites {
     }
   }
 
-  /** Whether a data version may include another mount's change after an unacknowledged write. */
-  boolean isChangedAt(long version) {
-    return version > conflicts.ownVersion() && hasUnacknowledged();
+  /**
+   * Whether late data may have to be dropped: a data version may include another mount's change
+   * after it, or it has expired appends. Those must not count for the length from which a job
+   * resumes. The caller holds the lock.
+   */
+  boolean isOutdatedAt(long version) {
+    return hasUnacknowledged() && (version > conflicts.ownVersion() || hasExpiredAppends());
+  }
+
+  private boolean hasExpiredAppends() {
+    int session = store.meta().pendingWrites().session();
+    return (active.areAppends() && conflicts.dirtyBasis().session() != session)
+        || pending.hasUpTo(pending.lastSequence(), this::hasExpired);
   }
 
   boolean hasExpired(PendingBlock block) {
@@ -452,10 +462,10 @@ public final class UncommittedFileWrites {
     }
   }
 
-  /** Drops late data that is not durable, if the file has changed. Returns whether it did. */
+  /** Drops late data that is not durable, if it is outdated. Returns whether it did. */
   boolean dropLate(long version) {
     synchronized (lock) {
-      boolean drops = overlay.hasUndurable() && isChangedAt(version);
+      boolean drops = overlay.hasUndurable() && isOutdatedAt(version);
       if (drops) {
         dropUndurable();
       }
