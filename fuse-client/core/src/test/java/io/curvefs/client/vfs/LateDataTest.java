@@ -10,7 +10,9 @@ import io.curvefs.client.file.object.PeriodicFlush;
 import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.SessionId;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
+import io.curvefs.proto.MutateRequest;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -206,6 +208,41 @@ class LateDataTest extends WritebackFixture {
     awaitUploaded();
 
     assertEndsAs(FIRST, THEIRS);
+  }
+
+  @Test
+  void stat_awaits_the_outcome_of_a_late_commit_that_spans_a_partition() throws Exception {
+    try (FaultyLink link = new FaultyLink(cluster)) {
+      cluster.connectThrough(link.address());
+      try (LocalMount cut = new LocalMount(cluster, fileSystem)) {
+        cluster.connectThrough(null);
+        long handle = cut.vfs.handles().open(file, OpenMode.WRITE).handle();
+        append(cut, handle, LATE);
+        cut.vfs.handles().setKillDetector(thread -> true);
+        SessionId session = cut.meta.session();
+        CompletableFuture<Boolean> sent = new CompletableFuture<>();
+        link.healExcept(
+            request -> {
+              boolean isCommit = request instanceof MutateRequest change && change.hasCommit();
+              if (isCommit) {
+                sent.complete(true);
+              }
+              return isCommit;
+            });
+        new Thread(new FutureTask<>(() -> catchThrowable(cut.data.find(file)::drain))).start();
+        sent.get();
+        link.expire(session, cut.meta.fileSystem());
+        awaitThat("the mount notices", () -> cut.meta.pendingWrites().session() != session.value());
+
+        FutureTask<Long> length = new FutureTask<>(() -> cut.vfs.requests().getattr(file).length());
+        Thread stat = new Thread(length);
+        stat.start();
+        awaitThat("stat ends or waits", () -> length.isDone() || waitsForPendingBlocks(stat));
+        link.heal();
+
+        assertThat(length.get()).isZero();
+      }
+    }
   }
 
   @Test

@@ -381,6 +381,7 @@ public final class ObjectBackedFileIo implements FileIo {
   @Override
   public Attributes withUncommitted(AttributeSource committed) throws ErrorCodeException {
     written.awaitRecovered();
+    awaitLateAppends();
     WriteOverlay.UncommittedChanges uncommitted = overlay.uncommitted();
     Attributes attributes = committed.get();
     if (uncommitted != null
@@ -394,6 +395,26 @@ public final class ObjectBackedFileIo implements FileIo {
             uncommitted.mtime(),
             uncommitted.changed(),
             uncommitted.attributes());
+  }
+
+  /**
+   * After a partition, a restarted job must not resume from appends that are about to be dropped.
+   */
+  private void awaitLateAppends() throws ErrorCodeException {
+    if (!overlay.hasUncommittedAppends()
+        || !written.hasUnacknowledged()
+        || (store.meta().hasSession() && !written.hasLostSession())
+        || !written.writers().areDead(true)) {
+      return;
+    }
+    var unused = store.meta().session(); // shows whether theirs has ended
+    if (written.hasLostSession() && written.isWriteThrough() && written.hasOpenRequest()) {
+      try {
+        uploader.awaitCommitted();
+      } catch (IOException e) {
+        log.debug("the late appends of inode {} are not committed: {}", inode, e.getMessage());
+      }
+    }
   }
 
   /** Whether the earlier end is gone, as when a concurrent caller has dropped obsolete blocks. */

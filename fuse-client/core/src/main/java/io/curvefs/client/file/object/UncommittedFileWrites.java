@@ -407,7 +407,12 @@ public final class UncommittedFileWrites {
 
   /** Whether the unacknowledged data is late. The caller must not hold the lock. */
   public boolean isLate() {
-    return writers.areDead(oldestSession() != store.meta().pendingWrites().session());
+    return writers.areDead(hasLostSession());
+  }
+
+  /** Whether the oldest data predates the mount's session. */
+  boolean hasLostSession() {
+    return oldestSession() != store.meta().pendingWrites().session();
   }
 
   private int oldestSession() {
