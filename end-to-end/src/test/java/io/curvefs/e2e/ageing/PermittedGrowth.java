@@ -45,6 +45,8 @@ record PermittedGrowth(String pattern, long max, String limit) {
           mount("PrivateDirectories.Directory", 1 << 14, "PrivateDirectories.DIRECTORIES_MAX"),
           mount("WritebackSelector.Entry", 262_139, "WritebackSelector.ENTRIES"),
           mount("PendingDataGate.Required|PendingDataLog.Name", 10_000, "FILES_MAX of each"),
+          mount("PendingWrite|PendingAge|MarkStep", 10_000, "PendingDataGate.FILES_MAX"),
+          mount("PagedBytes|SliceBlockId.OfInode", 256, "memory_cache, at a page or more each"),
           mount("JournalMark", 100_000, "SharedCacheCopier.REMEMBERED_MAX"),
           mount(
               "SavedWarmupJob|Warmup(JobRequest|JobStatus|Owner|Share|TierUsage)",
