@@ -80,7 +80,7 @@ public final class ReadAheadPlanner {
 
   private @Nullable ColumnRunLimit columns;
 
-  /** What is known about the run from the start of the file. */
+  /** The access pattern of the run from the start of the file. */
   private enum FirstRun {
     NONE,
     HEADER,

@@ -9,7 +9,7 @@ import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 import org.jspecify.annotations.Nullable;
 
-/** What all handles of one open file share. Its stripe is that in {@link OpenFiles}. */
+/** The shared state of one file's handles. Its stripe is that in {@link OpenFiles}. */
 final class SharedFileState {
   final FileIo data;
   int handles;

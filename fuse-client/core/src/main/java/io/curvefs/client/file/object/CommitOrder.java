@@ -19,7 +19,7 @@ public final class CommitOrder {
     MARK
   }
 
-  /** What is known of the last commit. */
+  /** The outcome of the last commit. */
   private enum Outcome {
     KNOWN,
     /** A write-through commit got no response, and is retried before any other. */
@@ -73,7 +73,7 @@ public final class CommitOrder {
     }
   }
 
-  /** What the holder of a ticket must send. */
+  /** A ticket with the payload of its request. */
   public record Turn<T>(Ticket ticket, T content) implements AutoCloseable {
     @Override
     public void close() {
