@@ -22,7 +22,7 @@ holds the cache. --states selects the epochs:
 
 --limit adds a column for local-fuse.c, a minimal C program that serves the files of the local disk.
 It needs libfuse3-dev. --retinanet-accelerators 8 skips the epochs with fewer accelerators, which
-last longest.
+last longest. --volume-mbps adds a column for a file system on an NBD volume of that speed.
 """
 
 import multiprocessing
@@ -36,9 +36,9 @@ from multiprocessing.synchronize import Barrier
 from pathlib import Path
 from typing import NamedTuple
 
-from harness.cluster import Directory, Mount, detach
+from harness.cluster import FILE_SYSTEM, Directory, Mount, detach
 from harness.fixture import Fixture
-from harness.host import MIB, parallel, progress, require, tool
+from harness.host import MIB, install, parallel, progress, require, tool
 from harness.options import Parser
 
 SMOKE = "--only=retinanet --retinanet-files=48 --latency-millis=0"
@@ -170,6 +170,7 @@ def add_options(parser: Parser) -> None:
         parser.count(f"--{name}-accelerators", 1, "accelerators in the first epoch")
     states_help = f"some of {', '.join(STATES)} (cold cached)"
     parser.add_argument("--states", nargs="+", choices=STATES, default=["cold", "cached"], metavar="STATE", help=states_help)
+    parser.count("--volume-mbps", None, "also measure an NBD volume whose reads are limited to this many MB/s")
     parser.flag("--limit", "also serve the local files with local-fuse.c, which shows this machine's limit")
 
 
@@ -198,17 +199,35 @@ def mount_limit(bench: Fixture, local: Directory) -> Directory:
     return Directory("C program", bench.host, root)
 
 
+def mount_volume(bench: Fixture, rate_file: Path) -> Mount:
+    """The volume is limited to the bits per second in the file, where 0 is no limit."""
+    install("nbdkit:nbdkit")
+    image, socket = rate_file.with_name("image"), rate_file.with_name("socket")
+    bench.host.run("truncate", "-s", "1T", image)
+    plugin = "--filter=rate", "file", image, f"rate-file={rate_file}"
+    bench.host.start("nbdkit", "nbdkit", "--foreground", "--unix", socket, *plugin).wait_until(socket.exists)
+    cluster = bench.cluster(bench.builds[0], empty=True)
+    cluster.name = "on a volume"
+    cluster.curvefs("fs", "create", FILE_SYSTEM, "--volume", f"nbd+unix:///?socket={socket}")
+    return cluster.mount()
+
+
 def run(bench: Fixture) -> None:
     options, local = bench.options, Directory("local disk", bench.host, bench.host.directory("local"))
     writable, states = [*bench.systems(), local], [state for state in STATES if state in options.states]
     limits = [mount_limit(bench, local)] if options.limit else []
+    rate_file = bench.host.directory("volume") / "rate"
+    if options.volume_mbps:
+        writable.insert(1, mount_volume(bench, rate_file))
     if "buffered" in states:
         os.umask(0o022)
         for system in writable:
             system.root.chmod(0o755)
     for name in options.only:
+        rate_file.write_text("0")
         with bench.store.undelayed():
             datasets = {system: write_dataset(options, system, name) for system in writable}
+        rate_file.write_text(str(8_000_000 * (options.volume_mbps or 0)))
         datasets |= {limit: [limit.root / name / path.name for path in datasets[local]] for limit in limits}
         snapshots = {system: take_snapshot(system, files) for system, files in datasets.items() if "snapshot" in states}
         warm: set[Directory] = set()

@@ -43,7 +43,7 @@ def targets(bench: Fixture, host: Host, build: Build, kind: str) -> list[tuple[S
     bare, ours, theirs = (new_device(host, kind, bench.options.mib) for _ in range(3))
     cluster, point = bench.cluster(build, host=host, empty=True), host.directory("other")
     cluster.curvefs("fs", "create", FILE_SYSTEM, "--volume", ours if kind == "nbd" else f"{kind}://{ours}")
-    mount = cluster.mount()
+    mount = cluster.mount("" if "cache_size" in bench.options.o else "cache_size=0")
     host.callback(detach, point)
     if kind == "nbd":
         other = ["nbdfuse", f"{point}/file", theirs]

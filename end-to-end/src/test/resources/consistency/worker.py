@@ -588,6 +588,15 @@ def reader(ways=(read_all,)):
         yield 0.2
 
 
+def warmer():
+    """On volumes, only a warmup caches a file that keeps changing."""
+    for pause in reader():
+        for directory in 'overwrite', 'logs', 'locks':
+            with contextlib.suppress(OSError):
+                os.setxattr(directory, 'curvefs.warmup.op', f'add\nsingle\n/{directory}\ndisk\n{MOUNT_POINT}\n/'.encode())
+        yield 2 * pause
+
+
 def logger(path=f'logs/{HOST}', flags=os.O_APPEND, locked=False):
     """Keeps one descriptor for its whole life, also after errors."""
     with Operation('open', path) as operation:
@@ -863,6 +872,7 @@ ROLES = {
     'reviser': reviser,
     'immutable-reader': immutable_reader,
     'reader': reader,
+    'warmer': warmer,
     'logger': logger,
     'positioned-logger': lambda: logger(f'logs/{HOST}.positioned', flags=0),
     'reopening-logger': lambda: reopening_logger(f'logs/{HOST}', os.O_APPEND),

@@ -1,6 +1,8 @@
 package io.curvefs.cache;
 
+import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.ImportedObject;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -11,6 +13,7 @@ import org.jspecify.annotations.Nullable;
  * @param length size of the whole block in bytes, 1 to {@link #BYTES_MAX}
  * @param origin the file that uses the block, and where its data comes from. Not part of the
  *     identity, because clones share blocks, and a slice id stands for one version of one object.
+ *     Only the version of {@link OnVolumes} is.
  */
 public record SliceBlockId(long slice, int index, int length, @Nullable Origin origin)
     implements DiskCacheEntryId {
@@ -29,7 +32,7 @@ public record SliceBlockId(long slice, int index, int length, @Nullable Origin o
   public record Written(long inode) implements Origin {}
 
   /**
-   * Another host's write-back journal. A miss in all caches is a {@link NotUploadedException}, and
+   * Another host's write-back journal. A miss in all caches is a {@link NotCachedException}, and
    * never reaches the bucket.
    */
   public record InRemoteJournal(long inode) implements Origin {}
@@ -40,6 +43,16 @@ public record SliceBlockId(long slice, int index, int length, @Nullable Origin o
   /** The file whose Raft group has a small block until it is uploaded. */
   public record OfInode(long inode) implements Origin {}
 
+  /**
+   * A range of a file on volumes, whose inode takes the place of the slice.
+   *
+   * @param dataVersion 1 or more; part of the block's identity
+   * @param extents those of its chunk that overlap the block. Without any, only the caches are
+   *     asked
+   */
+  public record OnVolumes(long inode, long dataVersion, List<BlockExtent> extents)
+      implements Origin {}
+
   public SliceBlockId {
     if (slice < 0 || index < 0 || length < 1 || length > BYTES_MAX) {
       throw new IllegalArgumentException("not a block: " + slice + "_" + index + "_" + length);
@@ -48,6 +61,22 @@ public record SliceBlockId(long slice, int index, int length, @Nullable Origin o
 
   public SliceBlockId(long slice, int index, int length) {
     this(slice, index, length, null);
+  }
+
+  /** Returns the block at {@code index * BYTES_MAX} of a file on volumes. */
+  public static SliceBlockId of(OnVolumes file, int index, int length) {
+    return new SliceBlockId(file.inode, index, length, file);
+  }
+
+  /** Returns the data version of a file on volumes; 0 for a slice, which never changes. */
+  public long dataVersion() {
+    return origin instanceof OnVolumes file ? file.dataVersion : 0;
+  }
+
+  /** Whether a miss in all caches is a {@link NotCachedException}. */
+  public boolean isCacheOnly() {
+    return origin instanceof InRemoteJournal
+        || (origin instanceof OnVolumes file && file.extents.isEmpty());
   }
 
   /** Returns the object of an imported slice; null for other slices. */
@@ -72,6 +101,9 @@ public record SliceBlockId(long slice, int index, int length, @Nullable Origin o
 
   @Override
   public SliceBlockId asKey() {
+    if (origin instanceof OnVolumes file) {
+      return of(new OnVolumes(file.inode, file.dataVersion, List.of()), index, length);
+    }
     return origin == null ? this : new SliceBlockId(slice, index, length);
   }
 
@@ -80,25 +112,30 @@ public record SliceBlockId(long slice, int index, int length, @Nullable Origin o
     return other instanceof SliceBlockId that
         && slice == that.slice
         && index == that.index
-        && length == that.length;
+        && length == that.length
+        && dataVersion() == that.dataVersion();
   }
 
   @Override
   public int hashCode() {
-    return (Long.hashCode(slice) * 31 + index) * 31 + length;
+    return (Long.hashCode(dataVersion() == 0 ? slice : mixedHash()) * 31 + index) * 31 + length;
   }
 
   /** A hash whose 64 bits are all well distributed, and the same on every host. */
   public long mixedHash() {
-    long bits = slice * 0x9e3779b97f4a7c15L + ((long) index << 32 | length);
+    long bits = slice * 0x9e3779b97f4a7c15L + ((long) index << 32 | length) + dataVersion();
     bits = (bits ^ (bits >>> 33)) * 0xff51afd7ed558ccdL;
     bits = (bits ^ (bits >>> 33)) * 0xc4ceb9fe1a85ec53L;
     return bits ^ (bits >>> 33);
   }
 
-  /** The block's name in file names and logs: {@code <slice>_<index>_<length>}, decimal. */
+  /**
+   * The block's name in file names and logs: {@code <slice>_<index>_<length>}, decimal, and on
+   * volumes also {@code v<data version>}.
+   */
   @Override
   public String toString() {
-    return slice + "_" + index + "_" + length;
+    String name = slice + "_" + index + "_" + length;
+    return dataVersion() == 0 ? name : name + "v" + dataVersion();
   }
 }

@@ -80,7 +80,7 @@ class SimulationTest {
         .containsKeys("store.PUT", "store.DELETE", "store.error", "raft.elections")
         .containsKeys(WORKLOAD_COUNTERS.toArray(String[]::new))
         .containsKeys("rollback.restore", "rollback.recover")
-        .containsKeys("volumes.late-write", "volumes.read-exact");
+        .containsKeys("volumes.late-write", "volumes.read-exact", "volumes.cache-hit");
   }
 
   @Test

@@ -6,7 +6,7 @@ import io.curvefs.cache.CacheStatistics;
 import io.curvefs.cache.CachedPlainFile;
 import io.curvefs.cache.DiskCacheEntryId;
 import io.curvefs.cache.FileContentVersionId;
-import io.curvefs.cache.NotUploadedException;
+import io.curvefs.cache.NotCachedException;
 import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SharedCacheAccess;
 import io.curvefs.cache.SliceBlockId;
@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  * A block cache that keeps nothing, so that it cannot hide a missing object. Only the blocks in
  * another host's journal come from the shared cache.
  */
-record UncachedBlockReader(CacheMissBlockLoader source, @Nullable SharedCacheAccess shared)
+public record UncachedBlockReader(CacheMissBlockLoader source, @Nullable SharedCacheAccess shared)
     implements BlockCache {
   @Override
   public ReadMode modeFor(SliceBlockId id, ReadPattern pattern) {
@@ -40,7 +40,7 @@ record UncachedBlockReader(CacheMissBlockLoader source, @Nullable SharedCacheAcc
     }
     ByteBuffer block = shared == null ? null : shared.get(id);
     if (block == null) {
-      throw new NotUploadedException(id);
+      throw new NotCachedException(id);
     }
     dst.put(block.slice(offset, dst.remaining()));
   }

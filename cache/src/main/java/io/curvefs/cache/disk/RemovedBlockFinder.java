@@ -2,6 +2,7 @@ package io.curvefs.cache.disk;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.DiskCacheEntryId;
+import io.curvefs.cache.SliceBlockId;
 import java.io.IOException;
 import java.time.InstantSource;
 import java.util.ArrayList;
@@ -15,10 +16,10 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Sweeps a {@link DiskCacheIndex} for the blocks of removed files, one batch at a time, when space
- * is needed. It asks about a sample of a batch first, and backs off unless the batch frees space.
- * The cost therefore depends on the space that is freed, and not on the size of the cache.
- * Thread-safe.
+ * Sweeps a {@link DiskCacheIndex} for the blocks of removed files and outdated versions, one batch
+ * at a time, when space is needed. It asks about a sample of a batch first, and backs off unless
+ * the batch frees space. The cost therefore depends on the space that is freed, and not on the size
+ * of the cache. Thread-safe.
  */
 final class RemovedBlockFinder {
   private static final int BATCH = 1024;
@@ -125,14 +126,18 @@ final class RemovedBlockFinder {
   @GuardedBy("this")
   private boolean markRemovedIn(List<DiskIndexEntry> batch) throws IOException {
     long bytes = batch.stream().mapToLong(entry -> entry.id().bytes()).sum();
-    if (batch.isEmpty() || (!wasProductive && removedFiles.among(sample(batch, bytes)).isEmpty())) {
-      return false;
-    }
+    boolean mayHaveRemoved =
+        !batch.isEmpty() && (wasProductive || !removedFiles.among(sample(batch, bytes)).isEmpty());
     Set<Long> removed =
-        removedFiles.among(batch.stream().map(entry -> entry.inode).collect(Collectors.toSet()));
+        mayHaveRemoved
+            ? removedFiles.among(
+                batch.stream().map(entry -> entry.inode).collect(Collectors.toSet()))
+            : Set.of();
     long freed = 0;
     for (DiskIndexEntry entry : batch) {
-      if (removed.contains(entry.inode) && markRemoved.test(entry)) {
+      boolean isOutdated =
+          entry.id() instanceof SliceBlockId block && removedFiles.isOutdated(block);
+      if ((isOutdated || removed.contains(entry.inode)) && markRemoved.test(entry)) {
         freed += entry.id().bytes();
       }
     }

@@ -1,5 +1,6 @@
 package io.curvefs.cache.disk;
 
+import io.curvefs.cache.SliceBlockId;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Set;
@@ -16,4 +17,11 @@ public interface RemovedFiles {
 
   /** Returns those of the inodes that no longer have a name. */
   Set<Long> among(Set<Long> inodes) throws IOException;
+
+  /**
+   * Whether the block is known to be of an earlier version of a file on volumes. Does not block.
+   */
+  default boolean isOutdated(SliceBlockId block) {
+    return false;
+  }
 }

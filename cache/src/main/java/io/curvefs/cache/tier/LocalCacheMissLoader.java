@@ -1,7 +1,7 @@
 package io.curvefs.cache.tier;
 
 import io.curvefs.cache.CacheMissBlockLoader;
-import io.curvefs.cache.NotUploadedException;
+import io.curvefs.cache.NotCachedException;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.memcached.DownloadLeases.NoLease;
 import io.curvefs.cache.memcached.MemcachedAdmission.Source;
@@ -100,7 +100,7 @@ final class LocalCacheMissLoader {
     if (readRangeFromMemcached(id, offset, dst)) {
       return;
     }
-    requireUploaded(id);
+    requireSource(id);
     int length = Math.min(dst.remaining() + extraBytes, id.length() - offset);
     if (sharesWholeBlock(id, offset, length) && acquireWidenedBytes(id)) {
       try {
@@ -151,9 +151,9 @@ final class LocalCacheMissLoader {
     }
   }
 
-  private static void requireUploaded(SliceBlockId id) throws NotUploadedException {
-    if (id.origin() instanceof SliceBlockId.InRemoteJournal) {
-      throw new NotUploadedException(id);
+  private static void requireSource(SliceBlockId id) throws NotCachedException {
+    if (id.isCacheOnly()) {
+      throw new NotCachedException(id);
     }
   }
 
@@ -202,6 +202,7 @@ final class LocalCacheMissLoader {
   /** Loads a whole block from memcached, or else from the source. */
   PagedBytes loadFromRemote(SliceBlockId id) throws IOException {
     if (memcached == null) {
+      requireSource(id);
       return loadFromSource(id);
     }
     long began = System.nanoTime();
@@ -210,7 +211,7 @@ final class LocalCacheMissLoader {
       scheduler.recordHit(id, began, System.nanoTime(), memcached.readBytesMax());
       return content;
     }
-    requireUploaded(id);
+    requireSource(id);
     try (CrossHostDownload download = new CrossHostDownload(id, memcached, scheduler, options)) {
       content = download.awaitOtherHosts(options.loadedToMemcached());
       if (content == null) {

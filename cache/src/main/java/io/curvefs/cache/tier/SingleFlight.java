@@ -1,6 +1,6 @@
 package io.curvefs.cache.tier;
 
-import io.curvefs.cache.NotUploadedException;
+import io.curvefs.cache.NotCachedException;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagedBytes;
 import java.io.IOException;
@@ -92,7 +92,7 @@ final class SingleFlight {
       flights.remove(id, flight);
       if (Thread.currentThread().isInterrupted()
           || e instanceof CancellationException
-          || e instanceof NotUploadedException) { // a waiter may know of the upload
+          || e instanceof NotCachedException) { // a waiter may have a source
         flight.outcome.complete(null);
       } else {
         flight.outcome.completeExceptionally(e);

@@ -10,6 +10,7 @@ import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.util.List;
 import java.util.UUID;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
@@ -31,6 +32,10 @@ class CacheDirectoryTest {
     Path cache = parent.resolve("a/b");
     assertThat(CacheDirectory.open(cache, NAMESPACE).pathOf(new SliceBlockId(0x1fe, 3, 4096)))
         .isEqualTo(cache.resolve("00112233-4455-6677-8899-aabbccddeeff/blocks/01/510_3_4096"));
+    SliceBlockId onVolumes =
+        SliceBlockId.of(new SliceBlockId.OnVolumes(510, 77, List.of()), 3, 4096);
+    assertThat(CacheDirectory.parseBlockName("510_3_4096v77")).isEqualTo(onVolumes);
+    assertThat(CacheDirectory.parseBlockName("510_3_4096v78")).isNotNull().isNotEqualTo(onVolumes);
   }
 
   @Property(tries = 200)
@@ -57,6 +62,8 @@ class CacheDirectoryTest {
         "9999999999999999999_1_1",
         "1_9999999999_1",
         "1_2_3_4",
+        "1_2_3v",
+        "1_2_3v0",
         "../1_2_3"
       })
   void other_names_name_no_block(String name) {

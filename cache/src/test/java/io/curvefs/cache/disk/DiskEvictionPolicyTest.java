@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.Random;
 import java.util.Set;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -30,7 +31,22 @@ class DiskEvictionPolicyTest {
 
   private final MovableClock clock = new MovableClock();
   private final DiskCacheIndex index =
-      new DiskCacheIndex(4 * ROOM, Runnable::run, clock, this::removedAmong);
+      new DiskCacheIndex(
+          4 * ROOM,
+          Runnable::run,
+          clock,
+          new RemovedFiles() {
+            @Override
+            public Set<Long> among(Set<Long> inodes) throws IOException {
+              return removedAmong(inodes);
+            }
+
+            @Override
+            public boolean isOutdated(SliceBlockId block) {
+              return block.dataVersion() == outdatedVersion;
+            }
+          });
+  private long outdatedVersion = -1;
   private final Set<Long> removed = new HashSet<>();
   private final Random random = new Random(1);
   private long lastInode;
@@ -104,6 +120,19 @@ class DiskEvictionPolicyTest {
   @ValueSource(ints = {ROOM, 2 * ROOM})
   void a_model_replaces_a_removed_dataset(int size) {
     train(size, MINUTE).forEach(id -> removed.add(id.inode()));
+    clock.move(Duration.ofSeconds(2));
+    assertThatOneLoadCachesAModel();
+  }
+
+  @Test
+  void a_model_replaces_the_earlier_version_of_a_file_on_volumes() {
+    SliceBlockId.OnVolumes file = new SliceBlockId.OnVolumes(++lastInode, 5, List.of());
+    for (int epoch = 0; epoch < 4; epoch++) {
+      read(
+          IntStream.range(0, ROOM).mapToObj(at -> SliceBlockId.of(file, at, 4096)).toList(),
+          MINUTE);
+    }
+    outdatedVersion = 5;
     clock.move(Duration.ofSeconds(2));
     assertThatOneLoadCachesAModel();
   }

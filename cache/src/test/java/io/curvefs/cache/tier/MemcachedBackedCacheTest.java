@@ -9,7 +9,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.cache.CacheFullException;
 import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.FakeSource;
-import io.curvefs.cache.NotUploadedException;
+import io.curvefs.cache.NotCachedException;
 import io.curvefs.cache.PersistentCacheTier;
 import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
@@ -374,7 +374,7 @@ class MemcachedBackedCacheTest extends BlockCacheContract {
       for (int length :
           new int[] {4096, 1 << 20}) { // the second would load the block for all hosts
         assertThatThrownBy(() -> cache.read(mode, remote, 0, ByteBuffer.allocate(length)))
-            .isInstanceOf(NotUploadedException.class);
+            .isInstanceOf(NotCachedException.class);
       }
     }
 

@@ -3,7 +3,7 @@ package io.curvefs.cache.tier;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.curvefs.cache.NotUploadedException;
+import io.curvefs.cache.NotCachedException;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TestBlocks;
 import io.curvefs.cache.Threads;
@@ -218,7 +218,7 @@ class SingleFlightTest {
     SingleFlight.BlockLoader early =
         () -> {
           Threads.await(gate);
-          throw new NotUploadedException(BLOCK);
+          throw new NotCachedException(BLOCK);
         };
     Future<PagedBytes> first =
         Threads.<PagedBytes>startAll(1, i -> () -> flights.load(BLOCK, early)).get(0);
@@ -229,7 +229,7 @@ class SingleFlightTest {
 
     gate.countDown();
 
-    assertThat(Threads.failureOf(first)).isInstanceOf(NotUploadedException.class);
+    assertThat(Threads.failureOf(first)).isInstanceOf(NotCachedException.class);
     TestBlocks.assertAndRelease(second.get(), BLOCK);
   }
 }

@@ -161,7 +161,7 @@ final class StampedFile {
     }
   }
 
-  private InodeId inode(VolumeMount mount) throws ErrorCodeException {
+  InodeId inode(VolumeMount mount) throws ErrorCodeException {
     return mount.namespace.child(directory, name);
   }
 

@@ -1,15 +1,19 @@
 package io.curvefs.simulation.volumes;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cache.SliceBlockId;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Create;
 import io.curvefs.proto.FileType;
 import io.curvefs.runtime.simulation.Simulation;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Predicate;
 import java.util.random.RandomGenerator;
 import java.util.stream.Stream;
@@ -28,6 +32,9 @@ final class VolumeFiles {
 
   /** The files whose creation or removal has not succeeded. */
   private final List<StampedFile> doubtful = new ArrayList<>();
+
+  /** The block cache that all hosts share. It evicts nothing. */
+  final Map<SliceBlockId, ByteBuffer> cache = new HashMap<>();
 
   private int lastNumber;
 
@@ -63,6 +70,9 @@ final class VolumeFiles {
     file.check(mount);
     Duration delay =
         simulation.chance(0.1) ? Duration.ofMillis(random.nextInt(10_000)) : Duration.ZERO;
+    if (simulation.chance(0.2)) {
+      mount.warm(file.inode(mount), delay);
+    }
     switch (random.nextInt(file.isExact() ? 6 : 10)) {
       case 0, 1 -> file.write(mount, random.nextInt(file.sectors() + 1), 1 + count / 4, delay);
       case 2 -> file.write(mount, file.sectors(), count, delay);

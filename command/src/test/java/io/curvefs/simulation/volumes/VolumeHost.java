@@ -57,9 +57,11 @@ final class VolumeHost extends Machine {
     try {
       mount =
           new VolumeMount(
+              simulation,
               SimulatedMount.connect(cluster, Scenario.FILE_SYSTEM, started, options),
               gateway,
-              boot);
+              boot,
+              files.cache);
     } catch (IOException e) {
       simulation.trace(() -> "cannot mount: " + e);
       crash(Duration.ofSeconds(1));

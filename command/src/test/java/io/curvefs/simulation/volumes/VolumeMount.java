@@ -1,5 +1,7 @@
 package io.curvefs.simulation.volumes;
 
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.client.file.object.FileBlockLister;
 import io.curvefs.client.file.volume.HostIdentity;
 import io.curvefs.client.file.volume.VolumeFileIoProvider;
 import io.curvefs.client.file.volume.VolumeMeters;
@@ -8,11 +10,18 @@ import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.pagecache.Kernel;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.vfs.Vfs;
+import io.curvefs.id.InodeId;
 import io.curvefs.runtime.simulation.SimulatedProcess;
+import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.DataMount;
 import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.UncachedBlockReader;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /** A mount's real code for file data on volumes, without read-ahead or a kernel. */
 final class VolumeMount {
@@ -23,9 +32,22 @@ final class VolumeMount {
   final MetaClient meta;
   final Vfs vfs;
   private final VolumeFileIoProvider data;
+  private final @Nullable Map<SliceBlockId, ByteBuffer> cache;
+  private final Simulation simulation;
 
-  VolumeMount(SimulatedMount mount, VolumeGateway gateway, int boot) throws IOException {
+  /**
+   * @param cache null for a mount that checks the volume itself
+   */
+  VolumeMount(
+      Simulation simulation,
+      SimulatedMount mount,
+      VolumeGateway gateway,
+      int boot,
+      @Nullable Map<SliceBlockId, ByteBuffer> cache)
+      throws IOException {
     this.gateway = gateway;
+    this.cache = cache;
+    this.simulation = simulation;
     namespace = mount.namespace();
     meta = mount.meta();
     SimulatedProcess process = mount.process();
@@ -40,9 +62,36 @@ final class VolumeMount {
             COMMIT_AGE,
             kernelCache,
             new VolumeMeters());
+    boolean isCaching = cache != null && simulation.chance(0.7);
+    data.readThrough(
+        new UncachedBlockReader(
+            (id, offset, length, into) -> into.get(0).put(cached(id).slice(offset, length)), null),
+        () -> isCaching);
     data.openVolume(1);
     data.startMaintenance(false);
     vfs = DataMount.newVfs(mount, data, kernelCache);
+  }
+
+  private ByteBuffer cached(SliceBlockId id) throws IOException {
+    ByteBuffer block = cache.get(id);
+    simulation.count(block == null ? "volumes.cache-miss" : "volumes.cache-hit");
+    if (block == null) {
+      block = ByteBuffer.allocate(id.length());
+      data.blockLoader().load(id, 0, id.length(), List.of(block));
+      cache.put(id, block);
+    }
+    return block;
+  }
+
+  /** Caches a file without opening it, and after a wait in the job's queue. */
+  void warm(InodeId file, Duration queued) throws IOException {
+    for (SliceBlockId id :
+        new FileBlockLister(namespace, meta, false)
+            .partFrom(file, 0, (inode, chunk) -> true)
+            .blocks()) {
+      meta.scheduler().pause(queued);
+      var unused = cached(id);
+    }
   }
 
   void unmount() {

@@ -152,7 +152,9 @@ public final class VolumeScenario {
             driver,
             SimulatedMount.options(false, Duration.ofSeconds(60)));
     fileSystem = mount.meta().fileSystem().getId();
-    observer = new VolumeMount(mount, new VolumeGateway(simulation, driver.name(), volume), 0);
+    observer =
+        new VolumeMount(
+            simulation, mount, new VolumeGateway(simulation, driver.name(), volume), 0, null);
     for (int i = 0; i < DIRECTORIES; i++) {
       files.createDirectory(observer);
     }

@@ -78,6 +78,9 @@ final class Workload {
   static void start(Run run) {
     run.mount();
     run.hosts().forEach(host -> run.client(host).work(ROLES));
+    if (Storage.CHOSEN == Storage.VOLUME) {
+      run.hosts().forEach(host -> run.client(host).work(List.of("warmer")));
+    }
   }
 
   /** Runs the roles that work on files, logs and locks. They need a fraction of the CPU time. */
@@ -115,6 +118,13 @@ final class Workload {
           "hosts without small writes",
           history ->
               run.hosts().stream().filter(host -> !run.client(host).hasSentSmallWrites()).toList());
+    } else {
+      run.awaitNone(
+          "hosts without cache hits",
+          history ->
+              run.hosts().stream()
+                  .filter(host -> run.client(host).statistic("curvefs.cache.hits{tier=disk}") == 0)
+                  .toList());
     }
     for (Schedule.Step step : steps) {
       Thread.sleep(MILLIS_BETWEEN_STEPS);

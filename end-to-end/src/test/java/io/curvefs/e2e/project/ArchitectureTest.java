@@ -104,6 +104,7 @@ class ArchitectureTest {
       resideInAnyPackage(
           "io.curvefs.client.vfs..",
           PAGE_CACHE,
+          "io.curvefs.client.file.cached..",
           "io.curvefs.client.file.object..",
           "io.curvefs.client.file.writeback..",
           CACHE);
@@ -412,6 +413,7 @@ class ArchitectureTest {
           .resideInAnyPackage(
               CACHE,
               OBJECT_STORE,
+              "io.curvefs.client.file.cached..",
               "io.curvefs.client.file.object..",
               "io.curvefs.client.file.writeback..",
               "io.curvefs.client.vfs..");
@@ -539,6 +541,7 @@ class ArchitectureTest {
           .resideInAnyPackage(
               CACHE,
               OBJECT_STORE,
+              "io.curvefs.client.file.cached..",
               "io.curvefs.client.file.object..",
               "io.curvefs.client.file.writeback..",
               "io.curvefs.client.vfs..");

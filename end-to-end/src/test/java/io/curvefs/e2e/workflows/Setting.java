@@ -8,7 +8,7 @@ enum Setting {
   WRITE_BACK_CACHED(Storage.BUCKET, true, true),
   WRITE_THROUGH(Storage.BUCKET, false, false),
   WRITE_THROUGH_CACHED(Storage.BUCKET, false, true),
-  VOLUME(Storage.VOLUME, false, false);
+  VOLUME(Storage.VOLUME, false, true);
 
   final Storage storage;
   final boolean hasWriteBack;

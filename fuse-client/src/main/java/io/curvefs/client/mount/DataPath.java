@@ -1,12 +1,10 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.client.file.FileIoProvider;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 
 /** The storage back end through which a mount reads and writes file data. */
 interface DataPath extends AutoCloseable {
@@ -29,13 +27,7 @@ interface DataPath extends AutoCloseable {
     return List.of();
   }
 
-  /** Returns the addresses of the memcached servers that are out of service. */
-  default List<String> memcachedDown() {
-    return List.of();
-  }
-
-  /** Returns the cache tiers that a warmup fills, or null if there are none. */
-  @Nullable WarmupCacheAccess tiers();
+  MountCaches caches();
 
   /**
    * Drops the caches.
@@ -44,9 +36,6 @@ interface DataPath extends AutoCloseable {
    *     tiers
    */
   void drop(boolean memoryOnly) throws IOException;
-
-  /** Frees cached data in memory that has not been used lately. Called periodically. */
-  default void trimCache() {}
 
   void register(MeterRegistry registry);
 

@@ -266,6 +266,11 @@ public final class MountStartup {
       throws IOException {
     MemoryBudget budget =
         MemoryBudget.of(options, heapBytes, memoryBytes, fileSystem.hasVolumeStorage());
+    if (fileSystem.hasVolumeStorage()
+        && (options.hasDiskCache(true)
+            || (options.memcached() && !fileSystem.getCacheCluster().isEmpty()))) {
+      budget = budget.withReadSharesOf(MemoryBudget.of(options, heapBytes, memoryBytes, false));
+    }
     PagePool pool = new MmapPageMemory(budget.totalBytes()).pool();
     DirtyMemoryLimiter writeBuffer =
         new DirtyMemoryLimiter(pool, budget.writeBytes(), bufferWaitTimeout(options));
@@ -276,7 +281,7 @@ public final class MountStartup {
     DataPath path =
         resources.add(
             fileSystem.hasVolumeStorage()
-                ? new VolumeDataPath(namespace, meta, options, writeBuffer, pageCache)
+                ? new VolumeDataPath(namespace, meta, options, budget, writeBuffer, pageCache)
                 : new ObjectDataPath(
                     namespace,
                     meta,
@@ -335,8 +340,8 @@ public final class MountStartup {
             new ActivitySampler(
                 jobs,
                 () -> MeterValues.of(registry),
-                EffectiveSettings.of(options, budget),
-                path::memcachedDown),
+                EffectiveSettings.of(options, budget, meta.fileSystem().hasVolumeStorage()),
+                path.caches()::memcachedDown),
             data.backlog(),
             authorizer,
             new MountJobs(namespace, root, authorizer, trees, warmup),

@@ -51,14 +51,15 @@ import org.slf4j.LoggerFactory;
 final class MountWarmupController implements ControlXattrs, OpenListener, AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(MountWarmupController.class);
   private static final String NOTHING_TO_WARM =
-      "its files are on volumes, which mounts read directly: there is no cache to warm";
+      "its files are on volumes, and it has no cache to warm: mount with -o cache_dir=DIR and a"
+          + " cache_size above 0, or bind memcached servers with 'curvefs cachecluster bind'";
   private static final int READ_BYTES = 1 << 20;
   private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(10);
 
   private final NamespaceClient namespace;
   private final MetaClient meta;
   private final FileIoProvider data;
-  private final @Nullable WarmupCacheAccess tiers;
+  private final MountCaches caches;
   private final InodeId root;
   private final ListingFilter filter;
   private final Path mountPoint;
@@ -101,7 +102,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
     this.namespace = namespace;
     this.meta = meta;
     this.data = path.fileIoProvider();
-    this.tiers = path.tiers();
+    this.caches = path.caches();
     this.root = root;
     this.filter = new ListingFilter(namespace, meta, options.listsSnapshots());
     this.mountPoint = mountPoint;
@@ -126,7 +127,7 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   /** Resumes the jobs of earlier mounts, now or as soon as the job store can be opened. */
   void start() {
     String problem = unavailableReason();
-    if (!problem.isEmpty() && tiers != null) {
+    if (!problem.isEmpty() && caches.areEnabled()) {
       log.warn("warmup is unavailable for now: {}", problem);
       new DefaultThreadFactory("warmup-retry", true).newThread(this::retryOpen).start();
     }
@@ -174,13 +175,12 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
     if (closed) {
       throw new IOException("the mount is shutting down");
     }
-    WarmupCacheAccess filled = tiers;
-    if (filled == null) {
+    if (!caches.areEnabled()) {
       throw new IOException(NOTHING_TO_WARM);
     }
     CompletableFuture<ActiveWarmup> attempt = opening;
     if (attempt == null || attempt.isCompletedExceptionally()) {
-      attempt = AbandonableCallRunner.start("warmup-open", () -> openNow(filled));
+      attempt = AbandonableCallRunner.start("warmup-open", () -> openNow(caches.blocks().tiers()));
       opening = attempt;
     }
     return attempt;

@@ -1,19 +1,7 @@
 package io.curvefs.client.mount;
 
 import io.curvefs.cache.CacheMissBlockLoader;
-import io.curvefs.cache.WarmupCacheAccess;
-import io.curvefs.cache.disk.DiskTier;
-import io.curvefs.cache.disk.DiskTierOptions;
-import io.curvefs.cache.disk.RemovedFiles;
-import io.curvefs.cache.memcached.DownloadLeases;
-import io.curvefs.cache.memcached.MemcachedOptions;
-import io.curvefs.cache.memcached.MemcachedTier;
-import io.curvefs.cache.memcached.WeightedMemcachedAddress;
-import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
-import io.curvefs.cache.tier.SaveAdmission;
-import io.curvefs.cache.tier.TieredBlockCache;
-import io.curvefs.cache.tier.TieredCacheOptions;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIoProvider;
@@ -25,7 +13,6 @@ import io.curvefs.client.file.writeback.Writeback;
 import io.curvefs.client.file.writeback.journal.JournalSet;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
-import io.curvefs.client.mount.options.DiskCacheOptions.CachePopulation;
 import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.state.MountState;
@@ -39,7 +26,6 @@ import io.curvefs.objectstore.TrackedObjectStore;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.objectstore.s3.SourceBuckets;
-import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.runtime.metrics.CpuPressure;
 import io.curvefs.runtime.time.WallClock;
@@ -53,12 +39,10 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
-import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.function.Supplier;
-import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -68,12 +52,6 @@ import org.slf4j.LoggerFactory;
  */
 final class ObjectDataPath implements DataPath {
   private static final Logger log = LoggerFactory.getLogger(ObjectDataPath.class);
-
-  /**
-   * Added to the object store timeout when waiting for pages, because other requests may hold their
-   * pages for that long.
-   */
-  private static final Duration PAGE_WAIT_MARGIN = Duration.ofSeconds(10);
 
   /** How long a successor waits for its site's endpoint before it serves without it. */
   private static final Duration SUCCESSOR_CHECK_MAX = Duration.ofSeconds(3);
@@ -86,16 +64,9 @@ final class ObjectDataPath implements DataPath {
   private final ObjectStore objects;
   private final SiteReplicaReader replica;
   private final BucketBlockLoader bucket;
-  private final @Nullable DiskTier disk;
-  private final MemcachedTier memcached;
-  private final MemoryTier memory;
-
-  /** Whether unused blocks may leave the memory: only if the user has not set its size. */
-  private final boolean trimsMemory;
-
   private final boolean hasVolatileJournal;
   private final List<String> journalWarnings;
-  private final TieredBlockCache cache;
+  private final MountCaches caches;
   private final ObjectFileIoProvider data;
 
   /**
@@ -149,19 +120,6 @@ final class ObjectDataPath implements DataPath {
               : opened(
                   new JournalClaimingObjectStore(
                       store, uuid.toString(), journals.names(), journals::isDrained));
-      boolean atSite = options.site() != null;
-      DownloadLeases.Timeouts leases =
-          atSite ? DownloadLeases.Timeouts.DISTANT : DownloadLeases.Timeouts.DEFAULTS;
-      Runtime host = Runtime.getRuntime();
-      MemcachedOptions shared =
-          MemcachedOptions.forHost(uuid, host.maxMemory(), host.availableProcessors());
-      this.memcached = new MemcachedTier(shared, pool, leases);
-      Duration pageWaitMax = options.objectStoreMax().plus(PAGE_WAIT_MARGIN);
-      DiskTierOptions onDisk = options.diskCache().tier(uuid, budget.diskQueueBytes(), pageWaitMax);
-      RemovedFiles removed = inodes -> meta.reads().unlinked(inodes, RemovedFiles.TIMEOUT);
-      memcached.findRemovedFilesWith(inode -> removed.among(Set.of(inode)).contains(inode));
-      this.disk =
-          onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system(), removed);
       this.bucket = opened(new BucketBlockLoader(namespace, meta, objects, WallClock.SYSTEM));
       CacheMissBlockLoader source =
           store.throttleImports(
@@ -174,30 +132,9 @@ final class ObjectDataPath implements DataPath {
                           store.metrics(),
                           options.sourcePolicy())),
                   journals == null ? bucket : Writeback.source(journals, bucket)));
-      this.trimsMemory = !options.hasMemoryCacheSize();
-      this.memory =
-          new MemoryTier(pool, budget.cacheBytes(), budget.readAheadBytes(), System::nanoTime);
-      CachePopulation populate = options.diskCache().populate();
-      TieredCacheOptions tiers =
-          TieredCacheOptions.DEFAULTS.with(
-              pageWaitMax,
-              populate != CachePopulation.READ,
-              options.writtenToMemcached(),
-              options.passthrough(),
-              options.diskCache().duplicates() || options.passthrough(),
-              atSite);
-      SaveAdmission saves =
-          populate == CachePopulation.AUTO
-              ? new SaveAdmission(CpuPressure.ofThisProcess()::isHigh, System::nanoTime)
-              : null;
-      this.cache =
-          opened(new TieredBlockCache(pool, memory, disk, memcached, source, tiers, saves));
+      this.caches = opened(new MountCaches(namespace, meta, options, budget, pool, source));
       if (journals != null) {
         opened(journals); // closed after its writers, and before the cache, whose threads read it
-      }
-      if (options.memcached()) {
-        meta.onCacheKey(key -> memcached.signWith(key, OpenSslGcmTagCalculator.fastest()));
-        meta.onCacheServers(servers -> memcached.setServers(members(servers)));
       }
       BlockSinkProvider.SinkProviderFactory places =
           journals == null
@@ -213,7 +150,7 @@ final class ObjectDataPath implements DataPath {
                   namespace,
                   meta,
                   bucket,
-                  cache,
+                  caches.blocks(),
                   writeBuffer,
                   WallClock.SYSTEM,
                   COMMIT_AGE,
@@ -229,7 +166,7 @@ final class ObjectDataPath implements DataPath {
 
   /** Returns 0 while the journal is being opened, which precedes the disk cache. */
   private long evictableBytesOn(long device) {
-    return disk == null ? 0 : disk.evictableBytesOn(device);
+    return caches == null ? 0 : caches.evictableBytesOn(device);
   }
 
   @Override
@@ -255,42 +192,19 @@ final class ObjectDataPath implements DataPath {
   @Override
   public List<String> warnings() {
     List<String> warnings = new ArrayList<>(journalWarnings);
-    if (disk != null) {
-      disk.unavailableDirectories()
-          .forEach(
-              (directory, why) ->
-                  warnings.add(
-                      "cache_dir %s is unusable; nothing is cached there until it works: %s"
-                          .formatted(directory, why)));
-    }
+    warnings.addAll(caches.warnings());
     return warnings;
   }
 
   @Override
-  public List<String> memcachedDown() {
-    return memcached.serversDown();
-  }
-
-  @Override
-  public WarmupCacheAccess tiers() {
-    return cache.tiers();
+  public MountCaches caches() {
+    return caches;
   }
 
   @Override
   public void drop(boolean memoryOnly) throws IOException {
     bucket.dropWritten();
-    if (memoryOnly) {
-      cache.dropMemory();
-    } else {
-      cache.dropAll();
-    }
-  }
-
-  @Override
-  public void trimCache() {
-    if (trimsMemory && disk != null) {
-      memory.clearIfUnused(disk.lastKnownBytesMax());
-    }
+    caches.drop(memoryOnly);
   }
 
   @Override
@@ -298,10 +212,9 @@ final class ObjectDataPath implements DataPath {
     MountMetricsRegistrar statistics = new MountMetricsRegistrar(registry);
     statistics.register(objects.metrics());
     statistics.register(replica);
-    statistics.register(cache);
+
     statistics.register(data.smallWrites(), bucket);
-    statistics.register(disk);
-    statistics.register(memcached);
+    caches.register(statistics);
   }
 
   @Override
@@ -380,17 +293,6 @@ final class ObjectDataPath implements DataPath {
               .formatted(fileSystem.getName(), e.getMessage()),
           e);
     }
-  }
-
-  private static List<WeightedMemcachedAddress> members(List<CacheServer> servers) {
-    return servers.stream()
-        .map(
-            server ->
-                new WeightedMemcachedAddress(
-                    server.getHost(),
-                    server.getPort(),
-                    WeightedMemcachedAddress.weightOf(server.getWeight())))
-        .toList();
   }
 
   private static String display(S3Location location) {

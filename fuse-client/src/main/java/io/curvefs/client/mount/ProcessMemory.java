@@ -58,7 +58,7 @@ final class ProcessMemory implements IdleMemoryTrimmer.Target, AutoCloseable {
     memory.timer.execute(memory::sizeHeapForWork);
     memory.everyPeriod(
         () -> {
-          path.trimCache();
+          path.caches().trim();
           pool.trim();
           trimmer.check();
           memory.sizeHeapForWork();

@@ -1,6 +1,5 @@
 package io.curvefs.client.mount;
 
-import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIoProvider;
@@ -10,6 +9,7 @@ import io.curvefs.client.file.volume.VolumeFileIoProvider;
 import io.curvefs.client.file.volume.VolumeMeters;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.client.mount.options.WritebackOptions;
 import io.curvefs.client.state.MountState;
@@ -20,7 +20,7 @@ import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
-import org.jspecify.annotations.Nullable;
+import java.util.stream.Stream;
 
 /** The data path for files stored on volumes, which are read and written in place. Thread-safe. */
 final class VolumeDataPath implements DataPath {
@@ -29,6 +29,7 @@ final class VolumeDataPath implements DataPath {
   private final RegisteredVolumeOpener volumes;
   private final VolumeMeters meters = new VolumeMeters();
   private final VolumeFileIoProvider contents;
+  private final MountCaches caches;
 
   /**
    * Opens the data path to the file system's volumes.
@@ -39,6 +40,7 @@ final class VolumeDataPath implements DataPath {
       NamespaceClient namespace,
       MetaClient meta,
       MountOptions options,
+      MemoryBudget budget,
       DirtyMemoryLimiter writeBuffer,
       FileDataListener listener)
       throws IOException {
@@ -46,7 +48,7 @@ final class VolumeDataPath implements DataPath {
       throw new IOException(
           "option passthrough requires S3 storage: files of '"
               + meta.fileSystem().getName()
-              + "' are on volumes and have no disk cache");
+              + "' are on volumes; mount without it");
     }
     if (options.writeback().enabled()) {
       throw new IOException(
@@ -77,10 +79,14 @@ final class VolumeDataPath implements DataPath {
         openVolume(number, deadline, options.readOnly());
       }
       contents.startMaintenance(options.readOnly());
+      this.caches =
+          new MountCaches(
+              namespace, meta, options, budget, writeBuffer.pool(), contents.blockLoader());
+      contents.readThrough(caches.blocks(), caches::areEnabled);
       opened = true;
     } finally {
       if (!opened) {
-        close();
+        contents.close();
       }
     }
   }
@@ -127,7 +133,7 @@ final class VolumeDataPath implements DataPath {
 
   @Override
   public List<String> warnings() {
-    return contents.mappingWarnings();
+    return Stream.concat(contents.mappingWarnings().stream(), caches.warnings().stream()).toList();
   }
 
   @Override
@@ -141,23 +147,25 @@ final class VolumeDataPath implements DataPath {
   }
 
   @Override
-  public @Nullable WarmupCacheAccess tiers() {
-    return null;
+  public MountCaches caches() {
+    return caches;
   }
 
-  /** Drops the block mappings, the only data cached for volumes. */
   @Override
-  public void drop(boolean memoryOnly) {
+  public void drop(boolean memoryOnly) throws IOException {
     contents.forgetCached();
+    caches.drop(memoryOnly);
   }
 
   @Override
   public void register(MeterRegistry registry) {
     meters.register(registry, contents);
+    caches.register(new MountMetricsRegistrar(registry));
   }
 
   @Override
   public void close() {
+    caches.close();
     contents.close();
   }
 }

@@ -468,18 +468,20 @@ public final class Rules {
   private Finding coldReads() {
     return new Finding(
         "cold_reads",
-        isOnVolumes() ? "The job waits for the volumes" : "The data is not cached",
+        isOnVolumes() && !hasDiskCache() && !hasSharedCache()
+            ? "The job waits for the volumes"
+            : "The data is not cached",
         storeReads(),
         "Add readers until the network is saturated, pack small files into shards" + orCache());
   }
 
-  /** Volumes have no caches, warmup, snapshots, write-back or bandwidth limits. */
+  /** Volumes have no snapshots, write-back or bandwidth limits. */
   private boolean isOnVolumes() {
     return run.last.metrics().containsKey("curvefs.volume.reads");
   }
 
   private boolean hasDiskCache() {
-    return !isOnVolumes() && !"0".equals(run.last.settings().get("cache_size"));
+    return isOnVolumes() ? cacheBytesMax() > 0 : !"0".equals(run.last.settings().get("cache_size"));
   }
 
   private boolean hasSharedCache() {
@@ -491,11 +493,10 @@ public final class Rules {
   }
 
   private String orCache() {
-    if (isOnVolumes()) {
-      return ".";
-    }
+
     return !hasDiskCache() && !hasSharedCache()
-        ? ", or enable the disk cache with the mount option cache_size."
+        ? ", or enable the disk cache with the mount option %s."
+            .formatted(isOnVolumes() ? "cache_dir" : "cache_size")
         : ", or cache the data before the job: " + warmup;
   }
 
@@ -504,7 +505,11 @@ public final class Rules {
         hasDiskCache() && !isCacheFull()
             ? ". If a server runs on this host, the disk cache keeps its blocks only with the mount"
                 + " option cache_duplicates."
-            : ", or raise cache_size so that the data fits on this host.";
+            : ", or %s so that the data fits on this host."
+                .formatted(
+                    isOnVolumes() && !hasDiskCache()
+                        ? "set cache_dir and cache_size"
+                        : "raise cache_size");
     return new Finding(
         "memcached_reads",
         "The job waits for memcached",

@@ -431,7 +431,9 @@ class DiagnosisTest {
     assertThat(advice(tiers)).doesNotContain(features);
     settings.put("upload_limit", "1000");
     settings.put("cache_size", "0");
-    assertThat(advice(tiers)).doesNotContain("upload_limit", "cache_size");
+    assertThat(advice(tiers)).doesNotContain("upload_limit", "cache_size").contains("cache_dir");
+    metrics.put("curvefs.cache.disk.bytes.max", 1e9);
+    assertThat(advice(tiers)).contains("warmup", "not cached").doesNotContain("cache_dir");
   }
 
   @Test

@@ -213,7 +213,7 @@ public interface FileIo extends FileAttributeView {
         ErrorCode.BUSY, "inode " + inode + " keeps changing concurrently");
   }
 
-  /** Whether the start of the file is in an object that no local cache has. */
+  /** Whether the start of the file could be prefetched, and is in no local cache. */
   default boolean isCold() {
     return false;
   }

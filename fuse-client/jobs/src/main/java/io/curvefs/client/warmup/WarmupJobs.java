@@ -293,8 +293,8 @@ public final class WarmupJobs implements AutoCloseable {
         throw new IOException(
             switch (tier) {
               case DISK ->
-                  "this mount has no disk cache: mount with cache_size above 0, or warm memcached"
-                      + " with --storage memcached";
+                  "this mount has no disk cache: mount with cache_size above 0 (on volumes, also with"
+                      + " cache_dir), or warm memcached with --storage memcached";
               case MEMCACHED ->
                   "no memcached servers are bound to this file system: bind them with 'curvefs"
                       + " cachecluster' (for a mount at a site, with 'curvefs site add'), or retry in a"

@@ -13,7 +13,8 @@ public final class EffectiveSettings {
   private EffectiveSettings() {}
 
   /** Returns the values by option name, with sizes in bytes and times in seconds. */
-  public static Map<String, String> of(MountOptions options, MemoryBudget budget) {
+  public static Map<String, String> of(
+      MountOptions options, MemoryBudget budget, boolean onVolumes) {
     Map<String, String> values = new TreeMap<>();
     BiConsumer<MountOptionDefinition<?>, Object> add =
         (option, value) -> values.put(option.name(), value.toString());
@@ -21,7 +22,8 @@ public final class EffectiveSettings {
     add.accept(
         MountOptionCatalog.CACHE_DIR,
         disk.directories().stream().map(Path::toString).collect(Collectors.joining(":")));
-    add.accept(MountOptionCatalog.CACHE_SIZE, disk.bytesMax());
+    add.accept(
+        MountOptionCatalog.CACHE_SIZE, options.hasDiskCache(onVolumes) ? disk.bytesMax() : 0);
     add.accept(MountOptionCatalog.CACHE_FILES, disk.filesMax());
     add.accept(MountOptionCatalog.MEMORY_BUDGET, budget.totalBytes());
     add.accept(MountOptionCatalog.MEMORY_CACHE, budget.cacheBytes() + budget.readAheadBytes());

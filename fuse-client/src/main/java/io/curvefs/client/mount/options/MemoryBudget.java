@@ -71,6 +71,14 @@ public record MemoryBudget(
     return option == MountOptions.AUTO ? otherwise : option;
   }
 
+  /**
+   * For a mount of volumes with caches, whose reads and warmups need as much as those of a bucket.
+   */
+  public MemoryBudget withReadSharesOf(MemoryBudget bucket) {
+    return new MemoryBudget(
+        writeBytes, bucket.cacheBytes, bucket.readAheadBytes, bucket.transferBytes, streamBytes);
+  }
+
   public long totalBytes() {
     return writeBytes + cacheBytes + readAheadBytes + transferBytes;
   }

@@ -321,4 +321,9 @@ public record MountOptions(
   public boolean hasMemoryCacheSize() {
     return memoryCacheBytes != AUTO;
   }
+
+  /** A volume can be faster than the cache disk, so a mount of volumes must name the directory. */
+  public boolean hasDiskCache(boolean onVolumes) {
+    return diskCache.bytesMax() > 0 && (!onVolumes || MountOptionCatalog.CACHE_DIR.isSetIn(given));
+  }
 }

@@ -33,13 +33,15 @@ public final class OptionWarnings {
   private static final List<MountOptionDefinition<?>> WRITEBACK_ONLY =
       List.of(MountOptionCatalog.WRITEBACK_SIZE, MountOptionCatalog.WRITEBACK_DEADLINE);
 
-  private static final List<MountOptionDefinition<?>> BUCKETS_ONLY =
+  private static final List<MountOptionDefinition<?>> DISK_CACHE_ONLY =
       List.of(
           MountOptionCatalog.CACHE_SIZE,
           MountOptionCatalog.CACHE_FILES,
           MountOptionCatalog.CACHE_FREE,
+          MountOptionCatalog.CACHE_DUPLICATES);
+  private static final List<MountOptionDefinition<?>> BUCKETS_ONLY =
+      List.of(
           MountOptionCatalog.CACHE_POPULATE,
-          MountOptionCatalog.CACHE_DUPLICATES,
           MountOptionCatalog.UPLOAD_LIMIT,
           MountOptionCatalog.DOWNLOAD_LIMIT,
           MountOptionCatalog.MEMCACHED_POPULATE);
@@ -107,7 +109,11 @@ public final class OptionWarnings {
   /** Returns warnings for options that have no effect on a file system that uses volumes. */
   public static List<String> onVolumes(MountOptions options) {
     List<String> warnings = new ArrayList<>();
-    addIneffective(warnings, options.given(), BUCKETS_ONLY, "here: volumes are read directly");
+    addIneffective(warnings, options.given(), BUCKETS_ONLY, "on volumes");
+    if (!MountOptionCatalog.CACHE_DIR.isSetIn(options.given())) {
+      addIneffective(
+          warnings, options.given(), DISK_CACHE_ONLY, "on volumes without option cache_dir");
+    }
     return warnings;
   }
 

@@ -2,8 +2,9 @@ package io.curvefs.client.file.object;
 
 import io.curvefs.cache.BlockCache;
 import io.curvefs.cache.SimulatedClock;
-import io.curvefs.cache.readahead.ReadAheadPlanner;
 import io.curvefs.client.file.ReadPatternTracker;
+import io.curvefs.client.file.cached.CachedBlockReader;
+import io.curvefs.client.file.cached.MountReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.Chunk;
@@ -16,7 +17,6 @@ import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
-import java.util.concurrent.atomic.AtomicInteger;
 
 /** A program that reads cold files through the real {@link ObjectFileReader} and its read-ahead. */
 public final class SimulatedReader {
@@ -30,9 +30,7 @@ public final class SimulatedReader {
 
   private final ObjectIoContext context;
   private final SimulatedClock clock;
-  private final ParquetFiles parquet = new ParquetFiles();
-  private final StreamCredit credit = new StreamCredit();
-  private final AtomicInteger streamedFiles = new AtomicInteger();
+  private final MountReadAhead mount;
   private final ByteBuffer buffer = ByteBuffer.allocate(REQUEST_BYTES);
   private long lastId;
 
@@ -54,6 +52,7 @@ public final class SimulatedReader {
             null,
             null);
     this.clock = clock;
+    this.mount = new MountReadAhead(cache, clock::nanoTime);
   }
 
   /** Opens a file that was written sequentially and has never been read. */
@@ -64,10 +63,8 @@ public final class SimulatedReader {
   /** An open file. */
   public final class ColdFile implements AutoCloseable {
     private final InodeId inode = new InodeId(++lastId);
-    private final FileReadAhead readAhead = new FileReadAhead(context.cache(), streamedFiles);
-    private final ReadPatternTracker stream =
-        new ReadPatternTracker(
-            context.cache().readAheadCapacity(), new ReadAheadPlanner(credit), clock::nanoTime);
+    private final CachedBlockReader readAhead = new CachedBlockReader(mount, inode);
+    private final ReadPatternTracker stream = readAhead.stream(context.cache().readAheadCapacity());
     private final ObjectFileReader reader;
     private final long length;
 
@@ -96,14 +93,12 @@ public final class SimulatedReader {
     public void readParquetFooter() throws IOException {
       read(length - FOOTER_BYTES, FOOTER_BYTES);
       buffer.clear().put(StandardCharsets.US_ASCII.encode("PAR1"));
-      parquet.onEndRead(inode, stream, buffer, buffer.position(), length);
+      readAhead.onEndRead(stream, buffer, buffer.position(), length);
     }
 
     @Override
     public void close() {
-      stream.onClose();
-      parquet.onClose(stream);
-      readAhead.releaseAll();
+      readAhead.onLastClose();
     }
   }
 

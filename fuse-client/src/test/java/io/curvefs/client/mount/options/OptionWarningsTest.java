@@ -60,6 +60,6 @@ class OptionWarningsTest {
   void on_volumes_there_is_no_disk_cache() {
     MountOptions options = MountOptions.parse("cache_size=1G,ro", true, Path.of("/root"));
     assertThat(OptionWarnings.onVolumes(options))
-        .containsExactly("option cache_size has no effect here: volumes are read directly");
+        .containsExactly("option cache_size has no effect on volumes without option cache_dir");
   }
 }

@@ -2,6 +2,7 @@ package io.curvefs.client.file.object;
 
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.client.file.cached.VolumeFileVersion;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCodeException;
@@ -117,7 +118,12 @@ public final class FileBlockLister {
     long at = offset;
     List<SliceBlockId> blocks = new ArrayList<>();
     for (IndexedChunk chunk : chunks) {
-      if (filter.wants(id, chunk.getIndex())) {
+      if (!filter.wants(id, chunk.getIndex())) {
+        continue;
+      }
+      if (chunk.getChunk().getBlocksCount() > 0) {
+        blocks.addAll(VolumeFileVersion.of(inode).blocksOf(chunk));
+      } else {
         List<Extent> extents = chunk.getChunk().getExtentsList();
         long left = inode.getLength() - at;
         List<SliceBlockId> whole =

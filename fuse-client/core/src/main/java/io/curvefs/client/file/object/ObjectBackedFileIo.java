@@ -5,7 +5,6 @@ import io.curvefs.cache.CachedPlainFile;
 import io.curvefs.cache.FileContentVersionId;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagedBytesRange;
-import io.curvefs.cache.readahead.ReadAheadPlanner;
 import io.curvefs.client.file.DurabilityListener;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
@@ -13,6 +12,8 @@ import io.curvefs.client.file.FileWriters;
 import io.curvefs.client.file.PageChanges;
 import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.file.ReadPatternTracker;
+import io.curvefs.client.file.cached.CachedBlockReader;
+import io.curvefs.client.file.cached.MountReadAhead;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.error.ErrorCodeException;
@@ -27,9 +28,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
-import java.util.Objects;
 import java.util.Optional;
-import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -54,34 +53,23 @@ public final class ObjectBackedFileIo implements FileIo {
   private final ObjectFileReader reader;
   private final ObjectIoContext store;
 
-  private final FileReadAhead readAhead;
-  private final ParquetFiles parquet;
-  private final StreamCredit credit;
-
-  /**
-   * Shared by all handles, because the kernel's page cache spreads one stream's requests over them.
-   */
-  private final AtomicReference<@Nullable ReadPatternTracker> stream = new AtomicReference<>();
+  private final CachedBlockReader blocks;
 
   ObjectBackedFileIo(
       ObjectIoContext store,
       InodeId inode,
       FileDataListener listener,
       BlockSinkProvider sinks,
-      FileReadAhead readAhead,
-      ParquetFiles parquet,
-      StreamCredit credit) {
+      MountReadAhead readAhead) {
     this.inode = inode;
     this.store = store;
-    this.readAhead = readAhead;
-    this.parquet = parquet;
-    this.credit = credit;
+    this.blocks = new CachedBlockReader(readAhead, inode);
     this.chunks = new FileExtentCache(store.namespace(), store.scheduler(), inode, listener);
     this.written = new UncommittedFileWrites(store, inode, chunks);
     this.overlay = written.overlay();
     this.uploader = sinks.of(inode, chunks, written);
     this.writer = new ObjectFileWriter(store, inode, written, uploader, chunks);
-    this.reader = new ObjectFileReader(store, inode, overlay, chunks, readAhead, null);
+    this.reader = new ObjectFileReader(store, inode, overlay, chunks, blocks, null);
   }
 
   @Override
@@ -117,16 +105,7 @@ public final class ObjectBackedFileIo implements FileIo {
 
   @Override
   public ReadPatternTracker stream(long readAheadBytesMax) {
-    ReadPatternTracker shared =
-        Objects.requireNonNull(
-            stream.updateAndGet(
-                known ->
-                    known != null
-                        ? known
-                        : new ReadPatternTracker(
-                            readAheadBytesMax, new ReadAheadPlanner(credit), System::nanoTime)));
-    parquet.onOpen(inode, shared);
-    return shared;
+    return blocks.stream(readAheadBytesMax);
   }
 
   @Override
@@ -138,7 +117,7 @@ public final class ObjectBackedFileIo implements FileIo {
     chunks.requireVersion(attributes.dataVersion());
     int length = reader.read(stream, offset, dst, attributes.length(), false);
     if (offset + length == attributes.length()) {
-      parquet.onEndRead(inode, stream, dst, length, attributes.length());
+      blocks.onEndRead(stream, dst, length, attributes.length());
     }
     return length;
   }
@@ -451,17 +430,12 @@ public final class ObjectBackedFileIo implements FileIo {
    */
   void abandon() {
     writer.abandon();
-    readAhead.releaseAll();
-    ReadPatternTracker ended = stream.getAndSet(null);
-    if (ended != null) {
-      ended.onClose();
-      parquet.onClose(ended);
-    }
+    blocks.onLastClose();
   }
 
-  /** See {@link FileReadAhead#renew}. */
+  /** See {@link CachedBlockReader#renew}. */
   void renewReadAhead() {
-    readAhead.renew();
+    blocks.renew();
   }
 
   void flushOlderThan(Duration age) {

@@ -10,6 +10,7 @@ import io.curvefs.client.file.FileIoRegistry;
 import io.curvefs.client.file.PendingManifests;
 import io.curvefs.client.file.SliceUploader;
 import io.curvefs.client.file.UploadBacklog;
+import io.curvefs.client.file.cached.MountReadAhead;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
@@ -27,7 +28,6 @@ import java.util.Map;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
 /** The data path of a mount whose files are stored as objects. Thread-safe. */
@@ -47,9 +47,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
   private final SiblingReadAhead siblings;
   private final FileIoRegistry<ObjectBackedFileIo> files;
   private final BlockSinkProvider sinks;
-  private final AtomicInteger streamedFiles = new AtomicInteger();
-  private final ParquetFiles parquet = new ParquetFiles();
-  private final StreamCredit credit = new StreamCredit();
+  private final MountReadAhead readAhead;
 
   /**
    * @param bucket like {@code cache}, remains owned by the caller
@@ -67,6 +65,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
       FileDataListener listener,
       BlockSinkProvider.SinkProviderFactory opener) {
     this.listener = listener;
+    this.readAhead = new MountReadAhead(cache, System::nanoTime);
     ObjectStore objects = bucket.objects();
     buffer.followUploadWindow(objects::uploadWindowBytes);
     Scheduler scheduler = meta.scheduler();
@@ -105,14 +104,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
   }
 
   private ObjectBackedFileIo file(InodeId inode) {
-    return new ObjectBackedFileIo(
-        store,
-        inode,
-        listener,
-        sinks,
-        new FileReadAhead(store.cache(), streamedFiles),
-        parquet,
-        credit);
+    return new ObjectBackedFileIo(store, inode, listener, sinks, readAhead);
   }
 
   @Override

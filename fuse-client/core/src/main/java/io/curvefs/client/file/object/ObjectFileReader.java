@@ -4,10 +4,10 @@ import io.curvefs.cache.ReadMode;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.cache.readahead.FileRange;
-import io.curvefs.cache.readahead.ReadAheadPlanner;
 import io.curvefs.cache.readahead.ReadPattern;
 import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.file.ReadPatternTracker;
+import io.curvefs.client.file.cached.CachedBlockReader;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -22,6 +22,7 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -49,28 +50,21 @@ final class ObjectFileReader {
   private final InodeId inode;
   private final WriteOverlay overlay;
   private final FileExtentCache chunks;
-  private final FileReadAhead readAhead;
+  private final CachedBlockReader blocks;
   private final @Nullable PendingContent remote;
 
   /** The kernel repeats a failed read and splits a large one, so the cause is logged once. */
   private final AtomicBoolean hasLoggedStale = new AtomicBoolean();
-
-  /** One read, with the advice of its stream. */
-  private record ReadContext(
-      ReadPatternTracker stream,
-      long fileLength,
-      ReadAheadPlanner.ReadAheadAdvice advice,
-      boolean withAppends) {}
 
   ObjectFileReader(
       ObjectIoContext store,
       InodeId inode,
       WriteOverlay overlay,
       FileExtentCache chunks,
-      FileReadAhead readAhead,
+      CachedBlockReader blocks,
       @Nullable PendingContent remote) {
     this.remote = remote;
-    this.readAhead = readAhead;
+    this.blocks = blocks;
     this.store = store;
     this.inode = inode;
     this.overlay = overlay;
@@ -78,7 +72,7 @@ final class ObjectFileReader {
   }
 
   ObjectFileReader with(PendingContent content) {
-    return new ObjectFileReader(store, inode, overlay, chunks, readAhead, content);
+    return new ObjectFileReader(store, inode, overlay, chunks, blocks, content);
   }
 
   private SliceBlockId locate(SliceBlockId id) {
@@ -95,15 +89,14 @@ final class ObjectFileReader {
     if (length == 0) {
       return 0;
     }
-    ReadContext read =
-        new ReadContext(
-            stream, fileLength, readAhead(stream, offset, length, fileLength), withAppends);
+    CachedBlockReader.Read read =
+        blocks.begin(stream, this::forEachBlock, offset, length, fileLength);
     int from = dst.position();
     // copy before fetching the extents: dirty data may move into them concurrently
     List<DirtyBlocks.DirtyDataCopy> dirty = overlay.copyDirty(offset, length);
     for (int attempt = 1; ; attempt++) {
       try {
-        readExtents(read, offset, dst.duplicate().limit(from + length));
+        readExtents(read, offset, dst.duplicate().limit(from + length), withAppends);
         break;
       } catch (ObjectStoreException e) {
         TierTrace.current().served(ServiceTier.STORE, 0);
@@ -173,9 +166,10 @@ final class ObjectFileReader {
     int within = piece.getSliceOffset() % ChunkLayout.BLOCK_BYTES;
     PagedBytesRange range =
         within + length > id.length() ? null : store.cache().borrow(id, within, length);
-    if (range != null
-        && readAhead(stream, offset, length, fileLength).pattern() != ReadPattern.RANDOM) {
-      readAhead.hold(id, ExtentBlocks.rangeOf(offset - from, piece, id), stream);
+    if (range != null) {
+      blocks
+          .begin(stream, this::forEachBlock, offset, length, fileLength)
+          .onBorrowed(id, ExtentBlocks.rangeOf(offset - from, piece, id));
     }
     return range;
   }
@@ -188,32 +182,22 @@ final class ObjectFileReader {
         return false;
       }
       SliceBlockId id = ExtentBlocks.at(inode, first.get(0), first.get(0).getSliceOffset());
-      return store.cache().isWorthStreaming(id, ReadPattern.SHORT_RUN) // not on disk
-          && !store.cache().isInMemory(id);
+      return blocks.isCold(id);
     } catch (ErrorCodeException e) {
       return false; // the read itself reports the error
     }
   }
 
-  /** Records a read and starts the prefetches that follow from it. */
-  private ReadAheadPlanner.ReadAheadAdvice readAhead(
-      ReadPatternTracker stream, long offset, int length, long fileLength) {
-    ReadAheadPlanner.ReadAheadAdvice advice =
-        stream.onRead(offset, length, fileLength, readAhead.limits(stream));
-    for (FileRange range : advice.ahead()) {
-      prefetch(stream, range, advice.pattern());
-    }
-    return advice;
-  }
-
-  private void readExtents(ReadContext read, long offset, ByteBuffer dst) throws IOException {
+  private void readExtents(
+      CachedBlockReader.Read read, long offset, ByteBuffer dst, boolean withAppends)
+      throws IOException {
     long at = offset;
     while (dst.hasRemaining()) {
       int chunk = ChunkLayout.chunkIndex(at);
       int from = ChunkLayout.chunkOffset(at);
       int to = Math.min(ChunkLayout.CHUNK_BYTES, from + dst.remaining());
       int done = from;
-      List<Extent> pieces = VisibleExtents.inRange(extents(chunk, read.withAppends), from, to);
+      List<Extent> pieces = VisibleExtents.inRange(extents(chunk, withAppends), from, to);
       int requested = 1; // this thread fetches the first piece
       for (int i = 0; i < pieces.size(); i++) {
         while (requested < Math.min(pieces.size(), i + PARALLEL_PIECES)) {
@@ -270,7 +254,7 @@ final class ObjectFileReader {
     }
   }
 
-  private void readPiece(ReadContext read, long chunkStart, Extent piece, ByteBuffer dst)
+  private void readPiece(CachedBlockReader.Read read, long chunkStart, Extent piece, ByteBuffer dst)
       throws IOException {
     int done = 0;
     while (done < piece.getLength()) {
@@ -280,68 +264,26 @@ final class ObjectFileReader {
       int count = Math.min(piece.getLength() - done, id.length() - within);
       ByteBuffer part = dst.duplicate().limit(dst.position() + count);
       if (!overlay.readPending(id, within, part)) {
-        ReadMode mode = store.cache().modeFor(id, read.advice.pattern());
-        if (mode == ReadMode.STREAM) {
-          readAhead.hold(id, ExtentBlocks.rangeOf(chunkStart, piece, id), read.stream);
-        }
-        if (expectsPrefetched(read, mode, id)) {
-          growWindowIfStalled(read, id);
-        }
-        store.cache().read(mode, id, within, part, read.advice.extraBytes());
+        read.copy(id, ExtentBlocks.rangeOf(chunkStart, piece, id), within, part);
       }
       dst.position(dst.position() + count);
       done += count;
     }
   }
 
-  /** Whether a wait for the block would show that the read-ahead window is too small. */
-  private boolean expectsPrefetched(ReadContext read, ReadMode mode, SliceBlockId id) {
-    return switch (mode) {
-      case WHOLE -> false;
-      case STREAM -> read.advice.pattern() == ReadPattern.LONG_RUN;
-      // A tensor that is copied backwards starts with a jump into the read-ahead window.
-      case RANGE -> readAhead.holds(id);
-    };
-  }
-
-  private void growWindowIfStalled(ReadContext read, SliceBlockId id) {
-    if (!store.cache().isInMemory(id) && readAhead.isNewStall(id)) {
-      List<FileRange> ahead =
-          read.stream.stalled(
-              read.fileLength, readAhead.limits(read.stream), readAhead.grownWindowBytesMax());
-      for (FileRange range : ahead) {
-        prefetch(read.stream, range, ReadPattern.LONG_RUN);
-      }
-    }
-  }
-
-  /**
-   * Prefetches a range. Only committed blocks matter, since those being uploaded are already in
-   * memory.
-   */
-  private void prefetch(ReadPatternTracker stream, FileRange range, ReadPattern pattern) {
-    try {
-      long at = range.offset();
-      long end = range.offset() + range.length();
-      while (at < end) {
-        int from = ChunkLayout.chunkOffset(at);
-        int to = (int) Math.min(ChunkLayout.CHUNK_BYTES, from + (end - at));
-        long chunkStart = at - from;
-        ExtentBlocks.within(
-            inode,
-            extents(ChunkLayout.chunkIndex(at)),
-            from,
-            to,
-            (piece, id) -> {
-              if (store.cache().isWorthStreaming(id, pattern)) {
-                readAhead.hold(id, ExtentBlocks.rangeOf(chunkStart, piece, id), stream);
-                store.cache().prefetch(locate(id));
-              }
-            });
-        at += to - from;
-      }
-    } catch (ErrorCodeException e) {
-      // The read itself will report the error.
+  private void forEachBlock(FileRange range, BiConsumer<SliceBlockId, FileRange> block)
+      throws ErrorCodeException {
+    for (long at = range.offset(); at < range.end(); ) {
+      int from = ChunkLayout.chunkOffset(at);
+      int to = (int) Math.min(ChunkLayout.CHUNK_BYTES, from + (range.end() - at));
+      long chunkStart = at - from;
+      ExtentBlocks.within(
+          inode,
+          extents(ChunkLayout.chunkIndex(at)),
+          from,
+          to,
+          (piece, id) -> block.accept(locate(id), ExtentBlocks.rangeOf(chunkStart, piece, id)));
+      at += to - from;
     }
   }
 }

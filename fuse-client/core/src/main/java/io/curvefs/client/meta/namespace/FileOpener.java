@@ -130,7 +130,11 @@ final class FileOpener {
         missing.add(inode);
       } else {
         Inode.Builder file =
-            Inode.newBuilder().setId(inode.value()).setLength(known.attributes().length());
+            Inode.newBuilder()
+                .setId(inode.value())
+                .setLength(known.attributes().length())
+                .setDataVersion(known.attributes().dataVersion());
+        file.getCtimeBuilder().setSeconds(known.attributes().ctimeSeconds());
         found.add(known.chunks().toBuilder().setInode(file).build());
       }
     }

@@ -470,8 +470,8 @@ public final class NamespaceClient implements FileAttributeCache {
   }
 
   /**
-   * Like {@link #files} with one chunk, but from the cache where possible. Only the id and the
-   * length of each inode are certain to be set.
+   * Like {@link #files} with one chunk, but from the cache where possible. Only the id, length,
+   * data version and ctime seconds of each inode are certain to be set.
    */
   public List<FileChunks> filesToPrefetch(Collection<InodeId> inodes) throws ErrorCodeException {
     return files.cachedOrFetched(inodes);

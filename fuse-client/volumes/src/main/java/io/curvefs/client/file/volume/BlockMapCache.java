@@ -121,6 +121,13 @@ final class BlockMapCache {
     return locate(from, to, freshness::mayChange);
   }
 
+  /**
+   * Like {@link #locate}, for a caller that checks the file's version after it has read the blocks.
+   */
+  BlockMapping locateAtAnyAge(long from, long to) throws ErrorCodeException {
+    return locate(from, to, at -> true);
+  }
+
   private BlockMapping locate(long from, long to, LongPredicate isFresh) throws ErrorCodeException {
     for (int tries = 0; tries < FETCH_ATTEMPTS_MAX; tries++) {
       int missing;
@@ -186,6 +193,11 @@ final class BlockMapCache {
       }
     }
     return version();
+  }
+
+  /** Whether mappings are cached, and are of this version. */
+  synchronized boolean isAt(FileVersion version) {
+    return !requestedAt.isEmpty() && version.dataVersion == dataVersion && version.length == length;
   }
 
   /** Returns the cached blocks near a block that is being overwritten, for its write intent. */
@@ -288,11 +300,7 @@ final class BlockMapCache {
     }
     for (IndexedChunk chunk : chunks) {
       for (BlockExtent extent : chunk.getChunk().getBlocksList()) {
-        runs.put(
-            new BlockRun(
-                (long) chunk.getIndex() * CHUNK_BLOCKS + extent.getChunkBlock(),
-                extent.getCount(),
-                extent.getAddress()));
+        runs.put(BlockRun.of(chunk.getIndex(), extent));
       }
     }
   }
@@ -300,6 +308,11 @@ final class BlockMapCache {
   /** Applies this mount's successful commit. The cache stays valid if that was the only change. */
   synchronized void committed(Attributes after, List<BlockRun> added) {
     lengthWrittenOver = -1;
+    advance(after, added);
+  }
+
+  /** Like {@link #committed}, for a commit that leaves written blocks uncommitted. */
+  synchronized void advance(Attributes after, List<BlockRun> added) {
     if (after.dataVersion() == dataVersion + 1) {
       dataVersion = after.dataVersion();
       length = after.length();

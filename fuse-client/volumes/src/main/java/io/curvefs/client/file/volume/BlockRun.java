@@ -1,5 +1,6 @@
 package io.curvefs.client.file.volume;
 
+import io.curvefs.proto.BlockExtent;
 import io.curvefs.space.BlockRange;
 import java.util.List;
 
@@ -18,6 +19,22 @@ record BlockRun(long fileBlock, int count, long address) {
     if (fileBlock < 0 || count <= 0) {
       throw new IllegalArgumentException("not blocks of a file: " + fileBlock + "+" + count);
     }
+  }
+
+  static BlockRun of(int chunk, BlockExtent extent) {
+    return new BlockRun(
+        (long) chunk * BlockMapCache.CHUNK_BLOCKS + extent.getChunkBlock(),
+        extent.getCount(),
+        extent.getAddress());
+  }
+
+  /** The run must not be a hole or cross a chunk boundary. */
+  BlockExtent toExtent() {
+    return BlockExtent.newBuilder()
+        .setChunkBlock((int) (fileBlock % BlockMapCache.CHUNK_BLOCKS))
+        .setCount(count)
+        .setAddress(address)
+        .build();
   }
 
   boolean isHole() {

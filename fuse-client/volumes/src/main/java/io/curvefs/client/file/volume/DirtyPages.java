@@ -2,6 +2,7 @@ package io.curvefs.client.file.volume;
 
 import io.curvefs.cache.page.BufferPage;
 import io.curvefs.cache.page.PagePool;
+import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.client.file.DirtyRanges;
 import io.curvefs.client.file.DirtyRanges.DirtyRange;
 import io.curvefs.space.VolumeLayout;
@@ -102,6 +103,21 @@ final class DirtyPages {
   /** Returns the file offset of each page. */
   List<Long> offsets() {
     return pages.keySet().stream().map(number -> number * PAGE_BYTES).toList();
+  }
+
+  /** Returns the dirty ranges that start before a file offset. */
+  List<FileRange> rangesBefore(long end) {
+    List<FileRange> ranges = new ArrayList<>();
+    pages
+        .headMap(end / PAGE_BYTES, true)
+        .forEach(
+            (number, page) -> {
+              for (DirtyRange range : page.written.all()) {
+                ranges.add(new FileRange(number * PAGE_BYTES + range.from(), range.length()));
+              }
+            });
+    ranges.removeIf(range -> range.offset() >= end);
+    return ranges;
   }
 
   /** Whether any byte of a file block is dirty. */

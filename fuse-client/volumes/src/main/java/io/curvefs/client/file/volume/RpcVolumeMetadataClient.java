@@ -88,6 +88,13 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
   }
 
   @Override
+  public long currentDataVersion(InodeId inode) throws ErrorCodeException {
+    Attributes leased = namespace.leasedAttributes(inode);
+    // A file without a name loses its blocks under the same version.
+    return (leased != null && leased.nlink() > 0 ? leased : attributes(inode)).dataVersion();
+  }
+
+  @Override
   public List<Integer> volumes() {
     return RegisteredVolumeOpener.numbersOf(meta.fileSystem());
   }

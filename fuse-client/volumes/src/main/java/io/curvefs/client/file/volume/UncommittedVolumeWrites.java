@@ -409,6 +409,19 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     store.listener().localWritesLost(inode);
   }
 
+  synchronized Timestamp lastChange() {
+    return changed;
+  }
+
+  /** Records the empty commit of the {@link OverwriteAnnouncer}. */
+  synchronized void onAnnounced(long basedOn, Attributes after) {
+    committed.advance(after, List.of());
+    if (ownVersion == basedOn) {
+      ownVersion = after.dataVersion();
+    }
+    store.listener().changedLocally(inode, after.dataVersion());
+  }
+
   synchronized boolean hasDataToCommit() {
     return sentEnd != 0;
   }

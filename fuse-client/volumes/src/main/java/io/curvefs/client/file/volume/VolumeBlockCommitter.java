@@ -10,7 +10,6 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
-import io.curvefs.proto.BlockExtent;
 import io.curvefs.proto.ChunkBlocks;
 import io.curvefs.proto.CommitBlocks;
 import io.curvefs.proto.SetAttributes;
@@ -533,11 +532,7 @@ final class VolumeBlockCommitter {
       int index = (int) (run.fileBlock() / BlockMapCache.CHUNK_BLOCKS);
       chunks
           .computeIfAbsent(index, i -> ChunkBlocks.newBuilder().setIndex(i))
-          .addBlocks(
-              BlockExtent.newBuilder()
-                  .setChunkBlock((int) (run.fileBlock() % BlockMapCache.CHUNK_BLOCKS))
-                  .setCount(run.count())
-                  .setAddress(run.address()));
+          .addBlocks(run.toExtent());
     }
     return chunks.values();
   }

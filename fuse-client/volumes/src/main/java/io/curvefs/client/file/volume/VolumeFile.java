@@ -1,6 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import io.curvefs.cache.page.BufferPage;
+import io.curvefs.cache.page.PagedBytesRange;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.cache.readahead.ReadAheadPlanner;
 import io.curvefs.cache.readahead.ReadAheadPlanner.ReadAheadLimits;
@@ -26,6 +27,7 @@ import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The data of one file on volumes. Handles reads, length changes, and writes, for which it sets
@@ -44,14 +46,16 @@ final class VolumeFile implements FileIo {
   private final InodeId inode;
   private final BlockMapCache committed;
   private final VolumeReader reader;
+  private final @Nullable CachedVolumeReader cached;
   private final VolumeWriter writer;
   final UncommittedVolumeWrites writes;
 
-  VolumeFile(VolumeIoContext store, InodeId inode) {
+  VolumeFile(VolumeIoContext store, @Nullable VolumeCache cache, InodeId inode) {
     this.store = store;
     this.inode = inode;
     this.committed = new BlockMapCache(store.meta(), inode, store.freshness(), store.nanoTime());
     this.reader = new VolumeReader(store.devices(), store.freshness(), committed);
+    this.cached = cache == null ? null : new CachedVolumeReader(cache, inode, committed);
     this.writer = new VolumeWriter(store, inode, committed, reader);
     this.writes = writer.writes();
   }
@@ -89,6 +93,9 @@ final class VolumeFile implements FileIo {
     if (length == 0) {
       return 0;
     }
+    if (cached != null && !isDirty() && cached.tryRead(stream, offset, length, dst, attributes)) {
+      return length;
+    }
     TierTrace.current().served(ServiceTier.STORE, length);
     ReadAheadLimits limits =
         new ReadAheadLimits(stream.readAheadBytesMax(), stream.readAheadBytesMax(), 0, 0);
@@ -113,6 +120,25 @@ final class VolumeFile implements FileIo {
       reader.read(offset + done, dst, length - done, overlay);
     }
     return length;
+  }
+
+  @Override
+  public @Nullable PagedBytesRange borrow(
+      ReadPatternTracker stream, long offset, int length, Attributes attributes) {
+    return cached == null || isDirty() ? null : cached.borrow(stream, offset, length, attributes);
+  }
+
+  @Override
+  public boolean isCold() {
+    Attributes known = store.meta().lastSeen(inode);
+    return cached != null && known != null && cached.isCold(known);
+  }
+
+  /** Must be called every second. */
+  void renewReadAhead() {
+    if (cached != null) {
+      cached.blocks.renew();
+    }
   }
 
   @Override
@@ -345,6 +371,9 @@ final class VolumeFile implements FileIo {
   /** Releases the file's resources after its last handle is closed. */
   void close() {
     store.readAhead().drop(reader);
+    if (cached != null) {
+      cached.blocks.onLastClose();
+    }
     writer.close();
   }
 }

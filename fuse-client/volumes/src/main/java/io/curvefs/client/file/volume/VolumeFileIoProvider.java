@@ -1,15 +1,19 @@
 package io.curvefs.client.file.volume;
 
+import io.curvefs.cache.BlockCache;
+import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.client.file.DirtyMemoryLimiter;
 import io.curvefs.client.file.FileDataListener;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.FileIoRegistry;
+import io.curvefs.client.file.cached.MountReadAhead;
 import io.curvefs.client.file.prefetch.SiblingReadAhead;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileChunks;
 import io.curvefs.runtime.time.PoolShutdown;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
@@ -21,6 +25,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -31,6 +36,8 @@ public final class VolumeFileIoProvider implements FileIoProvider {
 
   private static final int BACKGROUND_THREADS = 4;
   private static final int TRANSFER_THREADS = 8;
+  private static final int CACHE_LOAD_THREADS =
+      Math.max(16, Runtime.getRuntime().availableProcessors());
 
   /** Unused read-ahead data is evicted after this time. */
   private static final Duration READ_AHEAD_KEPT = Duration.ofSeconds(10);
@@ -55,6 +62,8 @@ public final class VolumeFileIoProvider implements FileIoProvider {
   /** Read-ahead threads. They also query metaservers, so writes must not queue behind them. */
   private final ExecutorService reads;
 
+  private final ExecutorService cacheLoads;
+  private volatile @Nullable VolumeCache cache;
   private final VolumeReadAheadCache readAhead;
   private final ScheduledExecutorService timer;
 
@@ -87,6 +96,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
     this.background = scheduler.newElasticPool("volume-write", BACKGROUND_THREADS);
     this.transfers = scheduler.newElasticPool("volume-transfer", TRANSFER_THREADS);
     this.reads = scheduler.newElasticPool("volume-read", TRANSFER_THREADS);
+    this.cacheLoads = scheduler.newElasticPool("volume-load", CACHE_LOAD_THREADS);
     this.readAhead =
         new VolumeReadAheadCache(buffer.pool(), reads, scheduler, scheduler::bootNanos);
     this.timer = scheduler.newScheduledPool("volume-timer", 1);
@@ -106,6 +116,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
             meta,
             devices,
             intentKeeper.intents(),
+            new OverwriteAnnouncer(meta, scheduler::bootNanos),
             this::pool,
             freshness,
             buffer,
@@ -115,13 +126,48 @@ public final class VolumeFileIoProvider implements FileIoProvider {
             transfers,
             readAhead,
             scheduler::bootNanos);
-    this.siblings = new SiblingReadAhead(namespace, file -> {});
+    this.siblings = new SiblingReadAhead(namespace, this::prefetch);
     timer.scheduleWithFixedDelay(() -> runMaintenance(commitAge), 1, 1, TimeUnit.SECONDS);
     this.discarder =
         new BlockDiscarder(
             meta, devices, store.intents(), freshness, scheduler, scheduler::bootNanos);
     client.state().register(intentKeeper);
     client.state().register(discarder);
+  }
+
+  /** Returns the source of the cache for {@link #readThrough}. */
+  public CacheMissBlockLoader blockLoader() {
+    return new VolumeBlockLoader(store, cacheLoads);
+  }
+
+  /**
+   * Makes the files that are opened from now on use a cache, which remains owned by the caller.
+   *
+   * @param isEnabled asked for each read
+   */
+  public void readThrough(BlockCache blocks, BooleanSupplier isEnabled) {
+    cache =
+        new VolumeCache(
+            blocks,
+            isEnabled,
+            new MountReadAhead(blocks, scheduler::nanoTime),
+            new VersionAdmission(() -> scheduler.now().getSeconds()),
+            scheduler::nanoTime);
+    timer.scheduleWithFixedDelay(
+        () -> {
+          files.all().forEach(VolumeFile::renewReadAhead);
+          blocks.expire();
+        },
+        1,
+        1,
+        TimeUnit.SECONDS);
+  }
+
+  private void prefetch(FileChunks file) {
+    VolumeCache used = cache;
+    if (used != null) {
+      used.prefetch(file);
+    }
   }
 
   /**
@@ -203,7 +249,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
   }
 
   private VolumeFile file(InodeId inode) {
-    return new VolumeFile(store, inode);
+    return new VolumeFile(store, cache, inode);
   }
 
   @Override
@@ -256,7 +302,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
    * page.
    */
   private void awaitTransfers() {
-    if (!PoolShutdown.drain(scheduler, quarantine, transfers, reads)) {
+    if (!PoolShutdown.drain(scheduler, quarantine, transfers, reads, cacheLoads)) {
       log.warn("volume I/O is still in flight and does not finish");
     }
   }

@@ -21,6 +21,7 @@ record VolumeIoContext(
     VolumeMetadataClient meta,
     VolumeDevices devices,
     WriteIntents intents,
+    OverwriteAnnouncer announcer,
     PoolLookup pools,
     BlockMapTtl freshness,
     DirtyMemoryLimiter buffer,

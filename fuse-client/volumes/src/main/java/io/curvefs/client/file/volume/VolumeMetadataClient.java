@@ -29,6 +29,12 @@ interface VolumeMetadataClient {
   /** Fetches the current attributes with one request. */
   Attributes attributes(InodeId inode) throws ErrorCodeException;
 
+  /**
+   * Returns a data version that was the latest during this call. Under a lease that needs no
+   * request.
+   */
+  long currentDataVersion(InodeId inode) throws ErrorCodeException;
+
   /** Returns the last known numbers of the file system's volumes. */
   List<Integer> volumes();
 

@@ -19,9 +19,9 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Caches committed data prefetched for sequential readers, for all files of a mount, in segments of
- * the maximum transfer size. A segment is evicted once it has been read, when its file changes,
- * when it stays unused, or under memory pressure. Thread-safe.
+ * Caches committed data prefetched for sequential readers that bypass the block cache, for all
+ * files of a mount, in segments of the maximum transfer size. A segment is evicted once it has been
+ * read, when its file changes, when it stays unused, or under memory pressure. Thread-safe.
  */
 final class VolumeReadAheadCache implements AutoCloseable {
   private static final int SEGMENT_BYTES = BounceBuffer.BYTES_MAX;

@@ -96,7 +96,7 @@ final class VolumeReader {
     for (int tries = 0; tries < TRIES_MAX; tries++) {
       BlockMapCache.BlockMapping located = committed.locate(from, to);
       for (BlockRun run : located.runs()) {
-        readRun(run, offset, length, located.validBytes(), target);
+        readRun(devices, run, offset, length, located.validBytes(), target);
       }
       if (freshness.mayTrust(located.requestedAt())) {
         return located.version();
@@ -111,13 +111,14 @@ final class VolumeReader {
    *
    * @param valid the number of valid file bytes in the blocks
    */
-  private void readRun(BlockRun run, long offset, int length, long valid, ReadTarget target)
+  static void readRun(
+      VolumeDevices devices, BlockRun run, long offset, int length, long valid, ReadTarget target)
       throws IOException {
     long from = Math.max(offset, run.fileBlock() * BLOCK);
     long to = Math.min(offset + length, run.end() * BLOCK);
     long filled = run.isHole() ? from : Math.max(from, Math.min(to, valid));
     for (long at = from; at < filled; ) {
-      at = readSome(run, at, filled, offset, target);
+      at = readSome(devices, run, at, filled, offset, target);
     }
     target.zeros((int) (filled - offset), (int) (to - filled));
   }
@@ -127,7 +128,8 @@ final class VolumeReader {
    *
    * @return the file offset after the data that was read
    */
-  private long readSome(BlockRun run, long at, long to, long offset, ReadTarget target)
+  private static long readSome(
+      VolumeDevices devices, BlockRun run, long at, long to, long offset, ReadTarget target)
       throws IOException {
     long block = at / BLOCK;
     long end = Math.min((to - 1) / BLOCK + 1, block + BounceBuffer.BYTES_MAX / BLOCK);

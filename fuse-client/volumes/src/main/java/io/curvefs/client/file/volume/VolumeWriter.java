@@ -204,6 +204,10 @@ final class VolumeWriter {
     boolean written = false;
     try {
       store.meta().requireLocks(inode); // no metaserver can fence an in-place overwrite
+      if (store.announcer().announce(inode, batch.pages(), committed, writes)) {
+        before = committed.version();
+        store.meta().requireLocks(inode); // again, because the request may have taken long
+      }
       out.run(batch.earmarked());
       written = true;
     } catch (IOException e) {

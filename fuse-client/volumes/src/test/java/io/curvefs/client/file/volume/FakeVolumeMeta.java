@@ -414,4 +414,9 @@ class FakeVolumeMeta implements VolumeMetadataClient {
 
   @Override
   public void requireLocks(InodeId inode) {}
+
+  @Override
+  public long currentDataVersion(InodeId inode) {
+    return attributes(inode).dataVersion();
+  }
 }

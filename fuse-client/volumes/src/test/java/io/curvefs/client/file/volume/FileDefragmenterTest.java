@@ -29,7 +29,7 @@ class FileDefragmenterTest {
   private static final InodeId OTHER = new InodeId(8);
 
   private final VolumeFixture on = new VolumeFixture();
-  private final VolumeFile other = new VolumeFile(on.store, OTHER);
+  private final VolumeFile other = new VolumeFile(on.store, null, OTHER);
   private ByteRateLimiter.Sleeper pause = nanos -> {};
   private final VolumeDefragmenter mover =
       new VolumeDefragmenter(
@@ -197,6 +197,8 @@ class FileDefragmenterTest {
   @Test
   void who_has_overwritten_blocks_that_were_moved_away_is_told() throws Exception {
     fragment(3, 8192);
+    on.write(0, filled(4096, 8));
+    on.file.flush(); // the next overwrite sends no announcement, which would refresh the mapping
     on.write(0, filled(4096, 9)); // in memory; knows the old blocks
     assertThat(move()).isEqualTo(ChunkMoveResult.DONE);
     assertThatThrownBy(on.file::flush)

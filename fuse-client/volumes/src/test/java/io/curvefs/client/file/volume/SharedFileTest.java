@@ -78,7 +78,18 @@ class SharedFileTest {
   }
 
   @Test
-  void who_overwrites_blocks_that_another_mount_has_freed_is_told() {
+  void an_announced_overwrite_follows_the_truncation_by_another_mount() throws IOException {
+    byte[] expected = new byte[7_010];
+    Arrays.fill(expected, 0, 100, (byte) 5);
+    Arrays.fill(expected, 7_000, 7_010, (byte) 6);
+    assertThat(afterTheirTruncateTo100(7_000)).isEqualTo(expected);
+  }
+
+  @Test
+  void who_overwrites_blocks_that_another_mount_has_freed_is_told() throws IOException {
+    on.write(0, filled(8_000, 4));
+    on.file.flush(); // so that the announcement precedes the truncation
+
     assertThatThrownBy(() -> afterTheirTruncateTo100(7_000))
         .isInstanceOfSatisfying(
             ErrorCodeException.class, e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EIO));

@@ -103,7 +103,9 @@ class VolumeFileTest {
     assertThat(on.device.writes()).hasSize(1);
     assertThat(on.device.writes().get(0).length()).isEqualTo(4096);
     assertThat(on.device.flushes()).isEqualTo(1);
-    assertThat(on.meta.takeRequests()).containsExactly("COMMIT");
+    assertThat(on.meta.takeRequests())
+        .as("with the announcement")
+        .containsExactly("COMMIT", "COMMIT");
   }
 
   @Test

@@ -59,6 +59,10 @@ final class VolumeFixture implements AutoCloseable {
   final VolumeReadAheadCache readAhead;
   final VolumeIoContext store;
   final VolumeFile file;
+
+  /** For the files that are opened from now on. */
+  VolumeCache cache;
+
   private final ReadPatternTracker stream = new ReadPatternTracker(32 << 20);
 
   VolumeFixture() {
@@ -110,6 +114,7 @@ final class VolumeFixture implements AutoCloseable {
         meta,
         devices,
         intents,
+        new OverwriteAnnouncer(meta, nanos::get),
         pools,
         freshness,
         new DirtyMemoryLimiter(pages, 48 << 20, Duration.ofSeconds(200)),
@@ -140,7 +145,7 @@ final class VolumeFixture implements AutoCloseable {
   }
 
   private VolumeFile open(VolumeIoContext in) {
-    VolumeFile opened = new VolumeFile(in, INODE);
+    VolumeFile opened = new VolumeFile(in, cache, INODE);
     FileChunks chunks =
         FileChunks.newBuilder()
             .addAllChunks(meta.chunks(INODE, 0, 4).getChunksList())

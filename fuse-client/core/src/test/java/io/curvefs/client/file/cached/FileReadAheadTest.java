@@ -1,4 +1,4 @@
-package io.curvefs.client.file.object;
+package io.curvefs.client.file.cached;
 
 import static org.assertj.core.api.Assertions.assertThat;
 

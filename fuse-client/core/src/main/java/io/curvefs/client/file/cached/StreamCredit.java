@@ -1,4 +1,4 @@
-package io.curvefs.client.file.object;
+package io.curvefs.client.file.cached;
 
 import io.curvefs.cache.readahead.StreamPredictor;
 import java.util.concurrent.atomic.AtomicInteger;

@@ -1,4 +1,4 @@
-package io.curvefs.client.file.object;
+package io.curvefs.client.file.cached;
 
 import com.github.benmanes.caffeine.cache.Cache;
 import com.github.benmanes.caffeine.cache.Caffeine;

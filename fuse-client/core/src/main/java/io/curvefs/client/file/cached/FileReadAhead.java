@@ -1,4 +1,4 @@
-package io.curvefs.client.file.object;
+package io.curvefs.client.file.cached;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.cache.BlockCache;
