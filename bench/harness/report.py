@@ -30,6 +30,8 @@ COSTS: dict[str, Callable[[Json], float]] = {
     "Failed calls": lambda run: run["failed_calls"],
     "Expired sessions": lambda run: run["expired_sessions"],
     "Server CPU, s": lambda run: run["cpu_seconds"]["metaserver"],
+    "Server CPU, µs/op": lambda run: run["cpu_seconds"]["metaserver"] * 1e6 / run["operations"],
+    "Mount CPU, µs/op": lambda run: run["cpu_seconds"]["mount"] * 1e6 / run["operations"],
     "GC pause, ms": lambda run: run["longest_pause_millis"],
     "Mount CPU, s": lambda run: run["cpu_seconds"]["mount"],
     "Mount CPU, s/GiB": lambda run: run["cpu_seconds"]["mount"] * 2**30 / run["bytes"],

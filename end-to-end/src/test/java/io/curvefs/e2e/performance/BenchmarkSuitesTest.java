@@ -157,7 +157,7 @@ class BenchmarkSuitesTest {
         "fresh-reads",
         "lock-profile --rounds=2",
         "maintenance",
-        "metadata-scale",
+        "metadata", "metadata-scale",
         "posix",
         "recovery",
         "remote-site",
@@ -166,7 +166,7 @@ class BenchmarkSuitesTest {
         "shared-cache",
         "small-files --metaservers=3",
         "snapshots",
-        "training",
+        "training --volume-mbps=50",
         "volumes",
         "workspace"
       })
