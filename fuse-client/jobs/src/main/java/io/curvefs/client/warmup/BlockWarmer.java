@@ -288,6 +288,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
 
     private void move(SliceBlockId block, BlockPresence inMemcached, int version) {
       String failed = null;
+      String skipped = null;
       int moved = 0;
       try {
         if (!cancellation.isCancelled()) {
@@ -295,7 +296,8 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
           done(block.length(), moved, version);
         }
       } catch (IOException e) {
-        failed = WarmupFailureReasons.of(e);
+        skipped = WarmupFailureReasons.skipReasonOf(e, retrying);
+        failed = skipped == null ? WarmupFailureReasons.of(e) : null;
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
       } catch (RuntimeException | Error e) {
@@ -306,7 +308,7 @@ final class BlockWarmer implements BlockListFetcher.FileSink, AutoCloseable {
           if (moved == 0 && window != null && ahead != null) {
             window.markNotFetched(ahead);
           }
-          ended(failed, null);
+          ended(failed, skipped);
         } finally {
           if (closed) {
             tiers.release(hold.job()); // this block arrived after the job released its holds

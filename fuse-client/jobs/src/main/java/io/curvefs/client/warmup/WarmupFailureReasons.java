@@ -2,10 +2,12 @@ package io.curvefs.client.warmup;
 
 import io.curvefs.client.caller.MountPoints;
 import io.curvefs.client.file.object.ImportedReadException;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /** One-line explanations of why a file was not cached or a job did not complete. */
 final class WarmupFailureReasons {
@@ -38,6 +40,17 @@ final class WarmupFailureReasons {
             : "a defect: " + failure;
     String line = message == null ? failure.getClass().getSimpleName() : message.replace('\n', ' ');
     return line.length() <= LENGTH_MAX ? line : line.substring(0, LENGTH_MAX);
+  }
+
+  /**
+   * Returns null unless a transfer from volumes failed only because of what happened to its file.
+   */
+  static @Nullable String skipReasonOf(IOException failure, boolean isLastAttempt) {
+    ErrorCode code = failure instanceof ErrorCodeException refused ? refused.errorCode() : null;
+    if (code == ErrorCode.ENOENT) {
+      return VANISHED;
+    }
+    return code == ErrorCode.CHANGED && isLastAttempt ? CHANGED : null;
   }
 
   /** Whether the error means that the path does not exist. */

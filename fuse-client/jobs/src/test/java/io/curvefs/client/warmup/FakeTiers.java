@@ -8,6 +8,8 @@ import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.TierSpace;
 import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.cache.WarmupHold;
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -46,6 +48,9 @@ final class FakeTiers implements WarmupCacheAccess {
 
   /** How often loading a block of the slice fails. */
   final Map<Long, Integer> failures = new HashMap<>();
+
+  /** The error of every load of a block of the slice. */
+  final Map<Long, ErrorCode> refusals = new HashMap<>();
 
   volatile long blocksMax = Long.MAX_VALUE;
 
@@ -141,6 +146,9 @@ final class FakeTiers implements WarmupCacheAccess {
   @Override
   public int warmMissing(SliceBlockId id, PersistentCacheTier tier, WarmupHold hold)
       throws IOException {
+    if (refusals.containsKey(id.slice())) {
+      throw new ErrorCodeException(refusals.get(id.slice()));
+    }
     if (!allowed.tryAcquire()) {
       waiting.countDown();
       allowed.acquireUninterruptibly();

@@ -15,6 +15,7 @@ import io.curvefs.client.control.warmup.WarmupTierSelection;
 import io.curvefs.client.control.warmup.WarmupTierUsage;
 import io.curvefs.client.job.JobReservation;
 import io.curvefs.client.throttle.ByteRateLimiter;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import java.io.IOException;
@@ -601,5 +602,19 @@ class WarmupJobsTest extends JobsInMemory {
 
     assertThat(job.state()).isEqualTo(WarmupJobState.REFUSED);
     assertThat(job.message()).startsWith("none of the memcached servers responds");
+  }
+
+  @Test
+  void a_file_on_volumes_that_changes_or_vanishes_during_its_transfer_is_skipped()
+      throws IOException {
+    tiers.refusals.put(tree.file(root, "log", 10).value(), ErrorCode.CHANGED);
+    tiers.refusals.put(tree.file(root, "gone", 10).value(), ErrorCode.ENOENT);
+
+    WarmupJobStatus job = run(add(), "/");
+
+    assertThat(job.filesFailed()).isZero();
+    assertThat(skipped(job.id()))
+        .isEqualTo(
+            Map.of("/log", WarmupFailureReasons.CHANGED, "/gone", WarmupFailureReasons.VANISHED));
   }
 }

@@ -105,7 +105,7 @@ final class MountOptionCatalog {
           "cache_dir",
           OptionSyntax.DIRECTORIES,
           "root: /var/cache/curvefs, else ~/.cache/curvefs",
-          "directories of the disk cache; created if missing; must be outside the mount");
+          "directories of the disk cache, which volumes have only with this option; created if missing; must be outside the mount");
   static final MountOptionDefinition<Long> CACHE_SIZE =
       CACHES.add(
           "cache_size",

@@ -54,6 +54,7 @@ final class OverwriteAnnouncer {
         CommitBlocks.newBuilder().setInode(inode.value()).setMtime(time).setChanged(time);
     for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
       long base = committed.version().dataVersion();
+      writes.requireMayOverwrite();
       try {
         writes.onAnnounced(
             base, meta.commit(empty.setBasedOn(base), AttributesToCommit.NONE, null));

@@ -1,5 +1,6 @@
 package io.curvefs.client.file.volume;
 
+import io.curvefs.client.file.IoAction;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -48,6 +49,7 @@ final class PageFlusher {
 
   private final DirtyPages pages;
   private final VolumeDevices.UnflushedVolumes unflushed;
+  private final IoAction overwriteCheck;
   private final ParallelTransferRunner writes;
 
   /** Blocks that this write-out added to the file. */
@@ -84,6 +86,7 @@ final class PageFlusher {
    * @param parts tracks which new blocks are only partly written
    * @param owner the session that reserved the pending blocks, or null if there are none
    * @param unflushed records the volumes written to
+   * @param overwriteCheck see {@link UncommittedVolumeWrites#requireMayOverwrite}
    */
   PageFlusher(
       VolumeIoContext store,
@@ -94,7 +97,9 @@ final class PageFlusher {
       PartlyWrittenBlocks parts,
       @Nullable SessionId owner,
       DirtyPages pages,
-      VolumeDevices.UnflushedVolumes unflushed) {
+      VolumeDevices.UnflushedVolumes unflushed,
+      IoAction overwriteCheck) {
+    this.overwriteCheck = overwriteCheck;
     this.store = store;
     this.inode = inode;
     this.committed = committed;
@@ -187,6 +192,7 @@ final class PageFlusher {
           fillAgain(part, located.validBytes());
         }
       }
+      overwriteCheck.run();
       now =
           new WritableParts(
               same, new BlockOwnership(null, located.requestedAt()), located.version());
@@ -436,6 +442,9 @@ final class PageFlusher {
           try (WriteIntents.Permit permit = permit(run, ownership)) {
             ownership.await(store); // the lease may have come into doubt while queued
             ownership.check(store);
+            if (ownership.session == null) {
+              overwriteCheck.run();
+            }
             WritableParts now = refreshed(run, known);
             while (!now.parts.isEmpty()) {
               BlockRun part = now.parts.get(0);

@@ -226,13 +226,29 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
    * The caller holds the ordering lock.
    */
   void requireNotOvertaken() throws ErrorCodeException {
-    if (isDirty()
-        && writers.areDead(firstSession != store.meta().latestSession())
-        && store.meta().attributes(inode).dataVersion() != ownVersion) {
+    if (isOvertaken()) {
       writers.logDropped(inode);
       dropIfDirty();
       throw FileIo.dataDropped(inode);
     }
+  }
+
+  /**
+   * Must follow every wait before an in-place overwrite, which no metaserver can fence. May run on
+   * any thread of a write-out, whose failure drops the data.
+   */
+  void requireMayOverwrite() throws ErrorCodeException {
+    store.meta().requireLocks(inode);
+    if (isOvertaken()) {
+      writers.logDropped(inode);
+      throw FileIo.dataDropped(inode);
+    }
+  }
+
+  private boolean isOvertaken() throws ErrorCodeException {
+    return isDirty()
+        && writers.areDead(firstSession != store.meta().latestSession())
+        && store.meta().attributes(inode).dataVersion() != ownVersion;
   }
 
   synchronized boolean hasEarmarkedBlocks() {

@@ -2,6 +2,7 @@ package io.curvefs.client.file.volume;
 
 import io.curvefs.client.file.AttributesToCommit;
 import io.curvefs.client.file.DirtyRanges;
+import io.curvefs.client.file.IoAction;
 import io.curvefs.client.file.volume.BlockMapCache.BlockMapping;
 import io.curvefs.client.file.volume.OverwrittenBlocks.SuspectBlock;
 import io.curvefs.client.file.volume.VolumeDevices.UnflushedVolumes;
@@ -101,10 +102,10 @@ final class VolumeBlockCommitter {
    *
    * @param from the pool that supplies new blocks
    */
-  PageFlusher writeOut(DirtyPages pages, ReservedBlockPool from) {
+  PageFlusher writeOut(DirtyPages pages, ReservedBlockPool from, IoAction overwriteCheck) {
     reservedFrom = from;
     return new PageFlusher(
-        store, inode, committed, from, pending, parts, session(), pages, unflushed);
+        store, inode, committed, from, pending, parts, session(), pages, unflushed, overwriteCheck);
   }
 
   /**

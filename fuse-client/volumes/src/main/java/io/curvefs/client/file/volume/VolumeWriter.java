@@ -199,14 +199,13 @@ final class VolumeWriter {
     UncommittedVolumeWrites.WriteOut batch = writes.beginWriteOut(all);
     int count = batch.pages().count();
     store.buffer().sending(count);
-    PageFlusher out = commit.writeOut(batch.pages(), from);
+    PageFlusher out = commit.writeOut(batch.pages(), from, writes::requireMayOverwrite);
     IOException failure = null;
     boolean written = false;
     try {
       store.meta().requireLocks(inode); // no metaserver can fence an in-place overwrite
       if (store.announcer().announce(inode, batch.pages(), committed, writes)) {
         before = committed.version();
-        store.meta().requireLocks(inode); // again, because the request may have taken long
       }
       out.run(batch.earmarked());
       written = true;

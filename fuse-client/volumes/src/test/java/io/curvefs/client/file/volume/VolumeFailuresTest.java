@@ -3,6 +3,7 @@ package io.curvefs.client.file.volume;
 import static io.curvefs.client.file.volume.VolumeFixture.INODE;
 import static io.curvefs.client.file.volume.VolumeFixture.filled;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.error.ErrorCodeException;
@@ -538,5 +539,25 @@ class VolumeFailuresTest {
       on.file.flush();
     }
     assertThat(Collections.frequency(on.meta.takeRequests(), "CHUNKS")).isEqualTo(4);
+  }
+
+  @Test
+  void a_program_that_is_killed_while_its_write_out_waits_does_not_overwrite_its_successor()
+      throws IOException {
+    on.file.setWriters(hasLostSession -> hasLostSession);
+    on.write(0, filled(50_000, 1));
+    on.file.flush();
+    on.write(0, filled(50_000, 2));
+    VolumeFile successor = on.open();
+    successor.write(0, ByteBuffer.wrap(filled(50_000, 3)));
+    on.meta.beforeChange =
+        () -> {
+          on.meta.beforeChange = () -> {};
+          on.meta.loseSession();
+          assertThatCode(successor::flush).doesNotThrowAnyException();
+        };
+    on.flushFails();
+    on.assertHolds(filled(50_000, 3));
+    assertThat(on.file.isDirty()).isFalse();
   }
 }
