@@ -30,9 +30,11 @@ public final class ForegroundLoad {
   /** Records a log entry if it is a client's change other than a removal. */
   public void record(LogEntry entry) {
     Mutation mutation = entry.getMutation();
-    if (mutation.hasRequest()
-        && !mutation.getEffectsList().stream().allMatch(ForegroundLoad::removes)) {
-      record();
+    for (Effect effect : mutation.getEffectsList()) {
+      if (mutation.hasRequest() && !removes(effect)) {
+        record();
+        return;
+      }
     }
   }
 

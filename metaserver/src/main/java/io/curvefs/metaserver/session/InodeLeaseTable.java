@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.Collection;
 import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
@@ -390,7 +391,9 @@ public final class InodeLeaseTable {
 
   @GuardedBy("this")
   private ChangeLeaseInfo leaseToChanger(InodeChange change, long lease, long now) {
-    List<InodeId> inodes = change.files.stream().map(FileKey::inode).distinct().toList();
+    Set<InodeId> distinct = new LinkedHashSet<>();
+    change.files.forEach(file -> distinct.add(file.inode()));
+    List<InodeId> inodes = List.copyOf(distinct);
     LeaseHolder holder = holders.withLease(lease);
     if (change.files.isEmpty()
         || holder == null

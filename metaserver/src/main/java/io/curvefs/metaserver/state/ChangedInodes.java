@@ -10,7 +10,6 @@ import java.util.Collection;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.stream.Stream;
 
 /** Determines the inodes whose attributes, data or directory entries are changed by effects. */
 public final class ChangedInodes {
@@ -22,7 +21,9 @@ public final class ChangedInodes {
   public static Collection<InodeId> of(List<Effect> effects) {
     Set<InodeId> changed = new LinkedHashSet<>();
     for (Effect effect : effects) {
-      numbers(effect).map(InodeId::new).forEach(changed::add);
+      for (long number : numbers(effect)) {
+        changed.add(new InodeId(number));
+      }
     }
     return changed;
   }
@@ -59,9 +60,15 @@ public final class ChangedInodes {
    * Whether the sender of a request expects every change of the effects, and so needs no recall.
    */
   public static boolean areInScope(MutateRequest request, List<Effect> effects) {
-    return !request.hasScope()
-        || of(effects).stream()
-            .allMatch(inode -> request.getScope().getInodesList().contains(inode.value()));
+    if (!request.hasScope()) {
+      return true;
+    }
+    for (Effect effect : effects) {
+      if (!request.getScope().getInodesList().containsAll(numbers(effect))) {
+        return false;
+      }
+    }
+    return true;
   }
 
   /**
@@ -74,7 +81,7 @@ public final class ChangedInodes {
       if (effect.hasRemoveDirectory()
           || effect.hasReparent()
           || (effect.hasChangeLinks() && effect.getChangeLinks().getDelta() <= 0)) {
-        numbers(effect).map(InodeId::new).forEach(inodes::add);
+        numbers(effect).forEach(number -> inodes.add(new InodeId(number)));
       }
     }
     return inodes;
@@ -92,30 +99,30 @@ public final class ChangedInodes {
     return effects.stream().allMatch(effect -> effect.hasInsertDentry() || effect.hasInsertInode());
   }
 
-  private static Stream<Long> numbers(Effect effect) {
+  private static List<Long> numbers(Effect effect) {
     return switch (effect.getKindCase()) {
-      case INSERT_DENTRY -> Stream.of(effect.getInsertDentry().getParent());
-      case INSERT_ENTRIES -> Stream.of(effect.getInsertEntries().getParent());
-      case REMOVE_DENTRY -> Stream.of(effect.getRemoveDentry().getParent());
-      case REPLACE_DENTRY -> Stream.of(effect.getReplaceDentry().getParent());
-      case REMOVE_DIRECTORY -> Stream.of(effect.getRemoveDirectory().getInode());
-      case CHANGE_LINKS -> Stream.of(effect.getChangeLinks().getInode());
-      case REPARENT -> Stream.of(effect.getReparent().getInode());
-      case SET_ATTRIBUTES -> Stream.of(effect.getSetAttributes().getInode());
-      case COMMIT_EXTENTS -> Stream.of(effect.getCommitExtents().getInode());
-      case REPLACE_EXTENTS -> Stream.of(effect.getReplaceExtents().getInode());
-      case MARK_PENDING -> Stream.of(effect.getMarkPending().getInode());
-      case DISCARD_PENDING -> Stream.of(effect.getDiscardPending().getInode());
-      case SET_XATTR -> Stream.of(effect.getSetXattr().getInode());
-      case REMOVE_XATTR -> Stream.of(effect.getRemoveXattr().getInode());
-      case COMMIT_BLOCKS -> Stream.of(effect.getCommitBlocks().getInode());
-      case PUNCH_HOLE -> Stream.of(effect.getPunchHole().getInode());
-      case RESTORE_INODE -> Stream.of(effect.getRestoreInode().getInode());
-      case EMPTY_TRASH -> effect.getEmptyTrash().getInodesList().stream();
-      case SET_SECURITY_ATTRIBUTES -> Stream.of(effect.getSetSecurityAttributes().getInode());
-      case PREALLOCATE -> Stream.of(effect.getPreallocate().getInode());
-      case SET_QUOTA -> Stream.of(effect.getSetQuota().getDirectory());
-      case SET_TREES -> Stream.of(effect.getSetTrees().getInode());
+      case INSERT_DENTRY -> List.of(effect.getInsertDentry().getParent());
+      case INSERT_ENTRIES -> List.of(effect.getInsertEntries().getParent());
+      case REMOVE_DENTRY -> List.of(effect.getRemoveDentry().getParent());
+      case REPLACE_DENTRY -> List.of(effect.getReplaceDentry().getParent());
+      case REMOVE_DIRECTORY -> List.of(effect.getRemoveDirectory().getInode());
+      case CHANGE_LINKS -> List.of(effect.getChangeLinks().getInode());
+      case REPARENT -> List.of(effect.getReparent().getInode());
+      case SET_ATTRIBUTES -> List.of(effect.getSetAttributes().getInode());
+      case COMMIT_EXTENTS -> List.of(effect.getCommitExtents().getInode());
+      case REPLACE_EXTENTS -> List.of(effect.getReplaceExtents().getInode());
+      case MARK_PENDING -> List.of(effect.getMarkPending().getInode());
+      case DISCARD_PENDING -> List.of(effect.getDiscardPending().getInode());
+      case SET_XATTR -> List.of(effect.getSetXattr().getInode());
+      case REMOVE_XATTR -> List.of(effect.getRemoveXattr().getInode());
+      case COMMIT_BLOCKS -> List.of(effect.getCommitBlocks().getInode());
+      case PUNCH_HOLE -> List.of(effect.getPunchHole().getInode());
+      case RESTORE_INODE -> List.of(effect.getRestoreInode().getInode());
+      case EMPTY_TRASH -> effect.getEmptyTrash().getInodesList();
+      case SET_SECURITY_ATTRIBUTES -> List.of(effect.getSetSecurityAttributes().getInode());
+      case PREALLOCATE -> List.of(effect.getPreallocate().getInode());
+      case SET_QUOTA -> List.of(effect.getSetQuota().getDirectory());
+      case SET_TREES -> List.of(effect.getSetTrees().getInode());
       case INSERT_INODE,
           SET_LOCK,
           SHARE_CHUNKS,
@@ -126,7 +133,7 @@ public final class ChangedInodes {
           PUT_WRITE_INTENT,
           END_WRITE_INTENTS,
           KIND_NOT_SET ->
-          Stream.of();
+          List.of();
     };
   }
 }

@@ -1,6 +1,5 @@
 package io.curvefs.metaserver.state;
 
-import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
@@ -13,9 +12,7 @@ import io.curvefs.proto.InodeOrBuilder;
 import io.curvefs.proto.Partition;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TrashedBytes;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
@@ -31,11 +28,6 @@ public final class InodeRowUpdater {
   private final long logIndex;
   private final int versionEpoch;
   private final NamespaceRows namespace;
-
-  /** Whether a table has rows for a range of 256 inodes. An entry that removes inodes adds none. */
-  private final Map<ByteString, Boolean> rangeHasRows = new HashMap<>();
-
-  private int removals;
 
   /**
    * Creates the table for one entry.
@@ -217,10 +209,7 @@ public final class InodeRowUpdater {
     }
     rows.delete(RowKeys.inode(fileSystem, id));
     PendingWriteRows.remove(rows, fileSystem, inode);
-    removals++;
-    if (mayHaveRows(RowKeys.xattrs(fileSystem, id))) {
-      removeXattrs(id);
-    }
+    removeXattrs(id);
     if (inode.getPendingTruncationsCount() > 0) {
       rows.delete(RowKeys.pendingTruncation(fileSystem, id));
     }
@@ -240,23 +229,9 @@ public final class InodeRowUpdater {
     if (inode.getLength() > 0 || inode.getPendingTruncationsCount() > 0) {
       return true;
     }
-    if (!mayHaveRows(RowKeys.chunks(fileSystem, inode.getId()))) {
-      return false;
-    }
+
     List<NamespaceRows.IndexedChunk> first = namespace.chunkRows(new InodeId(inode.getId()), 0, 1);
     return !first.isEmpty() && first.get(0).chunk().getBlocksCount() > 0;
-  }
-
-  /**
-   * Saves a batch of removals the scan for each inode's rows, which mostly finds none.
-   *
-   * @param prefix ends with the inode's id
-   */
-  private boolean mayHaveRows(byte[] prefix) {
-    return removals == 1
-        || rangeHasRows.computeIfAbsent(
-            ByteString.copyFrom(prefix, 0, prefix.length - 1),
-            range -> !rows.scan(range.toByteArray(), null, 1).isEmpty());
   }
 
   private void removeXattrs(long id) {

@@ -41,6 +41,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
   private final Path directory;
   private final SharedRocksDbMemory resources;
   private final RowCache rowCache;
+  private final EmptyRangeCache emptyRanges;
   private final RunningTotals totals = new RunningTotals();
 
   /** Guards the native handle against being replaced under a reader. */
@@ -66,6 +67,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     this.directory = directory;
     this.resources = resources;
     this.rowCache = resources.rowCache();
+    this.emptyRanges = new EmptyRangeCache(rowCache);
     this.options = options;
     this.db = db;
     this.compactions = compactions;
@@ -124,6 +126,9 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
 
   @Override
   public byte @Nullable [] get(byte[] key) {
+    if (emptyRanges.isKnownEmpty(key)) {
+      return null;
+    }
     RowCache.CachedRow found = rowCache.find(this, key);
     return found == null ? load(key) : found.copy();
   }
@@ -146,6 +151,9 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     return new RowView() {
       @Override
       public byte @Nullable [] get(byte[] key) {
+        if (emptyRanges.isEmpty(key, ReplicaRowStore.this)) {
+          return null;
+        }
         RowCache.CachedRow found = rowCache.find(ReplicaRowStore.this, key);
         if (found != null) {
           return found.copy();
@@ -157,7 +165,9 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
 
       @Override
       public List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit) {
-        return ReplicaRowStore.this.scan(prefix, after, limit);
+        return emptyRanges.isEmpty(prefix, ReplicaRowStore.this)
+            ? List.of()
+            : ReplicaRowStore.this.scan(prefix, after, limit);
       }
 
       @Override
@@ -325,7 +335,12 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
 
   private long writeAndCache(WriteSet changes) {
     // Invalidate first: a reader that has seen one new row must not find an old one in the cache.
-    changes.forEach((key, value) -> rowCache.remove(this, key), key -> rowCache.remove(this, key));
+    changes.forEach(
+        (key, value) -> {
+          rowCache.remove(this, key);
+          emptyRanges.beforePut(key);
+        },
+        key -> rowCache.remove(this, key));
     long bytes = writeThrough(changes);
     changes.forEach(
         (key, value) -> rowCache.add(this, key, value), key -> rowCache.add(this, key, null));
@@ -479,6 +494,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
 
   private void closeDb() {
     rowCache.removeAll(this);
+    emptyRanges.clear();
     resources.flushPolicy().flushed(this);
     if (db != null) {
       compactor.close();

@@ -43,7 +43,11 @@ final class RowCache {
 
   /** Includes the store in the hash, because a session's rows have the same keys in all stores. */
   private static int slotOf(Object store, byte[] key) {
-    return ((Arrays.hashCode(key) ^ store.hashCode()) * SPREAD) >>> (Integer.SIZE - SLOTS_LOG2);
+    int hash = store.hashCode();
+    for (byte part : key) { // with the factor 31 of Arrays.hashCode, consecutive ids would collide
+      hash = (hash + part) * SPREAD;
+    }
+    return hash >>> (Integer.SIZE - SLOTS_LOG2);
   }
 
   /** Returns the cached row, or null on a cache miss. */

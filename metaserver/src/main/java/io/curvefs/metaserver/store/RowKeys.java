@@ -5,6 +5,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The key layout of every table, frozen by a golden test. A key is one table byte, then fixed-width
@@ -230,6 +231,18 @@ public final class RowKeys {
 
   static boolean isInlineBlock(byte[] key) {
     return key.length > 0 && key[0] == INLINE_BLOCK;
+  }
+
+  /**
+   * Returns the prefix that a key or prefix shares with the rows of 256 adjacent inodes, in the
+   * tables where mutations mostly find nothing. Otherwise null.
+   */
+  static byte @Nullable [] sparseRangeOf(byte[] key) {
+    if (key.length == 0 || (key[0] != LOCK && key[0] != XATTR && key[0] != CHUNK)) {
+      return null;
+    }
+    int length = (key[0] == LOCK ? 1 : 0) + 1 + 4 + 7;
+    return key.length > length ? Arrays.copyOf(key, length) : null;
   }
 
   public static byte[] queuedUpload(int fileSystem, long logIndex, long slice) {

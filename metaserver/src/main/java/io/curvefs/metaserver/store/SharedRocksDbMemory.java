@@ -24,6 +24,9 @@ public final class SharedRocksDbMemory implements AutoCloseable {
   private static final int BLOOM_BITS_PER_KEY = 10;
   private static final int BACKGROUND_JOBS = 2;
 
+  /** Enough for the rows of the entries between two flushes. */
+  private static final int MEMTABLE_FILTER_BYTES = 32 << 10;
+
   /** Number of RocksDB info log files kept per store. */
   public static final int LOG_FILES_KEPT = 2;
 
@@ -77,6 +80,10 @@ public final class SharedRocksDbMemory implements AutoCloseable {
     Options options = new Options();
     options.setCreateIfMissing(true);
     options.setWriteBufferManager(writeBuffers);
+    options.setAllowConcurrentMemtableWrite(false); // a store has one writer
+    options.setMemtableWholeKeyFiltering(true);
+    options.setMemtablePrefixBloomSizeRatio(
+        (double) MEMTABLE_FILTER_BYTES / options.writeBufferSize());
     options.setEnv(Env.getDefault());
     options.setMaxBackgroundJobs(BACKGROUND_JOBS);
     options.setCompressionType(CompressionType.LZ4_COMPRESSION);

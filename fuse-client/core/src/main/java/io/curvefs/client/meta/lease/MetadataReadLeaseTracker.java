@@ -5,6 +5,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -65,8 +66,10 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
   /** This mount's in-flight mutations, by Raft group. */
   private final Map<RaftGroupId, InFlightMutations> inFlight = new ConcurrentHashMap<>();
 
-  /** The in-flight mutations that remove or replace names. */
-  private final Queue<PendingMutation> removals = new ConcurrentLinkedQueue<>();
+  /**
+   * The in-flight mutations that remove or replace each name. Each list is guarded by its entry.
+   */
+  private final Map<EntryName, List<PendingMutation>> removals = new ConcurrentHashMap<>();
 
   /** The leases that have not been released, by epoch. */
   private final Map<Integer, Lease> byEpoch = new ConcurrentHashMap<>();
@@ -321,10 +324,23 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
       RaftGroupId group, @Nullable List<InodeId> scope, Set<EntryName> removed) {
     PendingMutation change = new PendingMutation(group, stamp(group), scope, removed);
     inFlightOf(group).add(change);
-    if (!removed.isEmpty()) {
-      removals.add(change);
+    for (EntryName name : removed) {
+      removals.compute(
+          name,
+          (same, known) -> {
+            List<PendingMutation> all = known == null ? new ArrayList<>(1) : known;
+            all.add(change);
+            return all;
+          });
     }
     return change;
+  }
+
+  private void endRemovals(PendingMutation change) {
+    for (EntryName name : change.removed) {
+      removals.computeIfPresent(
+          name, (same, all) -> all.remove(change) && all.isEmpty() ? null : all);
+    }
   }
 
   /**
@@ -334,12 +350,7 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
    * the inode's lease before it stops counting here.
    */
   public boolean isBeingRemoved(EntryName name) {
-    for (PendingMutation removal : removals) {
-      if (removal.removed.contains(name)) {
-        return true;
-      }
-    }
-    return false;
+    return removals.containsKey(name);
   }
 
   private static int bucket(InodeId inode) {
@@ -365,7 +376,7 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
     listeners.forEach(listener -> inodes.forEach(inode -> listener.endLease(inode, false)));
     LeaseStamp stamp = change.stamp;
     stamp.inFlight.remove(change);
-    removals.remove(change);
+    endRemovals(change);
     return new LeaseStamp(
         stamp.inFlight, stamp.lease, stamp.epoch, stamp.invalidationSequence, number);
   }
@@ -409,7 +420,7 @@ public final class MetadataReadLeaseTracker implements AutoCloseable {
     Lease held = leases.get(group);
     long now = nanoTime.getAsLong();
     replace(group, held == null ? 0 : held.number, now, now + IN_DOUBT_PERIOD.toNanos());
-    removals.remove(change);
+    endRemovals(change);
   }
 
   /** Switches to the given session and releases the leases of any other session. */
