@@ -12,8 +12,12 @@ import java.util.List;
 import java.util.Locale;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.stream.LongStream;
 
-/** Runs seeds one after another, continues after violations, and sums up what they exercised. */
+/** Runs seeds, continues after violations, and sums up what they exercised. */
 final class SeedSeries {
   private static final int TRACES_MAX = 3;
   private static final int SUMMARY_CHARACTERS_MAX = 200;
@@ -30,15 +34,32 @@ final class SeedSeries {
   private Duration simulated = Duration.ZERO;
 
   void run(long seed) throws IOException {
-    Duration cpuTimeBefore = cpuTime();
-    SeedRun run = SeedRun.of(seed);
+    add(SeedRun.of(seed));
+  }
+
+  /** A simulation uses only one core, and shares no state with another. */
+  void runTwoAtOnce(LongStream seeds) throws IOException {
+    ExecutorService threads = Executors.newFixedThreadPool(2);
+    try {
+      for (CompletableFuture<SeedRun> run :
+          seeds
+              .mapToObj(seed -> CompletableFuture.supplyAsync(() -> SeedRun.of(seed), threads))
+              .toList()) {
+        add(run.join());
+      }
+    } finally {
+      threads.shutdownNow();
+    }
+  }
+
+  private void add(SeedRun run) throws IOException {
+    long seed = run.seed();
     System.out.printf(
         Locale.ROOT,
-        "seed %d: %d simulated s, %d events, %d ms of CPU time%n",
+        "seed %d: %d simulated s, %d events%n",
         seed,
         run.simulated().toSeconds(),
-        run.events(),
-        cpuTime().minus(cpuTimeBefore).toMillis());
+        run.events());
     schedules++;
     events += run.events();
     simulated = simulated.plus(run.simulated());

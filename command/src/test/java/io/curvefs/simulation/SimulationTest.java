@@ -9,6 +9,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
@@ -53,20 +54,20 @@ class SimulationTest {
   @Tag("extended")
   void fixed_seeds_exercise_every_fault_without_a_violation() throws IOException {
     SeedSeries series = new SeedSeries();
-    for (long seed = 1; seed <= FIXED_SEEDS; seed++) {
-      series.run(seed);
-    }
+    series.runTwoAtOnce(LongStream.rangeClosed(1, FIXED_SEEDS));
     // Any change to a protocol changes which workloads the seeds choose.
     for (long seed = 2L * FIXED_SEEDS;
         seed <= 4L * FIXED_SEEDS && !series.counters().keySet().containsAll(WORKLOAD_COUNTERS);
-        seed++) {
-      series.run(seed);
+        seed += 2) {
+      series.runTwoAtOnce(LongStream.of(seed, seed + 1));
     }
-    series.run(3L * SeedRun.RECOVERY_SEED_STEP);
-    series.run(4L * SeedRun.RECOVERY_SEED_STEP);
-    series.run(SeedRun.ROLLBACK_SEED_STEP);
-    series.run(SeedRun.FIRST_VOLUME_SEED);
-    series.run(SeedRun.FIRST_VOLUME_SEED + SeedRun.VOLUME_SEED_STEP);
+    series.runTwoAtOnce(
+        LongStream.of(
+            3L * SeedRun.RECOVERY_SEED_STEP,
+            4L * SeedRun.RECOVERY_SEED_STEP,
+            SeedRun.ROLLBACK_SEED_STEP,
+            SeedRun.FIRST_VOLUME_SEED,
+            SeedRun.FIRST_VOLUME_SEED + SeedRun.VOLUME_SEED_STEP));
     series.finish();
 
     for (Procedure procedure : Procedure.values()) {
