@@ -50,7 +50,10 @@ final class OrphanReclaimer {
     for (Row row : orphans) {
       int fileSystem = RowKeys.fileSystemOf(row.key());
       InodeId inode = new InodeId(RowKeys.inodeOf(row.key()));
-      if (!leadership.opens().mayBeOpen(new SessionOpenInodeTracker.FileKey(fileSystem, inode))) {
+      SessionOpenInodeTracker.FileKey file = new SessionOpenInodeTracker.FileKey(fileSystem, inode);
+      if (leadership.opens().mayBeOpen(file)) {
+        leadership.opens().checkOrphan(file, group.scheduler().nanoTime());
+      } else {
         reclaimable.computeIfAbsent(fileSystem, f -> new ArrayList<>()).add(inode.value());
       }
     }

@@ -58,7 +58,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
               // only now that the open files among the recalled inodes are recorded
               leases.acknowledgeRecall(session, request.getAcknowledgedRecall());
               boolean known =
-                  opens.isReported(session)
+                  !opens.needsReport(session)
                       && (request.getFullList() || request.getTerm() == leadership.term());
               KeepOpenReply.Builder reply =
                   KeepOpenReply.newBuilder().setTerm(leadership.term()).setSendFullList(!known);

@@ -25,6 +25,8 @@ public final class SessionOpenInodeTracker {
   public static final Duration RETENTION =
       Duration.ofSeconds(Long.getLong("curvefs.orphan_retention_seconds", 30 * 60));
 
+  private static final Duration ORPHAN_CHECK_INTERVAL = Duration.ofMinutes(5);
+
   /** An inode of one of the group's file systems. */
   public record FileKey(int fileSystem, InodeId inode) {}
 
@@ -59,6 +61,13 @@ public final class SessionOpenInodeTracker {
 
   @GuardedBy("this")
   private final Set<SessionId> withFullReport = new HashSet<>();
+
+  /** When the holders of each open orphan are next asked for a report. */
+  @GuardedBy("this")
+  private final Map<FileKey, Long> orphanChecks = new HashMap<>();
+
+  @GuardedBy("this")
+  private final Set<SessionId> reportsDue = new HashSet<>();
 
   /**
    * Creates the table for a term.
@@ -113,7 +122,36 @@ public final class SessionOpenInodeTracker {
     if (files.isEmpty()) {
       bySession.remove(session);
     }
-    opens.computeIfPresent(file, (f, sessions) -> sessions == 1 ? null : sessions - 1);
+    if (opens.computeIfPresent(file, (f, sessions) -> sessions == 1 ? null : sessions - 1)
+        == null) {
+      orphanChecks.remove(file);
+    }
+  }
+
+  /**
+   * Asks the holders of an unlinked file for a {@link #report} now and then. No close follows an
+   * open whose reply was lost, or whose retry arrived after the close.
+   */
+  public synchronized void checkOrphan(FileKey file, long nowNanos) {
+    if (!opens.containsKey(file)) {
+      return;
+    }
+    long next = nowNanos + ORPHAN_CHECK_INTERVAL.toNanos();
+    Long due = orphanChecks.putIfAbsent(file, next);
+    if (due != null && nowNanos - due >= 0) {
+      orphanChecks.put(file, next);
+      bySession.forEach(
+          (session, files) -> {
+            if (files.containsKey(file)) {
+              reportsDue.add(session);
+            }
+          });
+    }
+  }
+
+  /** Whether the session is to send a {@link #report}. */
+  public synchronized boolean needsReport(SessionId session) {
+    return unreported.contains(session) || reportsDue.contains(session);
   }
 
   /**
@@ -125,6 +163,7 @@ public final class SessionOpenInodeTracker {
    */
   public synchronized boolean report(SessionId session, Map<FileKey, Long> held, long upTo) {
     unreported.remove(session);
+    reportsDue.remove(session);
     withFullReport.add(session);
     closeAll(session, upTo);
     held.keySet().forEach(retained::remove);
@@ -175,6 +214,7 @@ public final class SessionOpenInodeTracker {
 
   public synchronized void removeSession(SessionId session) {
     unreported.remove(session);
+    reportsDue.remove(session);
     withFullReport.remove(session);
     closeAll(session, Long.MAX_VALUE);
   }
