@@ -47,6 +47,12 @@ public interface ControlXattrs {
   /** Exists, with an empty value, if the mount has authenticated to its cluster with a token. */
   String AUTHENTICATED = "system.curvefs.authenticated";
 
+  /**
+   * On a directory, {@code UUID:PATH}: its file system and its path there. It is in the user
+   * namespace, because the Hadoop client can read no other.
+   */
+  String LOCATION = "user.curvefs.location";
+
   /** Exists, with an empty value, on a file that reads any of its bytes from an import source. */
   String HAS_IMPORTED = PREFIX + "clone.has_imported";
 

@@ -6,6 +6,7 @@ import io.curvefs.client.meta.bulk.ImportedDataReader;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.namespace.SnapshotDirectoryRule;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.paths.DirectoryPathCache;
 import io.curvefs.client.vfs.ControlXattrs.CallerCredentials;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -28,6 +29,7 @@ public final class XattrHandler {
   /** Selects the poolset that supplies the blocks of a file, or of files created in a directory. */
   private static final ByteString POOL_SET = ByteString.copyFromUtf8("curvefs.poolset");
 
+  private static final ByteString LOCATION = ByteString.copyFromUtf8(ControlXattrs.LOCATION);
   private static final ByteString HAS_IMPORTED =
       ByteString.copyFromUtf8(ControlXattrs.HAS_IMPORTED);
   private static final ByteString SHARE_IMPORTED =
@@ -38,6 +40,7 @@ public final class XattrHandler {
   private final OpenFiles files;
   private final ControlXattrs control;
   private final AclXattrs aclXattrs;
+  private final DirectoryPathCache paths;
   private final VfsOptions options;
 
   XattrHandler(
@@ -52,6 +55,7 @@ public final class XattrHandler {
     this.meta = meta;
     this.files = files;
     this.control = control;
+    this.paths = new DirectoryPathCache(namespace);
     this.options = options;
   }
 
@@ -65,6 +69,7 @@ public final class XattrHandler {
     return text.startsWith(ControlXattrs.TREE_PREFIX)
         || text.startsWith(ControlXattrs.WARMUP_PREFIX)
         || text.startsWith(ControlXattrs.ACTIVITY)
+        || text.equals(ControlXattrs.LOCATION)
         || text.equals(ControlXattrs.AUTHENTICATED)
         || text.equals(ControlXattrs.TREE_ADMIN_TICKET)
         || (isRoot && text.equals(ControlXattrs.METRICS))
@@ -76,6 +81,15 @@ public final class XattrHandler {
    */
   public boolean isGenerated(InodeId inode, ByteString name) {
     return isControl(inode, name) && !name.equals(POOL_SET) && !name.equals(HAS_IMPORTED);
+  }
+
+  private ByteString location(InodeId inode) throws ErrorCodeException {
+    ByteString path = namespace.attributes(inode).isDirectory() ? paths.of(inode) : null;
+    if (path == null) {
+      throw new ErrorCodeException(ErrorCode.ENODATA);
+    }
+    return ByteString.copyFromUtf8(meta.fileSystem().getUuid() + (path.isEmpty() ? ":/" : ":"))
+        .concat(path);
   }
 
   private static boolean isStored(ByteString name) {
@@ -90,6 +104,9 @@ public final class XattrHandler {
         throw new ErrorCodeException(ErrorCode.ENODATA);
       }
       return ByteString.copyFromUtf8(poolSet);
+    }
+    if (name.equals(LOCATION)) {
+      return location(inode);
     }
     if (name.equals(HAS_IMPORTED)) {
       if (namespace.attributes(inode).type() != FileType.REGULAR
