@@ -25,6 +25,7 @@
     <module>command/admin</module>
     <module>command/tools</module>
     <module>command</module>
+    <module>hadoop</module>
     <module>end-to-end</module>
   </modules>
 
@@ -57,6 +58,7 @@
     <progressbar.version>0.10.2</progressbar.version>
     <slf4j.version>2.0.19</slf4j.version>
     <logback.version>1.6.8</logback.version>
+    <hadoop.version>3.5.0</hadoop.version>
     <jspecify.version>1.0.1</jspecify.version>
 
     <!-- Tests and checks. -->

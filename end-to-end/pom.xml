@@ -17,6 +17,8 @@
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-space-allocator</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>com.tngtech.archunit</groupId><artifactId>archunit-junit5</artifactId></dependency>
+    <!-- Built first, for HadoopTest and the packages, but not on the class path. -->
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-hadoop</artifactId><version>${project.version}</version><type>pom</type><scope>test</scope></dependency>
     <!-- BenchmarkSuitesTest runs programs among their tests. -->
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-fuse-client</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-core</artifactId><type>test-jar</type><scope>test</scope></dependency>

@@ -1,0 +1,2 @@
+<!-- FsShell requires this file. -->
+<configuration/>
