@@ -56,7 +56,10 @@ class PackageTest {
     String enter = "set -e; cd '%s'; checkout='%s'\n".formatted(directory, Checkout.HOME);
     assertThat(Shell.inMountNamespace(enter + script).ok().out())
         .contains(
-            "/licences/Apache-2.0\n", "/libexec/check-fuse.sh\n", "/examples/shards/load.py\n");
+            "/share/curvefs/curvefs-hadoop.jar\n",
+            "/licences/Apache-2.0\n",
+            "/libexec/check-fuse.sh\n",
+            "/examples/shards/load.py\n");
   }
 
   @Test
