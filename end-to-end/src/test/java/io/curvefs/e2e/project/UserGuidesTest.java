@@ -66,6 +66,7 @@ class UserGuidesTest {
                 "packaging/trial",
                 "systemctl enable --now curvefs-mount@train")
             .page("docs/using/write-back.md")
+            .page("docs/using/spark.md")
             .page("docs/using/slurm.md")
             .runElsewhere(
                 "CURVEFS_DIR=/mnt/train/$USER sbatch train.sbatch images runs/first --steps 5000",
