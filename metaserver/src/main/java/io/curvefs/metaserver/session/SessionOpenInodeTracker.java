@@ -162,8 +162,9 @@ public final class SessionOpenInodeTracker {
    * @return as {@link #open(SessionId, Map)}
    */
   public synchronized boolean report(SessionId session, Map<FileKey, Long> held, long upTo) {
-    unreported.remove(session);
-    reportsDue.remove(session);
+    if (!reportsDue.remove(session)) { // a report for an orphan may predate the loss of its leases
+      unreported.remove(session);
+    }
     withFullReport.add(session);
     closeAll(session, upTo);
     held.keySet().forEach(retained::remove);

@@ -31,4 +31,20 @@ class OrphanCheckTest {
     assertThat(opens.mayBeOpen(orphan)).isFalse();
     assertThat(opens.needsReport(late)).isFalse();
   }
+
+  @Test
+  void a_delayed_report_for_an_orphan_does_not_cover_a_lease_that_has_lapsed_since() {
+    SessionOpenInodeTracker opens = new SessionOpenInodeTracker(List.of());
+    SessionId session = new SessionId(1);
+    FileKey orphan = new FileKey(1, new InodeId(7));
+    opens.open(orphan, session, 1);
+    opens.checkOrphan(orphan, 0);
+    opens.checkOrphan(orphan, TimeUnit.MINUTES.toNanos(5));
+    opens.markUnreported(session);
+
+    opens.report(session, Map.of(), 1);
+    assertThat(opens.isReported(session)).isFalse();
+    opens.report(session, Map.of(), 2);
+    assertThat(opens.isReported(session)).isTrue();
+  }
 }
