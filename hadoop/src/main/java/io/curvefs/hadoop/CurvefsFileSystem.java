@@ -14,6 +14,7 @@ import java.nio.file.DirectoryStream;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
+import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Paths;
 import java.nio.file.StandardOpenOption;
@@ -307,6 +308,12 @@ public final class CurvefsFileSystem extends FileSystem {
               statuses.add(status(child(path, entry.getFileName().toString()), entry));
             } catch (NoSuchFileException e) {
               // It has just been removed, or is a dangling symbolic link.
+            } catch (FileSystemException e) {
+              if (!Files.isSymbolicLink(entry)) {
+                throw e;
+              }
+              statuses.add(
+                  status(child(path, entry.getFileName().toString()), entry, NOFOLLOW_LINKS));
             }
           }
           return statuses.toArray(new FileStatus[0]);
@@ -323,8 +330,9 @@ public final class CurvefsFileSystem extends FileSystem {
     return onExisting(path, file -> status(path, file));
   }
 
-  private FileStatus status(Path path, java.nio.file.Path file) throws IOException {
-    Map<String, Object> stat = Files.readAttributes(file, STATUS_ATTRIBUTES);
+  private FileStatus status(Path path, java.nio.file.Path file, LinkOption... links)
+      throws IOException {
+    Map<String, Object> stat = Files.readAttributes(file, STATUS_ATTRIBUTES, links);
     boolean isDirectory = (boolean) requireNonNull(stat.get("isDirectory"));
     return new FileStatus(
         isDirectory ? 0 : (long) requireNonNull(stat.get("size")),

@@ -38,7 +38,8 @@ final class CurvefsInputStream extends FSInputStream {
   @Override
   public int read(long at, byte[] bytes, int offset, int length) throws IOException {
     validatePositionedReadArgs(at, bytes, offset, length);
-    int count = channel.read(ByteBuffer.wrap(bytes, offset, Math.min(length, READ_BYTES_MAX)), at);
+    ByteBuffer into = ByteBuffer.wrap(bytes, offset, Math.min(length, READ_BYTES_MAX));
+    int count = DeferredInterrupt.during(() -> channel.read(into, at));
     statistics.incrementBytesRead(Math.max(count, 0));
     return count;
   }
@@ -63,7 +64,9 @@ final class CurvefsInputStream extends FSInputStream {
 
   @Override
   public int available() throws IOException {
-    return (int) Math.max(0, Math.min(Integer.MAX_VALUE, channel.size() - position));
+    return (int)
+        Math.max(
+            0, Math.min(Integer.MAX_VALUE, DeferredInterrupt.during(channel::size) - position));
   }
 
   @Override

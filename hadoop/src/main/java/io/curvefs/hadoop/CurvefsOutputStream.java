@@ -30,6 +30,15 @@ final class CurvefsOutputStream extends BufferedOutputStream
     super.write(bytes, offset, length);
   }
 
+  @Override
+  public synchronized void flush() throws IOException {
+    DeferredInterrupt.during(
+        () -> {
+          super.flush();
+          return this;
+        });
+  }
+
   private void requireOpen() throws IOException {
     if (!channel.isOpen()) {
       throw new IOException(FSExceptionMessages.STREAM_IS_CLOSED);

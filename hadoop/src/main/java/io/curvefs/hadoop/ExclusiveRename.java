@@ -4,16 +4,16 @@ import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
 import static java.nio.file.StandardCopyOption.ATOMIC_MOVE;
 
 import java.io.IOException;
-import java.nio.file.AccessDeniedException;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.Paths;
-import java.nio.file.attribute.PosixFilePermissions;
+import java.util.UUID;
 
-/** A rename that replaces no data, whatever other hosts do. Java lacks RENAME_NOREPLACE. */
+/**
+ * A rename that replaces no data, whatever other hosts do. Java lacks RENAME_NOREPLACE, so a header
+ * before a file's new name asks the mount for it.
+ */
 final class ExclusiveRename {
   private ExclusiveRename() {}
 
@@ -23,43 +23,24 @@ final class ExclusiveRename {
       renameDirectory(source, target);
       return;
     }
-    boolean isLinked = claim(source, target);
+    // The kernel caches the long name for a moment, so each call has its own.
+    String header = String.format("%-256s", "curvefs-noreplace-" + UUID.randomUUID());
     try {
-      if (isLinked) {
-        Files.delete(source);
-      } else {
-        Files.move(source, target, ATOMIC_MOVE);
-      }
-    } catch (NoSuchFileException e) {
-      Files.delete(target); // another rename or a removal of the source came first
-      throw e;
-    } catch (IOException e) {
-      // After a timeout, the target may be the file's only name.
-      if (Files.exists(source, NOFOLLOW_LINKS)) {
-        Files.delete(target);
-      }
-      throw e;
+      Files.move(source, target.resolveSibling(header + target.getFileName()), ATOMIC_MOVE);
+    } finally {
+      refreshEntry(target);
     }
   }
 
   /**
-   * Creates the target as a hard link, and returns true. Linux refuses that for other users' files
-   * (protected_hardlinks), which get an unreadable placeholder instead.
+   * Makes the kernel forget that a name was missing (negative_timeout), as an exclusive creation
+   * does.
    */
-  private static boolean claim(Path source, Path target) throws IOException {
+  private static void refreshEntry(Path target) {
     try {
-      Files.createLink(target, source);
-      return true;
-    } catch (FileAlreadyExistsException | NoSuchFileException | AccessDeniedException e) {
-      throw e;
-    } catch (FileSystemException e) {
-      if (Files.getOwner(source, NOFOLLOW_LINKS).equals(Files.getOwner(Paths.get("/proc/self")))) {
-        throw e;
-      }
-      Files.createFile(
-          target,
-          PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("---------")));
-      return false;
+      Files.createLink(target, target.resolveSibling("."));
+    } catch (IOException e) {
+      // A directory can never be linked.
     }
   }
 

@@ -45,7 +45,7 @@ final class PinnedMountCache {
           return current.retain();
         }
       }
-      PinnedMounts opened = new PinnedMounts(name, onlyPoint);
+      PinnedMounts opened = DeferredInterrupt.during(() -> new PinnedMounts(name, onlyPoint));
       synchronized (this) {
         clear();
         current = opened.retain();

@@ -150,6 +150,42 @@ class TwoMountsSuite {
   }
 
   @Test
+  void a_rename_is_one_operation_even_to_the_longest_name() throws Exception {
+    String name = "n".repeat(255);
+    write(there, "source", "text");
+    assertThat(there.exists(path(name))).isFalse();
+    String unlinks =
+        "getfattr --absolute-names --only-values -n curvefs.stats "
+            + THERE
+            + " | sed -n '/^curvefs.meta.requests{.*LINK/p'";
+    String before = bash(unlinks);
+    assertThat(there.rename(path("source"), path(name))).isTrue();
+    assertThat(bash(unlinks)).isEqualTo(before);
+    assertThat(read(there, name)).isEqualTo("text");
+    assertThat(bash("! touch curvefs-noreplace-" + name + " 2> /dev/null; ls -A")).isEqualTo(name);
+  }
+
+  @Test
+  void an_interrupted_task_closes_its_file_and_cleans_up() throws IOException {
+    OutputStream out = here.create(path("file"));
+    out.write('a');
+    Thread.currentThread().interrupt();
+    try {
+      out.close();
+      assertThat(read(there, "file")).isEqualTo("a");
+      assertThat(there.delete(path("file"), false)).isTrue();
+    } finally {
+      assertThat(Thread.interrupted()).isTrue();
+    }
+  }
+
+  @Test
+  void a_looping_symbolic_link_does_not_fail_a_listing() throws Exception {
+    bash("touch file; ln -s loop loop");
+    assertThat(here.listStatus(directory)).hasSize(2);
+  }
+
+  @Test
   void file_context_replaces_a_file_only_on_request() throws IOException {
     FileContext context = FileContext.getFileContext(CurvefsContract.ROOT, only(THERE));
     write(here, "old", "old");

@@ -28,6 +28,15 @@ final class FuseNameCallbacks {
 
   private static final int EXCHANGE = 2;
 
+  /**
+   * For the Hadoop client, because Java has no RENAME_NOREPLACE: a rename to a header and a name is
+   * such a rename to that name. The header starts with this text, and is longer than any valid
+   * name.
+   */
+  private static final ByteString NO_REPLACE_PREFIX = ByteString.copyFromUtf8("curvefs-noreplace-");
+
+  private static final int NO_REPLACE_HEADER_BYTES = 256;
+
   private static final ByteString DOT = ByteString.copyFromUtf8(".");
   private static final ByteString DOT_DOT = ByteString.copyFromUtf8("..");
 
@@ -72,6 +81,9 @@ final class FuseNameCallbacks {
   private void lookup(long request, long parent, long nameAddress) throws IOException {
     InodeId directory = nodes.inodeOf(parent);
     ByteString name = FuseRequestRunner.name(nameAddress);
+    if (hasNoReplaceHeader(name)) {
+      throw new ErrorCodeException(ErrorCode.ENOENT);
+    }
     InodeId synced = pageSync.resolve(replies, request, name);
     if (synced != null) {
       Attributes file = vfs.attributes().get(synced);
@@ -205,8 +217,13 @@ final class FuseNameCallbacks {
     InodeId from = nodes.inodeOf(parent);
     InodeId to = nodes.inodeOf(newParent);
     ByteString source = FuseRequestRunner.name(nameAddress);
-    ByteString target = FuseRequestRunner.name(newName);
-    int flags = opcodeShim.renameFlags();
+    ByteString given = FuseRequestRunner.name(newName);
+    boolean hasHeader = opcodeShim.renameFlags() == 0 && hasNoReplaceHeader(given);
+    ByteString target = hasHeader ? given.substring(NO_REPLACE_HEADER_BYTES) : given;
+    int flags = hasHeader ? NO_REPLACE : opcodeShim.renameFlags();
+    if (target.equals(DOT) || target.equals(DOT_DOT)) {
+      throw new ErrorCodeException(ErrorCode.EEXIST);
+    }
     IoAction change =
         switch (flags) {
           case 0 ->
@@ -222,6 +239,10 @@ final class FuseNameCallbacks {
     vfs.paths().awaitOtherNodes(parent);
     vfs.paths().awaitOtherNodes(newParent);
     replies.done(request);
+  }
+
+  private static boolean hasNoReplaceHeader(ByteString name) {
+    return name.size() > NO_REPLACE_HEADER_BYTES && name.startsWith(NO_REPLACE_PREFIX);
   }
 
   private void readlink(long request, long inode) throws IOException {
