@@ -96,7 +96,7 @@ final class PageFlusher {
       BlockRunMap pending,
       PartlyWrittenBlocks parts,
       @Nullable SessionId owner,
-      DirtyPages pages,
+      UncommittedVolumeWrites.WriteOut batch,
       VolumeDevices.UnflushedVolumes unflushed,
       IoAction overwriteCheck) {
     this.overwriteCheck = overwriteCheck;
@@ -107,7 +107,8 @@ final class PageFlusher {
     this.pending = pending;
     this.parts = parts;
     this.owner = owner;
-    this.pages = pages;
+    this.pages = batch.pages();
+    this.earmarked = batch.earmarked();
     this.unflushed = unflushed;
     this.writes = new ParallelTransferRunner(store.transfers(), store.scheduler());
   }
@@ -208,13 +209,8 @@ final class PageFlusher {
     }
   }
 
-  /**
-   * Writes all pages. No write is in flight when this returns or throws.
-   *
-   * @param earmarkedBlocks the number of blocks earmarked for these and other pages
-   */
-  void run(int earmarkedBlocks) throws IOException {
-    earmarked = earmarkedBlocks;
+  /** Writes all pages. No write is in flight when this returns or throws. */
+  void run() throws IOException {
     pool.keepWindow(inode);
     boolean begun = false;
     try {

@@ -102,10 +102,11 @@ final class VolumeBlockCommitter {
    *
    * @param from the pool that supplies new blocks
    */
-  PageFlusher writeOut(DirtyPages pages, ReservedBlockPool from, IoAction overwriteCheck) {
+  PageFlusher writeOut(
+      UncommittedVolumeWrites.WriteOut batch, ReservedBlockPool from, IoAction overwriteCheck) {
     reservedFrom = from;
     return new PageFlusher(
-        store, inode, committed, from, pending, parts, session(), pages, unflushed, overwriteCheck);
+        store, inode, committed, from, pending, parts, session(), batch, unflushed, overwriteCheck);
   }
 
   /**

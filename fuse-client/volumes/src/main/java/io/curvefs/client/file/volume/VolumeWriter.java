@@ -199,7 +199,7 @@ final class VolumeWriter {
     UncommittedVolumeWrites.WriteOut batch = writes.beginWriteOut(all);
     int count = batch.pages().count();
     store.buffer().sending(count);
-    PageFlusher out = commit.writeOut(batch.pages(), from, writes::requireMayOverwrite);
+    PageFlusher out = commit.writeOut(batch, from, writes::requireMayOverwrite);
     IOException failure = null;
     boolean written = false;
     try {
@@ -207,7 +207,7 @@ final class VolumeWriter {
       if (store.announcer().announce(inode, batch.pages(), committed, writes)) {
         before = committed.version();
       }
-      out.run(batch.earmarked());
+      out.run();
       written = true;
     } catch (IOException e) {
       failure = e;

@@ -23,8 +23,10 @@ import org.slf4j.LoggerFactory;
 final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
   private static final Logger log = LoggerFactory.getLogger(WriteIntentKeeper.class);
 
-  /** Longer than the session of a host's previous boot can outlast that boot. */
   private static final long RETRY_NANOS = Duration.ofMinutes(1).toNanos();
+
+  /** The checks never end, because an outage prolongs the session of the host's previous boot. */
+  private static final long BOOT_CHECK_NANOS_MAX = Duration.ofHours(1).toNanos();
 
   private static final Duration CLOSE_WAIT_MAX = Duration.ofSeconds(15);
   private static final int HOSTS_LOGGED_MAX = 3;
@@ -38,7 +40,7 @@ final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
   private volatile boolean isStarted;
 
   // Only the thread uses these.
-  private int bootChecksLeft = 2;
+  private long bootCheckNanos = RETRY_NANOS;
   private long nextCheckAt;
   private long nextReportAt;
 
@@ -94,7 +96,7 @@ final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
         intents.maintain();
       }
       long now = scheduler.nanoTime();
-      if (bootChecksLeft > 0 && now - nextCheckAt >= 0) {
+      if (now - nextCheckAt >= 0) {
         nextCheckAt = now + RETRY_NANOS;
         if (!held.isEnabled()) {
           meta.refreshFileSystem(); // the end of a hold starts no routing epoch
@@ -105,7 +107,8 @@ final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
                 "released {} that writes from before this host's reboot could reach",
                 ByteSize.text(hold.reachableBytes()));
           }
-          bootChecksLeft--;
+          nextCheckAt = now + bootCheckNanos;
+          bootCheckNanos = Math.min(2 * bootCheckNanos, BOOT_CHECK_NANOS_MAX);
         }
       }
       if (now - nextReportAt >= 0 && isOutOfSpace.getAndSet(false)) {

@@ -560,4 +560,18 @@ class VolumeFailuresTest {
     on.assertHolds(filled(50_000, 3));
     assertThat(on.file.isDirty()).isFalse();
   }
+
+  @Test
+  void a_write_out_that_fails_before_its_first_transfer_keeps_no_blocks() throws IOException {
+    on.meta.scarce = true; // no blocks are reserved in the background
+    on.write(0, filled(10, 1));
+    on.file.flush();
+    on.write(0, filled(20_000, 2));
+    on.meta.losesAnswers = true;
+    on.flushFails();
+    on.meta.losesAnswers = false;
+    on.file.flush();
+    on.pool.releaseSpare(true);
+    assertThat(on.meta.reservedBlocks()).isZero();
+  }
 }
