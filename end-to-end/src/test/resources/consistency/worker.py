@@ -307,6 +307,8 @@ def describe_tree(root):
     """The items are the versions of the tree to which its files belong."""
     listings = {directory: unless_removed(os.listdir, f'{root}/{directory}') for directory in ('', 'sub/', 'sub/deep/')}
     paths = [directory + name for directory, names in listings.items() for name in names or []]
+    if not os.getxattr('.', 'curvefs.bucket').startswith(b'http'):  # on volumes, a copy writes under temporary names
+        paths = [path for path in paths if not os.path.basename(path).startswith('.curvefs-copy.')]
     if len(set(paths) & TREE_PATHS) < len(paths):
         return {'saw': 'corrupt', 'detail': f'duplicate or unknown names {set(paths) - TREE_PATHS}'}
     files = {path: describe_version(data) for path in [*TREE_FILES, *TREE_LINKS]
