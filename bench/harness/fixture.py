@@ -94,6 +94,7 @@ class Fixture:
 
     def turns(self, systems: Sequence[T], warmups: int = 0) -> Iterator[T]:
         """Yields each system once a round, in alternating order. Warm-up rounds are not recorded."""
+        warmups = max(warmups, self.options.warmup_rounds)
         for current in range(1 if self.options.smoke else 1 - warmups, self.options.rounds + 1):
             self.round = current
             yield from systems if current % 2 else reversed(systems)

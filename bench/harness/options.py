@@ -66,6 +66,7 @@ class Parser(argparse.ArgumentParser):
         self.set_defaults(peer=[], warm=[], peers_only=False)
         add("--baseline", type=directory, metavar="DIR", help="also measure this built checkout or unpacked package")
         self.count("--rounds", 3, "measurements of each row")
+        self.count("--warmup-rounds", 0, "unrecorded rounds that come first, if the suite has fewer", 0)
         self.flag("--smoke", "one round at tiny sizes, to check that the suite works")
         self.flag("--http", "use HTTP instead of HTTPS to the store")
         self.count("--latency-millis", None, "the store's time to the first byte (30)", 0)

@@ -4,7 +4,7 @@ Callers create, stat, rename and remove empty files, in a private directory each
 Linux admits one change at a time to a directory, so callers on one mount take turns in a shared one.
 A rename there and back counts as two operations. The kernel's caches are dropped before the stats.
 
-The rows of new processes have their first 10,000 operations. The others follow --warmup changes.
+The rows of new processes have their first 10,000 operations. The others follow --warmup-changes.
 CurveFS uses the compilers of a large host, unless CURVEFS_JAVA_FLAGS is set, even if it is empty.
 Its clusters run one after the other, and peers run beside the first.
 
@@ -24,7 +24,7 @@ from harness.host import progress
 from harness.options import Parser, assignment, at_least
 from harness.workloads import Item, Load, make_parents
 
-SMOKE = "--files=64 --warmup=0 --clusters 1"
+SMOKE = "--files=64 --warmup-changes=0 --clusters 1"
 FIRST_FILES = 2000  # five operations each
 PHASES = {"create": "create", "stat": "stat", "rename": "rename", "remove": "unlink"}
 SERIAL_DIVISOR = 8
@@ -87,7 +87,7 @@ def add_options(parser: Parser) -> None:
     parser.add_argument("--clusters", type=at_least(1), nargs="+", default=[1, 3], metavar="N", help=clusters_help)
     parser.count("--callers", 64, "threads of the rows with many callers", 2)
     parser.count("--files", 4000, f"files of a row, divided by {SERIAL_DIVISOR} where callers take turns", SERIAL_DIVISOR)
-    parser.count("--warmup", 80_000, "changes before the warm rows", 0)
+    parser.count("--warmup-changes", 80_000, "changes before the warm rows", 0)
     parser.parts("new", "private", "shared", "single")
 
 
@@ -104,8 +104,8 @@ def measure(bench: Fixture, targets: list[Target]) -> None:
     }
     chosen = [trees[part] for part in trees if part in options.only]
     for target in targets if chosen else []:
-        for done in range(0, options.warmup, 4 * options.files):
-            progress(f"warming up {target.name}: {done:,} of {options.warmup:,} changes")
+        for done in range(0, options.warmup_changes, 4 * options.files):
+            progress(f"warming up {target.name}: {done:,} of {options.warmup_changes:,} changes")
             private.churn(target.directory.root / f"warmup {done}")
     for target in bench.turns(targets):
         for label, tree in chosen:
