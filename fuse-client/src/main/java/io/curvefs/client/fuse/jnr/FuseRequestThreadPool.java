@@ -22,6 +22,7 @@ final class FuseRequestThreadPool {
 
   private static final long TICK_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
   private static final int TICKS_PER_SHRINK = 20;
+  private static final int CORES = Runtime.getRuntime().availableProcessors();
 
   private final int minThreads;
   private final Supplier<ExitReason> loop;
@@ -148,13 +149,18 @@ final class FuseRequestThreadPool {
   }
 
   /**
-   * The calling thread has served its request.
+   * The calling thread has served its request. With more requests than cores, it yields. Otherwise
+   * it would serve requests until its time slice ends in the middle of one, which then waits for a
+   * slice of every other thread.
    *
    * @return false if the thread should exit with {@link ExitReason#RETIRED}
    */
+  @SuppressWarnings("ThreadPriorityCheck") // only a hint
   boolean requestFinished() {
     boolean retires = retireIfSurplus();
-    busy.decrementAndGet();
+    if (busy.decrementAndGet() >= CORES) {
+      Thread.yield();
+    }
     return !retires;
   }
 
