@@ -1,6 +1,6 @@
 """The phases of mdtest with one and many callers, in new and in warmed-up processes.
 
-Callers create, stat, rename and remove empty files, in a private directory each or in a shared one.
+Callers create, stat, rename and remove empty files, in as many directories as callers or in one.
 Linux admits one change at a time to a directory, so callers on one mount take turns in a shared one.
 A rename there and back counts as two operations. The kernel's caches are dropped before the stats.
 
@@ -43,7 +43,7 @@ class Target(System):
         """Returns the CPU time by a thread's name and id, without the compilers and collectors."""
         times: Counter[tuple[str, int]] = Counter()
         for role, pids in self.processes().items():
-            for pid, task in ((pid, task) for pid in pids for task in Path(f"/proc/{pid}/task").iterdir()):
+            for pid, task in ((owner, path) for owner in pids for path in Path(f"/proc/{owner}/task").iterdir()):
                 with contextlib.suppress(OSError):  # it has exited
                     name, nanos = (task / "comm").read_text().strip(), int((task / "schedstat").read_text().split()[0])
                     if name.startswith("JRaft-FSMCaller"):
