@@ -9,6 +9,7 @@ import java.io.IOException;
 import java.io.OutputStream;
 import java.net.URI;
 import java.nio.channels.FileChannel;
+import java.nio.file.AccessDeniedException;
 import java.nio.file.DirectoryIteratorException;
 import java.nio.file.DirectoryStream;
 import java.nio.file.FileSystemException;
@@ -52,6 +53,7 @@ import org.jspecify.annotations.Nullable;
 public final class CurvefsFileSystem extends FileSystem {
   static final String SCHEME = "curvefs";
   private static final long BLOCK_BYTES = 128L << 20;
+  private static final int LINK_HOPS_MAX = 40;
   private static final int BUFFER_BYTES_MIN = 64 << 10;
   private static final String STATUS_ATTRIBUTES =
       "unix:size,isDirectory,lastModifiedTime,lastAccessTime,mode,owner,group";
@@ -178,7 +180,7 @@ public final class CurvefsFileSystem extends FileSystem {
   private FSDataOutputStream output(FileChannel channel, int bufferBytes) throws IOException {
     try {
       OutputStream out = new CurvefsOutputStream(channel, Math.max(bufferBytes, BUFFER_BYTES_MIN));
-      return new FSDataOutputStream(out, statistics, channel.position());
+      return new FSDataOutputStream(out, statistics, DeferredInterrupt.during(channel::position));
     } catch (IOException e) {
       channel.close();
       throw e;
@@ -309,7 +311,9 @@ public final class CurvefsFileSystem extends FileSystem {
             } catch (NoSuchFileException e) {
               // It has just been removed, or is a dangling symbolic link.
             } catch (FileSystemException e) {
-              if (!Files.isSymbolicLink(entry)) {
+              // After an I/O error, the link's own length would make a reader stop early.
+              if (!(e instanceof AccessDeniedException && Files.isSymbolicLink(entry))
+                  && !isLinkLoop(entry)) {
                 throw e;
               }
               statuses.add(
@@ -318,6 +322,14 @@ public final class CurvefsFileSystem extends FileSystem {
           }
           return statuses.toArray(new FileStatus[0]);
         });
+  }
+
+  private static boolean isLinkLoop(java.nio.file.Path entry) throws IOException {
+    java.nio.file.Path link = entry;
+    for (int hops = 0; hops < LINK_HOPS_MAX && Files.isSymbolicLink(link); hops++) {
+      link = link.resolveSibling(Files.readSymbolicLink(link));
+    }
+    return Files.isSymbolicLink(link);
   }
 
   /** Without the prefix, Hadoop would take a name with a colon for a URI. */

@@ -54,7 +54,11 @@ final class CurvefsOutputStream extends BufferedOutputStream
   @Override
   public void hsync() throws IOException {
     flush();
-    channel.force(true);
+    DeferredInterrupt.during(
+        () -> {
+          channel.force(true);
+          return this;
+        });
   }
 
   @Override

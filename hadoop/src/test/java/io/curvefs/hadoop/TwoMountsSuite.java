@@ -167,16 +167,30 @@ class TwoMountsSuite {
 
   @Test
   void an_interrupted_task_closes_its_file_and_cleans_up() throws IOException {
-    OutputStream out = here.create(path("file"));
+    FSDataOutputStream out = here.create(path("file"));
     out.write('a');
     Thread.currentThread().interrupt();
     try {
+      out.hsync();
       out.close();
       assertThat(read(there, "file")).isEqualTo("a");
       assertThat(there.delete(path("file"), false)).isTrue();
     } finally {
       assertThat(Thread.interrupted()).isTrue();
     }
+  }
+
+  @Test
+  void a_directory_cannot_be_renamed_with_the_header() throws Exception {
+    String target = "curvefs-noreplace-" + "n".repeat(255);
+    assertThat(bash("mkdir kept; ! perl -e 'exit !rename qw(kept " + target + ")'; ls -A"))
+        .isEqualTo("kept");
+  }
+
+  @Test
+  void another_error_on_the_target_of_a_link_fails_a_listing() throws Exception {
+    bash("ln -s " + "n".repeat(300) + " link");
+    assertThatThrownBy(() -> here.listStatus(directory)).isInstanceOf(IOException.class);
   }
 
   @Test

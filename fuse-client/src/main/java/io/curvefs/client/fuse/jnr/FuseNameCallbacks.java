@@ -224,6 +224,9 @@ final class FuseNameCallbacks {
     if (target.equals(DOT) || target.equals(DOT_DOT)) {
       throw new ErrorCodeException(ErrorCode.EEXIST);
     }
+    if (hasHeader) {
+      rejectDirectory(from, source);
+    }
     IoAction change =
         switch (flags) {
           case 0 ->
@@ -239,6 +242,20 @@ final class FuseNameCallbacks {
     vfs.paths().awaitOtherNodes(parent);
     vfs.paths().awaitOtherNodes(newParent);
     replies.done(request);
+  }
+
+  /** The kernel later drops the name with the header, and would detach all mounts below it. */
+  private void rejectDirectory(InodeId parent, ByteString name) throws IOException {
+    try {
+      if (vfs.paths().lookup(parent, name).isDirectory()) {
+        throw new ErrorCodeException(ErrorCode.EINVAL);
+      }
+    } catch (ErrorCodeException e) {
+      // The source is also missing if a new worker replays a rename that was applied.
+      if (e.errorCode() != ErrorCode.ENOENT) {
+        throw e;
+      }
+    }
   }
 
   private static boolean hasNoReplaceHeader(ByteString name) {
