@@ -41,6 +41,14 @@ public final class ErrorCodeException extends IOException {
     return errorCode;
   }
 
+  /** Whether this failure leaves it unknown if the request was or will be applied. */
+  public boolean isInDoubt() {
+    return switch (errorCode) {
+      case TIMED_OUT, UNREACHABLE, BUSY, EINTR -> true;
+      default -> false;
+    };
+  }
+
   @Override
   @SuppressWarnings("UnsynchronizedOverridesSynchronized") // does nothing at all
   public Throwable fillInStackTrace() {

@@ -1,7 +1,6 @@
 package io.curvefs.simulation.namespace;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import io.curvefs.client.meta.locks.LockClient;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -107,7 +106,7 @@ abstract class NamespaceWorkload implements Workload {
       simulation.trace(() -> description + ": " + e.errorCode() + ", " + e.getMessage());
       if (List.of(refusals).contains(e.errorCode())) {
         outcome = Outcome.REFUSED;
-      } else if (LockClient.isInDoubt(e) && !mustFinish) {
+      } else if (e.isInDoubt() && !mustFinish) {
         outcome = Outcome.UNKNOWN;
       } else {
         throw new AssertionError(

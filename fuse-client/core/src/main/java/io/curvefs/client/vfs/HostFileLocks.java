@@ -340,7 +340,7 @@ final class HostFileLocks {
         return now;
       } catch (ErrorCodeException e) {
         if (!claim.isLost()) {
-          if (takes && LockClient.isInDoubt(e)) {
+          if (takes && e.isInDoubt()) {
             record(claim, change);
           }
           throw e;

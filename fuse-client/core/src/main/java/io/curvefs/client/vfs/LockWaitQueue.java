@@ -259,8 +259,7 @@ final class LockWaitQueue implements AutoCloseable {
               if (failure != null) {
                 // The request for the lock reports an error that persists.
                 boolean isOutage =
-                    RpcErrors.unwrap(failure) instanceof ErrorCodeException why
-                        && LockClient.isInDoubt(why);
+                    RpcErrors.unwrap(failure) instanceof ErrorCodeException why && why.isInDoubt();
                 wait.stage = isOutage ? Stage.UNQUEUED : Stage.READY;
                 return;
               }

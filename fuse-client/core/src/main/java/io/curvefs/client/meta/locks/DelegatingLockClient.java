@@ -226,7 +226,7 @@ public final class DelegatingLockClient implements HandoverParticipant {
     try {
       reply = meta.mutations().changeLocks(claim, request(file, change, contention)).reply();
     } catch (ErrorCodeException e) {
-      if (change.getType() != FileLock.Type.NONE && LockClient.isInDoubt(e)) {
+      if (change.getType() != FileLock.Type.NONE && e.isInDoubt()) {
         record(file, change);
       }
       if (e.errorCode() == ErrorCode.EAGAIN) {

@@ -94,7 +94,7 @@ public final class LockClient {
                     attributes(file, reply),
                     null);
               } catch (ErrorCodeException e) {
-                if (!isInDoubt(e)) {
+                if (!e.isInDoubt()) {
                   throw e;
                 }
                 return new FirstLockResult(
@@ -158,11 +158,6 @@ public final class LockClient {
     Attributes now = Attributes.of(reply.getInode());
     cache.cacheIfNewer(now);
     return now;
-  }
-
-  /** Whether a failure of {@link #set} leaves its outcome unknown. */
-  public static boolean isInDoubt(ErrorCodeException failure) {
-    return MutationSender.isInDoubt(failure);
   }
 
   /** Returns the locks that all mounts hold on a file. */

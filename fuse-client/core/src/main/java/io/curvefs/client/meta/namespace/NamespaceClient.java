@@ -22,7 +22,6 @@ import io.curvefs.client.meta.session.FetchedAttributes;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.MetadataReader;
 import io.curvefs.client.meta.session.MutationChannel;
-import io.curvefs.client.meta.session.MutationSender;
 import io.curvefs.client.meta.session.ReadResponse;
 import io.curvefs.client.meta.usage.FileSystemUsage;
 import io.curvefs.client.meta.usage.UsageAggregator;
@@ -350,7 +349,7 @@ public final class NamespaceClient implements FileAttributeCache {
           ? known
           : freshAttributes(inode, last == null ? meta.reads().operationTimeout() : max);
     } catch (ErrorCodeException e) {
-      if (last == null || !MutationSender.isInDoubt(e)) {
+      if (last == null || !e.isInDoubt()) {
         throw e;
       }
       return last;

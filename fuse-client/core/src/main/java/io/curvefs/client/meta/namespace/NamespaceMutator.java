@@ -13,7 +13,6 @@ import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.MutationChannel;
 import io.curvefs.client.meta.session.MutationResult;
 import io.curvefs.client.meta.session.MutationScopes;
-import io.curvefs.client.meta.session.MutationSender;
 import io.curvefs.client.meta.session.MutationSender.MutationCall;
 import io.curvefs.client.meta.session.OpenFileClient;
 import io.curvefs.client.meta.trash.TrashClient;
@@ -112,7 +111,7 @@ public final class NamespaceMutator implements BatchNamespace {
     } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.EEXIST
           || e.errorCode() == ErrorCode.ENOENT
-          || MutationSender.isInDoubt(e)) { // it may have been applied
+          || e.isInDoubt()) { // it may have been applied
         names.invalidate(parent, name);
       }
       throw e;

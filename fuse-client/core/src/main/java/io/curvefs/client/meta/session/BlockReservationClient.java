@@ -172,7 +172,7 @@ public final class BlockReservationClient {
                     .addAllRanges(late.getReservedList()));
           }
         } catch (ErrorCodeException e) {
-          if (MutationSender.isInDoubt(e)) {
+          if (e.isInDoubt()) {
             return; // the request has been requeued
           }
           // Nothing was reserved, or the session has ended.

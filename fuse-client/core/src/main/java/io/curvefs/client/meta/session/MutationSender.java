@@ -378,14 +378,6 @@ public final class MutationSender {
     return reply.hasLostReply() ? reply.getLostReply() : null;
   }
 
-  /** Whether a failure leaves it unknown if the request was or will be applied. */
-  public static boolean isInDoubt(ErrorCodeException failure) {
-    return switch (failure.errorCode()) {
-      case TIMED_OUT, UNREACHABLE, BUSY, EINTR -> true;
-      default -> false;
-    };
-  }
-
   /** Whether a failure means that the group cannot tell if an earlier request was applied. */
   static boolean isReplyGone(ErrorCodeException failure) {
     return failure.errorCode() == ErrorCode.EIO || failure.errorCode() == ErrorCode.BAD_REQUEST;
@@ -486,7 +478,7 @@ public final class MutationSender {
     try {
       return send(request, change, deadline, () -> {});
     } catch (ErrorCodeException e) {
-      mayBeApplied = isInDoubt(e) || e.errorCode() == ErrorCode.SESSION_EXPIRED;
+      mayBeApplied = e.isInDoubt() || e.errorCode() == ErrorCode.SESSION_EXPIRED;
       throw e;
     } finally {
       if (mayBeApplied) {
@@ -530,7 +522,7 @@ public final class MutationSender {
       request.slot().markAnswered();
       return result;
     } catch (ErrorCodeException e) {
-      if (!isInDoubt(e)) {
+      if (!e.isInDoubt()) {
         request.slot().markAnswered();
       }
       // the caller will not update the cached entries, so invalidate them
@@ -542,7 +534,7 @@ public final class MutationSender {
       if (e.errorCode() == ErrorCode.SESSION_EXPIRED) {
         request.session().slots(request.group()).expire();
       }
-      isInDoubt = isInDoubt(e) && inDoubt.offer(request);
+      isInDoubt = e.isInDoubt() && inDoubt.offer(request);
       throw e;
     } finally {
       if (!isInDoubt) {
@@ -557,7 +549,7 @@ public final class MutationSender {
     if (failure == null) {
       return;
     }
-    if (RpcErrors.unwrap(failure) instanceof ErrorCodeException refused && !isInDoubt(refused)) {
+    if (RpcErrors.unwrap(failure) instanceof ErrorCodeException refused && !refused.isInDoubt()) {
       leases.completeMutation(change, List.of());
     } else {
       leases.markInDoubt(change);

@@ -78,7 +78,7 @@ public final class OpenFileClient {
       openFiles.opened(inode, number);
       return response;
     } catch (ErrorCodeException e) {
-      if (MutationSender.isInDoubt(e)) {
+      if (e.isInDoubt()) {
         // the open may still be applied, so report a close
         openFiles.opened(inode, number);
         openFiles.close(inode);

@@ -7,7 +7,6 @@ import io.curvefs.client.file.ReadPatternTracker;
 import io.curvefs.client.file.cached.CachedBlockReader;
 import io.curvefs.client.file.cached.VolumeFileVersion;
 import io.curvefs.client.meta.Attributes;
-import io.curvefs.client.meta.session.MutationSender;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -120,7 +119,7 @@ final class CachedVolumeReader {
    * second time.
    */
   private void bypass(Attributes file, IOException cause) throws ErrorCodeException {
-    if (cause instanceof ErrorCodeException refused && MutationSender.isInDoubt(refused)) {
+    if (cause instanceof ErrorCodeException refused && refused.isInDoubt()) {
       throw refused;
     }
     log.debug("inode {} is read from the volumes: {}", file.id(), cause.getMessage());
