@@ -191,6 +191,7 @@ class TwoMountsSuite {
   void another_error_on_the_target_of_a_link_fails_a_listing() throws Exception {
     bash("ln -s " + "n".repeat(300) + " link");
     assertThatThrownBy(() -> here.listStatus(directory)).isInstanceOf(IOException.class);
+    bash("rm link"); // a contract test lists the whole file system
   }
 
   @Test
