@@ -10,8 +10,8 @@ import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The current paths of directories that are asked for often. Verifying a known path takes lookups,
- * while finding one lists all ancestors. Thread-safe.
+ * Caches the paths of directories. Verifying a known path takes lookups, while finding one lists
+ * all ancestors. Thread-safe.
  */
 public final class DirectoryPathCache {
   private static final int ENTRIES_MAX = 1024;

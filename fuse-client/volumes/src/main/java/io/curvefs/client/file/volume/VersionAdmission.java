@@ -8,7 +8,8 @@ import java.util.function.LongSupplier;
 /**
  * Decides whether reads store a file's data version in the caches. Every change outdates all cached
  * blocks of a file, so a file must have been unchanged for a while, and for longer after each
- * version that this mount stored in vain. A wrong clock changes only what is stored. Thread-safe.
+ * cached version that became outdated. Close-to-open consistency does not depend on the clock.
+ * Thread-safe.
  */
 final class VersionAdmission {
   /**

@@ -9,7 +9,7 @@ import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 
 /**
- * What the files of a mount share to read through the block cache.
+ * The block cache of a mount, with its admission policy and read-ahead state.
  *
  * @param isEnabled whether the mount has a disk cache or memcached servers now
  */
