@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Sourced by bin/curvefs. Each check exits with the cause and the fix if this user cannot mount a FUSE file system.
+# Sourced by the commands. Each check exits with the cause and the fix if this user cannot mount a FUSE file system.
 
 container_fix='start it with --device /dev/fuse --cap-add SYS_ADMIN --security-opt apparmor=unconfined'
 
@@ -32,6 +32,13 @@ check_fusermount() {
   # libfuse tries the system's copy before the one in PATH, which may be that of a conda environment.
   [ -u /bin/fusermount ] || [ -u "$helper" ] \
     || cannot_mount "mounting without root needs a setuid fusermount: run 'chmod u+s $helper' as root"
+}
+
+# Only warns, because a metaserver needs no libfuse, and LD_LIBRARY_PATH may provide it. JnrFuseMount gives the same advice.
+warn_of_missing_libfuse() {
+  [[ $(PATH=$PATH:/sbin ldconfig -p 2> /dev/null) == *'libfuse.so.2 '* ]] \
+    || echo "curvefs: mounting needs libfuse 2, which is missing: install libfuse2t64 or libfuse2 with apt, or fuse-libs with" \
+      "dnf. If apt has neither, download and install libfuse2t64 from Debian 13, which needs only glibc" >&2
 }
 
 # warn_of_apparmor QUICKSTART_ARGUMENT... : only warns, because the profile may be disabled or extended.

@@ -77,4 +77,17 @@ class InstallPackagesTest {
     Shell.bash(programs, "rm *");
     assertThat(install(host + "rm mvn", "test").err()).endsWith("dnf install maven\n");
   }
+
+  @Test
+  void a_distribution_without_libfuse_2_is_told_where_to_get_it() {
+    String host =
+        """
+        for tool in apt-get apt-cache sudo; do cp ldconfig $tool; done
+        echo '"$@"' >> sudo
+        echo '[[ $* != install*libfuse2* ]] || exit 100' >> apt-get
+        """;
+    Shell.Result result = install(host, "run");
+    assertThat(result.exit()).isEqualTo(1);
+    assertThat(result.err()).contains("libfuse2t64 from Debian 13");
+  }
 }

@@ -152,7 +152,19 @@ class PackageTest {
         """;
     Shell.Result result = run(UNPACKED + script).ok();
     assertThat(result.out().lines()).containsExactly("old", "new", "1.0", "bin", "lib", "libexec");
-    assertThat(result.err()).contains("can take a minute");
+    assertThat(result.err()).contains("can take a minute").doesNotContain("libfuse");
+  }
+
+  @Test
+  void activation_succeeds_without_libfuse_2_and_says_where_to_get_it() {
+    String script =
+        """
+        mkdir lib path
+        touch lib/{curvefs-a.jar,curvefs.version}
+        cp /bin/true path/ldconfig
+        PATH=$PWD/path:$PATH bin/activate
+        """;
+    assertThat(run(UNPACKED + script).ok().err()).contains("libfuse2t64 from Debian 13");
   }
 
   /** needrestart evaluates the file as Perl, after its own defaults. */

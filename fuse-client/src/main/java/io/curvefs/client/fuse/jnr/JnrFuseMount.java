@@ -247,7 +247,8 @@ public final class JnrFuseMount {
       throw new IOException(
           "libfuse 2 is missing: install it; it can coexist with libfuse 3 (apt-get install"
               + " libfuse2; Debian 13, Ubuntu 24.04 and later: libfuse2t64; RHEL and Rocky:"
-              + " dnf install fuse fuse-libs)",
+              + " dnf install fuse fuse-libs). If apt has neither, download and install"
+              + " libfuse2t64 from Debian 13, which needs only glibc",
           e);
     }
   }
