@@ -5,7 +5,7 @@ on:
   workflow_call:
     inputs:
       name:
-        description: The gate or a part of the long tests
+        description: A shard of the gate, or a part of the long tests
         type: string
         required: true
       command:
@@ -41,6 +41,11 @@ jobs:
       - if: inputs.name == 'deploy'
         run: GOBIN=/usr/local/bin go install github.com/kubernetes-csi/csi-test/v5/cmd/csi-sanity@v5.6.0
       - run: ${{ inputs.command }}
+      - if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@v4
+        with:
+          name: times-${{ inputs.name }}
+          path: target/test-times.tsv
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

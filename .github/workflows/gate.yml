@@ -10,10 +10,14 @@ permissions:
 
 jobs:
   gate:
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
     uses: ./.github/workflows/debian.yml
     with:
-      name: gate
-      command: .ci/run
+      name: gate-${{ matrix.shard }}
+      command: .ci/run --shard ${{ matrix.shard }}/4
 
   # The build of a user without root.
   maven:

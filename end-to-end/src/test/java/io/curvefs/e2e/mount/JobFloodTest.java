@@ -7,6 +7,7 @@ import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.OrdinaryUser;
+import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -30,7 +31,7 @@ class JobFloodTest {
   /** Those of FUSE, the network and the JVM. */
   private static final int OTHER_THREADS_MAX = 128;
 
-  private final Cluster cluster = new Cluster(1);
+  private final Cluster cluster = SharedCluster.get();
   private final List<Process> floods = new ArrayList<>();
 
   private Mount mount;
@@ -38,14 +39,13 @@ class JobFloodTest {
   @BeforeEach
   void start() {
     Shell.bash(cluster.directory(), "chmod 755 .");
-    cluster.createFileSystem("flood", Cluster.NO_SMALL_WRITES);
-    mount = cluster.mount("flood", "memory_limit=1G", "allow_other");
+    String fileSystem = SharedCluster.newFileSystemWithoutSmallWrites();
+    mount = cluster.mount(fileSystem, "memory_limit=1G", "allow_other");
   }
 
   @AfterEach
   void stop() {
     floods.forEach(flood -> flood.destroyForcibly().onExit().join());
-    cluster.close();
   }
 
   private void flood(int uid, int orderLength) throws IOException {
@@ -90,7 +90,7 @@ class JobFloodTest {
         """);
     mount.dropCaches();
     long worker = mount.pid();
-    Path home = cluster.directory().resolve("fifth-user");
+    Path home = cluster.directory().resolve("fifth-user-" + mount.fileSystem());
     try (OrdinaryUser fifth = new OrdinaryUser(61005, 61005, home, cluster, mount)) {
       for (int uid = 61001; uid <= 61004; uid++) {
         flood(uid, orderLength);
