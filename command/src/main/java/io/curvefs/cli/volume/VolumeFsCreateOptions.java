@@ -29,11 +29,11 @@ public final class VolumeFsCreateOptions {
       names = "--quarantine",
       paramLabel = "SECONDS",
       description = {
-        "How long freed space is quarantined before reuse. Use at least 1.5 times the"
-            + " longest time a volume can delay a write. I/O fails if a volume is unresponsive"
+        "How long freed space is quarantined before reuse. I/O fails if a volume is unresponsive"
             + " for a quarter of this period.",
-        "Default: 180; 60 if all volumes are plain files; longer if a volume is mapped"
-            + " by curve-nbd with a --timeout above 120"
+        "Default: 180; 60 if all volumes are plain files. On a cluster that cannot use format"
+            + " version 11, it must be at least 1.5 times the longest delay of a write, and"
+            + " the default grows with the --timeout of curve-nbd."
       })
   @Nullable Integer quarantineSeconds;
 
