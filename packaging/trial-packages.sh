@@ -23,14 +23,16 @@ trial_forky() {
     apt-get update; apt-get dist-upgrade -y'
 
   step 'the .deb and the tarball say where to get libfuse 2'
-  online 'set -o pipefail; apt-get install -y ./curvefs_*.deb 2>&1 | tee installed'
+  online '! apt-get install -y ./curvefs_*.deb > refusal 2>&1 || exit 1
+    cat refusal; grep -q libfuse2t64-from-debian-13 refusal
+    apt-get install -y default-jre-headless fuse3'
   on 'mkdir /opt/tarball; tar -C /opt/tarball --strip-components 1 -xf curvefs-*.tar.gz
     /opt/tarball/bin/activate 2> activated
-    ! curvefs quickstart > started 2>&1 || exit 1
-    for output in installed activated started; do grep "libfuse2t64 from Debian 13" $output; done'
+    ! /opt/tarball/bin/curvefs quickstart > started 2>&1 || exit 1
+    for output in activated started; do grep "libfuse2t64 from Debian 13" $output; done'
 
   step 'both mount with the library from Debian 13'
-  online 'apt-get install -y ./libfuse2t64_*.deb'
+  online 'apt-get install -y ./libfuse2t64_*.deb; apt-get install -y ./curvefs_*.deb'
   on 'curvefs quickstart; cp /bin/bash ~/curvefs; curvefs stop
     /opt/tarball/bin/curvefs quickstart; cmp /bin/bash ~/curvefs/bash; curvefs stop --purge'
 }
