@@ -10,12 +10,14 @@ import os
 import random
 import sys
 import time
+from collections.abc import Iterable
 from pathlib import Path
 
 CHECKPOINT_BYTES = 12 << 20  # more than the first host may upload in a step
 RESULT_BYTES = 1_500_000
 VOLUME_FILES = 13  # a file is then old enough to be cached before it is overwritten, each time by the other host
 PAUSE_SECONDS = 1
+REMOTE_LOAD_STEPS = 13  # loading every checkpoint on the second host would leave no backlog
 
 
 def content(step: int, size: int) -> bytes:
@@ -37,6 +39,11 @@ def expect(path: Path, data: bytes) -> None:
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
+def expect_names(directory: Path, names: Iterable[object]) -> None:
+    if difference := set(os.listdir(directory)) ^ set(map(str, names)):
+        sys.exit(f"{directory} has missing or unexpected entries: {sorted(difference)}")
+
+
 def volume_file(host: Path, step: int) -> Path:
     return host / f"volume/{step % VOLUME_FILES}"
 
@@ -47,6 +54,8 @@ def run_step(hosts: list[Path], step: int) -> None:
     temporary = first / "bucket/checkpoints/temporary"
     write(temporary, checkpoint)
     expect(temporary.rename(temporary.with_name(str(step))), checkpoint)
+    if step % REMOTE_LOAD_STEPS == 0:
+        expect(second / f"bucket/checkpoints/{step}", checkpoint)
 
     write(second / f"bucket/result-{step}", result)
     expect(first / f"bucket/result-{step}", result)
@@ -84,9 +93,12 @@ def verify(host: Path, steps: int) -> None:
         expect(host / f"bucket/result-{step}", content(step, RESULT_BYTES))
     for step in range(steps)[-VOLUME_FILES:]:
         expect(volume_file(host, step), content(step, RESULT_BYTES))
+    expect(host / f"volume/result-{steps - 1}", content(steps - 1, RESULT_BYTES))
+    expect_names(host / "volume", [*range(VOLUME_FILES), f"result-{steps - 1}"])
+    expect_names(host / "bucket/checkpoints", range(steps))
     log = host / "bucket/job.log"
-    by_rank = sorted(log.read_text().splitlines(), key=lambda line: line[:1])
-    if by_rank != [f"{rank} {step}" for rank in range(2) for step in range(steps)]:
+    by_rank = sorted(log.read_text().splitlines(keepends=True), key=lambda line: line[:1])
+    if by_rank != [f"{rank} {step}\n" for rank in range(2) for step in range(steps)]:
         sys.exit(f"{log} has missing, repeated or reordered lines")
 
 
