@@ -46,6 +46,7 @@ class JobFloodTest {
   @AfterEach
   void stop() {
     floods.forEach(flood -> flood.destroyForcibly().onExit().join());
+    mount.forget();
   }
 
   private void flood(int uid, int orderLength) throws IOException {
