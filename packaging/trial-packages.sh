@@ -87,7 +87,8 @@ trial_image() {
 
   step 'the image mounts, and has the programs that the chart runs'
   start_idle_host
-  on 'for program in curvefs-mounter curvefs-chart memcached curl jq; do test -x "$(command -v $program)"; done
+  on 'PATH=/usr/local/bin:$PATH # as in a container
+    for program in curvefs-mounter curvefs-chart memcached curl jq; do test -x "$(command -v $program)"; done
     curvefs csi --help'
   on "$(declare -f starts_from_archive); starts_from_archive curvefs"
   quickstart_keeps_data curvefs
