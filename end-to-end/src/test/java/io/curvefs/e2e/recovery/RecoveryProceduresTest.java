@@ -122,6 +122,9 @@ class RecoveryProceduresTest {
           curvefs("cluster", "rebuild", "--data-dir", data, "--from", early, "--yes").ok().out();
       assertThat(output).contains("names to remove", "/lost+found.", "more recent than a group");
       cluster.startMetaserver(1);
+      // The rebuild can be shorter than the lease under which the mount has cached the old tree.
+      Await.until(
+          "the rebuilt tree", TIMEOUT, () -> Shell.bash(mount.root(), "ls").contains("lost+found"));
 
       assertThat(Shell.bash(mount.root(), "find . -type f -exec cat {} + | sort -nu").lines())
           .hasSize(12);
