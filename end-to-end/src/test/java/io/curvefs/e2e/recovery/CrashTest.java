@@ -231,11 +231,13 @@ class CrashTest {
   @OnBuckets("the object store dies")
   void when_the_object_store_is_gone_fsync_says_so_within_the_bound_and_works_again_later()
       throws Exception {
-    // After a restart, changes wait for the leases of killed mounts, longer than 'impatient' does.
+    // Changes wait for the leases of killed mounts, longer than 'impatient' does.
     Files.createDirectory(mount.path("outage"));
+    Files.writeString(mount.path("outage/first"), "first");
+    Files.writeString(mount.path("outage/overwritten"), "old");
     Path directory = impatient.path("outage");
-    Path first = Files.writeString(directory.resolve("first"), "first");
-    Path overwritten = Files.writeString(directory.resolve("overwritten"), "old");
+    Path first = directory.resolve("first");
+    Path overwritten = directory.resolve("overwritten");
     Path lost = directory.resolve("lost");
     impatient.dropCaches();
     cluster.s3().kill();
