@@ -58,7 +58,8 @@ class ClusterAgeingTest {
     try (AgeingCluster cluster = new AgeingCluster()) {
       MixedWorkload workload = cluster.start();
       long start = System.nanoTime();
-      for (int cycle = 1; System.nanoTime() - start < DURATION.toNanos(); cycle++) {
+      long end = start + DURATION.toNanos();
+      for (int cycle = 1; cycle <= CYCLES_MIN || System.nanoTime() - end < 0; cycle++) {
         try {
           Map<String, Long> values = runCycle(cluster, workload, cycle);
           values.put(Samples.SECONDS, Duration.ofNanos(System.nanoTime() - start).toSeconds());
