@@ -227,6 +227,14 @@ class CrashTest {
     return begin(() -> assertThatThrownBy(work).hasMessageContaining("Input/output error"));
   }
 
+  private static void awaitSuccessfulWrite(Path directory, String name) {
+    String script = "printf %1$s | dd of=%1$s conv=fsync".formatted(name);
+    Await.until(
+        "a write that succeeds",
+        Duration.ofSeconds(60),
+        () -> Shell.tryBash(directory, script).exit() == 0);
+  }
+
   @Test
   @OnBuckets("the object store dies")
   void when_the_object_store_is_gone_fsync_says_so_within_the_bound_and_works_again_later()
@@ -239,6 +247,7 @@ class CrashTest {
     Path first = directory.resolve("first");
     Path overwritten = directory.resolve("overwritten");
     Path lost = directory.resolve("lost");
+    awaitSuccessfulWrite(directory, "before"); // so that the errors below are those of the outage
     impatient.dropCaches();
     cluster.s3().kill();
     CompletableFuture<Void> patient =
@@ -259,10 +268,7 @@ class CrashTest {
     cluster.startS3();
 
     patient.join();
-    Await.until(
-        "a write that succeeds",
-        Duration.ofSeconds(60),
-        () -> Shell.tryBash(directory, "printf again | dd of=again conv=fsync").exit() == 0);
+    awaitSuccessfulWrite(directory, "again");
     assertThat(overwritten).as("what was lost is not shown").hasContent("old");
     impatient.dropCaches();
     assertThat(directory.resolve("again")).hasContent("again");
