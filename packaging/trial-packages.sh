@@ -34,6 +34,7 @@ trial_forky() {
   step 'both mount with the library from Debian 13'
   online 'apt-get install -y ./libfuse2t64_*.deb; apt-get install -y ./curvefs_*.deb'
   on 'curvefs quickstart; cp /bin/bash ~/curvefs; curvefs stop
+    test ! -e ~/curvefs/bash
     /opt/tarball/bin/curvefs quickstart; cmp /bin/bash ~/curvefs/bash; curvefs stop --purge'
 }
 
