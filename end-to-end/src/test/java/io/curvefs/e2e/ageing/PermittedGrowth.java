@@ -23,6 +23,10 @@ record PermittedGrowth(String pattern, long max, String limit) {
           server("RecentClones.\\w+|proto.Slice", 3 << 16, "RecentClones.WEIGHT_MAX"),
           server("CachedRow", 4 << 15, "RowCache.SLOTS_LOG2"),
           server("SkippedRange", 4 * 256, "one for each table"),
+          server(
+              "UploadRequests.\\w+|AwaitUploads.File|JournalMark",
+              3 * 2,
+              "those within UploadRequests.REPEAT_NANOS of each group's last request"),
           mount("FrequencySketch.Use|SliceBlockId", 16 * 512, "FrequencySketch.SAMPLES"),
           mount(
               "CallerThread(.Assignment)?|ProcessTable.Entry|JobKey|BusyTime|LockWaitTime|ThreadTimes",
