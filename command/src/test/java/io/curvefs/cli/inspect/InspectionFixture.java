@@ -175,7 +175,13 @@ public abstract class InspectionFixture {
         new OutputStream() {
           @Override
           public void write(int one) throws IOException {
-            (Thread.currentThread().equals(thread) ? own : others).write(one);
+            write(new byte[] {(byte) one}, 0, 1);
+          }
+
+          // Surefire sends Maven a message for each write, and JRaft holds locks while it logs.
+          @Override
+          public void write(byte[] bytes, int offset, int length) throws IOException {
+            (Thread.currentThread().equals(thread) ? own : others).write(bytes, offset, length);
           }
         };
     return new PrintStream(both, true, StandardCharsets.UTF_8);
