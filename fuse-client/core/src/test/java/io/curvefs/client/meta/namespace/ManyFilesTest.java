@@ -11,6 +11,7 @@ import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileType;
+import io.curvefs.slice.SmallHoles;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -159,9 +160,9 @@ class ManyFilesTest {
 
   @Test
   void files_of_too_many_extents_for_one_answer_come_in_several() throws IOException {
-    long[] scattered = new long[20_000];
+    long[] scattered = new long[12_000];
     for (int i = 0; i < scattered.length; i++) {
-      scattered[i] = i * 64L;
+      scattered[i] = i * (SmallHoles.BYTES_MAX + 2L); // compaction would fill smaller holes
     }
     List<InodeId> files = new ArrayList<>();
     for (int i = 0; i < 4; i++) {
@@ -173,6 +174,9 @@ class ManyFilesTest {
 
     Set<Long> ids = found.stream().map(file -> file.getInode().getId()).collect(Collectors.toSet());
     assertThat(ids).hasSize(4);
+    assertThat(found)
+        .extracting(file -> file.getChunks(0).getChunk().getExtentsCount())
+        .containsOnly(scattered.length);
     assertThat(mount.requests("GET_FILES") - before).isEqualTo(2);
   }
 }
