@@ -28,8 +28,8 @@ public final class Journals {
   }
 
   /** Whether a seed has journals: the first one does, and every third from there. */
-  public static boolean areUsedBy(Simulation simulation) {
-    return Math.floorMod(simulation.seed(), 3) == 1;
+  public static boolean areUsedBy(long seed) {
+    return Math.floorMod(seed, 3) == 1;
   }
 
   /** Gives the first host and most others a journal. Call it during the set-up. */

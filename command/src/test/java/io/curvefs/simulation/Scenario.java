@@ -91,7 +91,7 @@ public final class Scenario {
             simulation, new SimulatedNetwork(simulation), new SimulatedBucket(simulation), config);
     admin = new AdminClient(cluster, driver);
     journals = new Journals(this);
-    if (Journals.areUsedBy(simulation) && simulation.chance(0.85)) {
+    if (Journals.areUsedBy(simulation.seed()) && simulation.chance(0.85)) {
       sharedCaches.add(new SimulatedSharedCache(simulation, 1, this::hasFaults));
       sharedCaches.add(new SimulatedSharedCache(simulation, 2, this::hasFaults));
     }

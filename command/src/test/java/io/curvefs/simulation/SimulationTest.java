@@ -8,6 +8,7 @@ import io.curvefs.testing.TestSeed;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Arrays;
 import java.util.List;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Tag;
@@ -55,11 +56,17 @@ class SimulationTest {
   void fixed_seeds_exercise_every_fault_without_a_violation() throws IOException {
     SeedSeries series = new SeedSeries();
     series.runTwoAtOnce(LongStream.rangeClosed(1, FIXED_SEEDS));
-    // Any change to a protocol changes which workloads the seeds choose.
-    for (long seed = 2L * FIXED_SEEDS;
-        seed <= 4L * FIXED_SEEDS && !series.counters().keySet().containsAll(WORKLOAD_COUNTERS);
-        seed += 2) {
-      series.runTwoAtOnce(LongStream.of(seed, seed + 1));
+    // Any change to a protocol changes what a seed does. The rarest events need journals.
+    long[] more =
+        LongStream.range(2L * FIXED_SEEDS, SeedRun.FIRST_VOLUME_SEED)
+            .filter(Journals::areUsedBy)
+            .filter(seed -> seed % SeedRun.RECOVERY_SEED_STEP != 0)
+            .filter(seed -> seed % SeedRun.ROLLBACK_SEED_STEP != 0)
+            .toArray();
+    for (int i = 0;
+        i < more.length && !series.counters().keySet().containsAll(WORKLOAD_COUNTERS);
+        i += 2) {
+      series.runTwoAtOnce(Arrays.stream(more).skip(i).limit(2));
     }
     series.runTwoAtOnce(
         LongStream.of(

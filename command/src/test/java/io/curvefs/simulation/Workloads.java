@@ -59,7 +59,7 @@ final class Workloads {
     while (names.isEmpty()) {
       for (String name : ALL.keySet()) {
         boolean hasJournals = List.of(CHECKPOINTS, EARLY_READS, REWRITES).contains(name);
-        if (hasJournals ? Journals.areUsedBy(simulation) : simulation.chance(0.3)) {
+        if (hasJournals ? Journals.areUsedBy(simulation.seed()) : simulation.chance(0.3)) {
           names.add(name);
         }
       }

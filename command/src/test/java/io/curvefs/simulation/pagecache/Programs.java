@@ -43,7 +43,7 @@ final class Programs {
 
   void setUp() throws IOException {
     directory = scenario.createDirectory(home);
-    if (Journals.areUsedBy(simulation)) {
+    if (Journals.areUsedBy(simulation.seed())) {
       scenario.journals().enable();
     }
   }

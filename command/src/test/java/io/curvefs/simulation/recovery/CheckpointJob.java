@@ -29,7 +29,7 @@ final class CheckpointJob extends Machine {
     super(cluster.simulation(), name);
     this.cluster = cluster;
     disk =
-        Journals.areUsedBy(cluster.simulation())
+        Journals.areUsedBy(cluster.simulation().seed())
             ? new JournalDisk(cluster.simulation(), name)
             : null;
   }
