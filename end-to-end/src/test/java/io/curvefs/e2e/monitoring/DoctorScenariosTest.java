@@ -106,6 +106,13 @@ class DoctorScenariosTest {
     store.limitDownlink(0);
   }
 
+  private static Mount newMount(String... options) {
+    Mount mount = cluster.mount(FILE_SYSTEM, SMALL_MEMORY, String.join(",", options));
+    // The first heartbeats of a mount take tens of milliseconds if they all compete with the job.
+    Await.until("an idle round trip", TIMEOUT, () -> mount.counted("curvefs.meta.rtt.seconds") > 0);
+    return mount;
+  }
+
   private static String train(String options) {
     return "python3 -IS %s images --seed %d %s"
         .formatted(Checkout.HOME.resolve(TRAIN), TestSeed.get(), options);
@@ -193,9 +200,7 @@ class DoctorScenariosTest {
   @Test
   @Tag("long")
   void a_cache_that_holds_a_third_of_the_dataset_is_too_small() {
-    Mount mount = cluster.mount(FILE_SYSTEM, SMALL_MEMORY, "cache_size=36M", "cache_free=1M");
-    // The first heartbeats of a mount take tens of milliseconds if they all compete with the job.
-    Await.until("an idle round trip", TIMEOUT, () -> mount.counted("curvefs.meta.rtt.seconds") > 0);
+    Mount mount = newMount("cache_size=36M", "cache_free=1M");
     doctor(mount, train(WHOLE_EPOCH + " --epochs 2"))
         .assertStorageBound("The disk cache is too small", "full at 36", "option cache_size");
 
@@ -212,7 +217,7 @@ class DoctorScenariosTest {
       Shell.run("mkfs.ext4", "-q", disk.path()).ok();
       Shell.run("mount", disk.path(), cache).ok();
       try {
-        Mount mount = cluster.mount(FILE_SYSTEM, SMALL_MEMORY, "cache_dir=" + cache);
+        Mount mount = newMount("cache_dir=" + cache);
         warmUp(mount);
         try (Cgroup cgroup = Cgroup.limitingReads(disk.path(), 4 << 20)) {
           evictFromPageCache(cache);
@@ -258,7 +263,7 @@ class DoctorScenariosTest {
   @Tag("long")
   void more_readers_are_not_advised_at_the_download_limit() {
     store.delay(Duration.ofMillis(30));
-    Mount mount = cluster.mount(FILE_SYSTEM, SMALL_MEMORY, "cache_size=0", "download_limit=2M");
+    Mount mount = newMount("cache_size=0", "download_limit=2M");
     doctor(mount, train("--workers 4"))
         .assertStorageBound("The mount is at its download limit", "download_limit");
     assertThat(mount.counted("curvefs.s3.download.limit.wait.seconds")).isPositive();
@@ -300,7 +305,7 @@ class DoctorScenariosTest {
       cluster.cacheCluster("add", "doctor", alive.address() + "," + dead.address()).ok();
       cluster.cacheCluster("bind", "doctor", "--fs", FILE_SYSTEM).ok();
       try {
-        Mount mount = cluster.mount(FILE_SYSTEM, SMALL_MEMORY, "cache_size=0");
+        Mount mount = newMount("cache_size=0");
         String epoch = train(WHOLE_EPOCH);
         Shell.bash(mount.root(), epoch);
         String job = train(PACED);

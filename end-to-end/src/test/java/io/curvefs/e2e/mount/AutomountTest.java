@@ -2,8 +2,9 @@ package io.curvefs.e2e.mount;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.UserModeLinux;
-import java.nio.file.Path;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -14,7 +15,7 @@ import org.junit.jupiter.api.Timeout;
 class AutomountTest {
   @Test
   void automount_mounts_and_expires_a_file_system() {
-    assertThat(Path.of("/usr/sbin/automount")).as("install the package autofs").exists();
+    Shell.bash(Checkout.HOME, "flock bin bin/install-packages run autofs:/usr/sbin/automount");
 
     assertThat(UserModeLinux.runWithCluster("under-automount"))
         .contains(
