@@ -80,13 +80,14 @@ class AdministratorGuidesTest {
         .untested(block("shared-cache.md", "enable --now curvefs-memcached"))
         .page(PAGES + "sites.md")
         .untested(block("sites.md", "rclone sync"))
-        .page(PAGES + "volumes.md")
-        .untested(block("volumes.md", "curve-nbd map"))
-        .then("echo hot | sudo tee /mnt/fast/hot/file; sudo curvefs umount /mnt/fast")
         .then("sudo curvefs umount /mnt/train; sudo mount -t curvefs meta1:6700/train /mnt/train")
         .page(PAGES + "upgrading.md")
         .runElsewhere(block("upgrading.md", "apt-get"), TRIAL, "apt-get install -y ./newer.deb")
-        .runElsewhere(block("upgrading.md", "kubectl drain"), KUBERNETES, "kubectl drain");
+        .runElsewhere(block("upgrading.md", "kubectl drain"), KUBERNETES, "kubectl drain")
+        // Volumes raise the format version above the one that upgrading.md holds.
+        .page(PAGES + "volumes.md")
+        .untested(block("volumes.md", "curve-nbd map"))
+        .then("echo hot | sudo tee /mnt/fast/hot/file; sudo curvefs umount /mnt/fast");
   }
 
   private static GuideRun migration() {
