@@ -298,12 +298,17 @@ def unless_removed(call, *arguments):
         return None
 
 
-def read_file(path):
+def read_file(path, operation):
     with opened(path, os.O_RDONLY) as descriptor:
-        return read_all(descriptor)
+        acquired = now()
+        try:
+            return read_all(descriptor)
+        except OSError:
+            operation.note(acquired=acquired)
+            raise
 
 
-def describe_tree(root):
+def describe_tree(root, operation):
     """The items are the versions of the tree to which its files belong."""
     listings = {directory: unless_removed(os.listdir, f'{root}/{directory}') for directory in ('', 'sub/', 'sub/deep/')}
     paths = [directory + name for directory, names in listings.items() for name in names or []]
@@ -312,7 +317,7 @@ def describe_tree(root):
     if len(set(paths) & TREE_PATHS) < len(paths):
         return {'saw': 'corrupt', 'detail': f'duplicate or unknown names {set(paths) - TREE_PATHS}'}
     files = {path: describe_version(data) for path in [*TREE_FILES, *TREE_LINKS]
-             if (data := unless_removed(read_file, f'{root}/{path}')) is not None}
+             if (data := unless_removed(read_file, f'{root}/{path}', operation)) is not None}
     for path, file in files.items():
         if file['saw'] == 'corrupt':
             return {**file, 'path': path}
@@ -538,7 +543,7 @@ def tree_command(command, *paths, **fields):
 def walk_trees(host):
     for path in f'trees/{host}.copy', f'trees/{host}.clone':
         with Operation('walk', path) as operation:
-            operation.note(**describe_tree(path))
+            operation.note(**describe_tree(path, operation))
 
 
 # Roles

@@ -339,4 +339,14 @@ class CheckerTest {
     assertThat(check(publish, read)).containsExactly(UNEXPECTED_ERROR);
     assertThat(check(read + " acquired=11")).containsExactly(UNEXPECTED_ERROR);
   }
+
+  @Test
+  void a_walk_that_was_cut_off_may_lose_an_open_file_of_a_tree_that_another_host_removed() {
+    String remove = "20 a remove tree end=25";
+    String walk = "10 b walk tree error=ESTALE ";
+    assertThat(check(remove, walk + LATE + " acquired=11")).isEmpty();
+    assertThat(check(remove, walk + LATE)).containsExactly(UNEXPECTED_ERROR);
+    assertThat(check(remove, walk + "end=30 acquired=11")).containsExactly(UNEXPECTED_ERROR);
+    assertThat(check(walk + LATE + " acquired=11")).containsExactly(UNEXPECTED_ERROR);
+  }
 }

@@ -61,12 +61,12 @@ final class ErrorCheck {
 
   /** The reader's session expired after its open, and another host removed the file. */
   private static boolean lostRemovedFile(History history, Operation failed) {
-    return failed.type().equals("read")
+    return Set.of("read", "walk").contains(failed.type())
         && Set.of("EIO", "ESTALE", "ENOENT").contains(failed.text("error"))
         && failed.has("acquired")
         && failed.lasted(SESSION_LOSS_MIN)
         && history
-            .on(failed.key(), "publish")
-            .anyMatch(publish -> publish.overlaps(failed) && !publish.host().equals(failed.host()));
+            .on(failed.key(), failed.type().equals("walk") ? "remove" : "publish")
+            .anyMatch(removal -> removal.overlaps(failed) && !removal.host().equals(failed.host()));
   }
 }
