@@ -118,6 +118,7 @@ abstract class RealPageCache extends PageCacheContract {
         scenario.run();
         return;
       } catch (AssertionError e) {
+        pause(Duration.ofSeconds(2)); // /proc/vmstat lags by up to vm.stat_interval
         if (attempt == ATTEMPTS_MAX || here.call("reclaimed()").equals(reclaimed)) {
           throw e;
         }

@@ -9,7 +9,6 @@ import io.curvefs.e2e.fixture.InProcessCommand;
 import io.curvefs.e2e.fixture.KernelVersion;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.OnBuckets;
-import io.curvefs.e2e.fixture.PageReclaim;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import java.io.IOException;
@@ -89,6 +88,26 @@ class ReadRequestCountTest {
     return reader.counted(counter) - before;
   }
 
+  @FunctionalInterface
+  private interface Trial {
+    double reads(List<Path> files) throws IOException;
+  }
+
+  /**
+   * Asserts that one of five trials, each on 20 new files, needs at most this many READ requests.
+   * The kernel may reclaim clean pages at any time, which only adds requests. Its counters cannot
+   * excuse them, because /proc/vmstat lags behind the reclaim.
+   */
+  private void assertReadsAtMost(double limit, Trial trial) throws IOException {
+    List<Double> reads = new ArrayList<>();
+    do {
+      written = Files.createDirectory(written.resolve("trial"));
+      seen = seen.resolve("trial");
+      reads.add(trial.reads(files(20, 100_000)));
+    } while (Collections.min(reads) > limit && reads.size() < 5);
+    assertThat(Collections.min(reads)).as("the least of %s", reads).isLessThanOrEqualTo(limit);
+  }
+
   /** Writes files that each consist of its number. */
   private List<Path> files(int count, int bytes) throws IOException {
     List<Path> files = new ArrayList<>();
@@ -123,37 +142,38 @@ class ReadRequestCountTest {
   @Test
   void the_second_epoch_is_read_from_the_kernels_pages_until_somebody_changes_a_file()
       throws IOException {
-    List<Path> files = files(20, 100_000);
-    long reclaimed = PageReclaim.count();
     double flushes = reader.counted(FLUSHES);
-    assertThat(cost(READS, () -> readAll(files, 7))).isGreaterThanOrEqualTo(20);
+    assertReadsAtMost(
+        0,
+        files -> {
+          assertThat(cost(READS, () -> readAll(seen, files, 7))).isGreaterThanOrEqualTo(20);
+          Collections.shuffle(files, new Random(1));
+          return cost(READS, () -> readAll(seen, files, 7));
+        });
     if (KernelVersion.isAtLeast(5, 16)) {
       assertThat(reader.counted(FLUSHES)).as("who only reads flushes nothing").isEqualTo(flushes);
     } else {
       assertThat(reader.counted(FLUSHES)).as("an older kernel asks").isGreaterThan(flushes);
     }
 
-    List<Path> shuffled = new ArrayList<>(files);
-    Collections.shuffle(shuffled, new Random(1));
-    assertThat(cost(READS, () -> readAll(shuffled, 7)))
-        .as("second epoch, but for reclaimed pages")
-        .isLessThanOrEqualTo((double) (PageReclaim.count() - reclaimed));
-
-    Files.write(files.get(7), filled(100_000, 99));
-    assertThat(cost(READS, () -> readAll(shuffled, 99)))
-        .as("of the changed file alone")
-        .isBetween(1.0, 4.0 + (double) (PageReclaim.count() - reclaimed));
+    assertReadsAtMost(
+        4, // of the changed file alone
+        files -> {
+          readAll(seen, files, 7);
+          Files.write(files.get(7), filled(100_000, 99));
+          return cost(READS, () -> readAll(seen, files, 99));
+        });
   }
 
   /**
-   * Reads files of 100,000 bytes.
+   * Reads the files of these names, of 100,000 bytes each, from a directory.
    *
    * @param seventh what the file of number 7 consists of
    */
-  private void readAll(List<Path> files, int seventh) throws IOException {
+  private static void readAll(Path directory, List<Path> files, int seventh) throws IOException {
     for (Path file : files) {
       int number = Integer.parseInt(file.getFileName().toString().substring(1));
-      assertThat(Files.readAllBytes(seen.resolve(file.getFileName())))
+      assertThat(Files.readAllBytes(directory.resolve(file.getFileName())))
           .isEqualTo(filled(100_000, number == 7 ? seventh : number));
     }
   }
@@ -161,25 +181,26 @@ class ReadRequestCountTest {
   @Test
   void a_mount_with_no_open_is_asked_for_bytes_alone_and_sees_what_others_change()
       throws IOException {
-    List<Path> files = files(20, 100_000);
     Mount trainer = SharedCluster.get().mount(writer.fileSystem(), "ro,no_open");
-    Path set = trainer.path(written.getFileName().toString());
-    long reclaimed = PageReclaim.count();
-    for (int epoch = 0; epoch < 3; epoch++) {
-      for (int i = 0; i < files.size(); i++) {
-        assertThat(Files.readAllBytes(set.resolve(files.get(i).getFileName())))
-            .isEqualTo(filled(100_000, i));
-      }
-    }
-    assertThat(trainer.counted(READS))
-        .as("of the first epoch")
-        .isBetween(20.0, 60.0 + (double) (PageReclaim.count() - reclaimed));
+    assertReadsAtMost(
+        60, // those of the first epoch
+        files -> {
+          Path directory = trainer.root().resolve(writer.root().relativize(written));
+          double before = trainer.counted(READS);
+          for (int epoch = 0; epoch < 3; epoch++) {
+            readAll(directory, files, 7);
+          }
+          double reads = trainer.counted(READS) - before;
+          assertThat(reads).isGreaterThanOrEqualTo(20);
+          return reads;
+        });
     assertThat(trainer.counted(OPENS)).as("the first is refused for ever").isBetween(1.0, 2.0);
     assertThat(trainer.counted(RELEASES)).isZero();
 
     // The same length: nothing but the version tells that these are other bytes.
-    Files.write(files.get(7), filled(100_000, 99));
-    FileTime time = Files.getLastModifiedTime(files.get(7));
+    Path changed = Files.write(written.resolve("f0007"), filled(100_000, 99));
+    FileTime time = Files.getLastModifiedTime(changed);
+    Path set = trainer.root().resolve(writer.root().relativize(written));
     Await.until(
         "the new time of the file",
         Duration.ofSeconds(60),
