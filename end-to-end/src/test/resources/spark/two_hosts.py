@@ -1,5 +1,6 @@
 """two_hosts.py JAR NAME HERE THERE: runs a Spark driver on each of two mounts. THERE shows only /team."""
 
+import functools
 import json
 import multiprocessing
 import os
@@ -18,6 +19,20 @@ COMMITS = 4
 SECONDS_MAX = 600
 
 
+def with_plain_errors(function):
+    """A pool hangs on PySpark's exceptions, which cannot be unpickled."""
+
+    @functools.wraps(function)
+    def call(*arguments):
+        try:
+            return function(*arguments)
+        except Exception as error:
+            raise RuntimeError(str(error)) from error
+
+    return call
+
+
+@with_plain_errors
 def start(mount):
     """Returns the pid of the JVM."""
     os.environ.update(SPARK_LOCAL_IP="127.0.0.1", PYSPARK_PYTHON=sys.executable)
@@ -25,6 +40,8 @@ def start(mount):
         "spark.driver.extraClassPath": JAR,
         "spark.driver.extraJavaOptions": "-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=240m -XX:+UseSerialGC",
         f"spark.hadoop.fs.curvefs.mount.{NAME}": mount,
+        "spark.jars.ivy": os.path.abspath("ivy"),
+        "spark.jars.ivySettings": str(Path(__file__).with_name("ivysettings.xml")),
         "spark.local.dir": os.getcwd(),
         "spark.ui.enabled": "false",
         "spark.sql.shuffle.partitions": "1",
@@ -36,16 +53,19 @@ def start(mount):
     return spark._jvm.ProcessHandle.current().pid()
 
 
+@with_plain_errors
 def write_parquet(table, column):
     rows = SparkSession.active().range(0, 100, 1, 2).selectExpr("id", f"{column} as part")
     rows.write.mode("overwrite").partitionBy("part").parquet(f"{ROOT}/{table}")
 
 
+@with_plain_errors
 def append(values):
     for value in values:
         SparkSession.active().range(value, value + 1).write.format("delta").mode("append").save(f"{ROOT}/delta")
 
 
+@with_plain_errors
 def read(table, kind="parquet"):
     reader = SparkSession.active().read.format(kind)
     if kind == "parquet":
