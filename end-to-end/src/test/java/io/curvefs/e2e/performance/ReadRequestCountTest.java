@@ -160,6 +160,7 @@ class ReadRequestCountTest {
         4, // of the changed file alone
         files -> {
           readAll(seen, files, 7);
+          readAll(seen, files, 7);
           Files.write(files.get(7), filled(100_000, 99));
           return cost(READS, () -> readAll(seen, files, 99));
         });
@@ -183,16 +184,16 @@ class ReadRequestCountTest {
       throws IOException {
     Mount trainer = SharedCluster.get().mount(writer.fileSystem(), "ro,no_open");
     assertReadsAtMost(
-        60, // those of the first epoch
+        0,
         files -> {
           Path directory = trainer.root().resolve(writer.root().relativize(written));
           double before = trainer.counted(READS);
-          for (int epoch = 0; epoch < 3; epoch++) {
-            readAll(directory, files, 7);
-          }
-          double reads = trainer.counted(READS) - before;
-          assertThat(reads).isGreaterThanOrEqualTo(20);
-          return reads;
+          readAll(directory, files, 7);
+          double afterFirstEpoch = trainer.counted(READS);
+          assertThat(afterFirstEpoch - before).isGreaterThanOrEqualTo(20);
+          readAll(directory, files, 7);
+          readAll(directory, files, 7);
+          return trainer.counted(READS) - afterFirstEpoch;
         });
     assertThat(trainer.counted(OPENS)).as("the first is refused for ever").isBetween(1.0, 2.0);
     assertThat(trainer.counted(RELEASES)).isZero();
