@@ -193,7 +193,8 @@ class ReadRequestCountTest {
           assertThat(afterFirstEpoch - before).isGreaterThanOrEqualTo(20);
           readAll(directory, files, 7);
           readAll(directory, files, 7);
-          return trainer.counted(READS) - afterFirstEpoch;
+          double excessOfFirstEpoch = Math.max(0.0, afterFirstEpoch - before - 60);
+          return excessOfFirstEpoch + trainer.counted(READS) - afterFirstEpoch;
         });
     assertThat(trainer.counted(OPENS)).as("the first is refused for ever").isBetween(1.0, 2.0);
     assertThat(trainer.counted(RELEASES)).isZero();
