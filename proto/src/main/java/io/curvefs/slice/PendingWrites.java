@@ -25,7 +25,9 @@ public final class PendingWrites {
   /** The most marks that a file can have. */
   public static final int MAX = 1024;
 
-  /** The value of {@code FileSystem.restored_millis} from a restore until the first session. */
+  /**
+   * The value of {@code FileSystem.restored_millis} from a restore or load until the first session.
+   */
   public static final long NOT_MOUNTED_YET = Long.MAX_VALUE;
 
   /** How far the clocks of two metaservers, which date marks and removals, may differ. */

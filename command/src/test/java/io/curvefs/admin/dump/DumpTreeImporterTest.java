@@ -216,6 +216,9 @@ class DumpTreeImporterTest extends InspectionFixture {
       assertThat(checked.json().get("files").asInt()).isEqualTo(2);
       assertThat(loaded.err()).contains("later state", "curvefs recover", uuid, "--backup");
       assertThat(loaded.json().get("backed_up").asBoolean()).isTrue();
+      try (MetaClient mounted = next.connect(fileSystem)) {
+        assertThat(mounted.fileSystem().getRestoredMillis()).isBetween(1L, Long.MAX_VALUE - 1);
+      }
     }
   }
 

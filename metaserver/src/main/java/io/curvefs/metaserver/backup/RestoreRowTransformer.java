@@ -67,10 +67,8 @@ final class RestoreRowTransformer {
     if (table == FILE_SYSTEM) {
       FileSystem.Builder fileSystem = row.parse(FileSystem.parser()).toBuilder();
       fileSystem.setHasEarlierHistory(true);
-      if (fileSystem.getWriteBack() != FileSystem.WriteBack.UNUSED) {
-        // Each replica is restored separately, so this host's clock cannot be used.
-        fileSystem.setRestoredMillis(PendingWrites.NOT_MOUNTED_YET);
-      }
+      // Each replica is restored separately, so this host's clock cannot be used.
+      fileSystem.setRestoredMillis(PendingWrites.NOT_MOUNTED_YET);
       if (fileSystem.hasObjectStore()) {
         fileSystem.getBucketBackupBuilder().setResumedFrom(taken.now());
       }

@@ -110,11 +110,9 @@ record GroupReconciler(WriteSet coordinator, Map<Integer, RebuiltGroup> groups, 
       }
     }
     for (FileSystem fileSystem : fileSystems()) {
-      FileSystem.Builder rebuilt = fileSystem.toBuilder().setHasEarlierHistory(true);
-      if (fileSystem.getWriteBack() != FileSystem.WriteBack.UNUSED) {
-        rebuilt.setRestoredMillis(clock.millis());
-      }
-      coordinator.put(RowKeys.fileSystem(fileSystem.getId()), rebuilt);
+      coordinator.put(
+          RowKeys.fileSystem(fileSystem.getId()),
+          fileSystem.toBuilder().setHasEarlierHistory(true).setRestoredMillis(clock.millis()));
     }
   }
 

@@ -147,11 +147,9 @@ class GroupReconcilerTest {
   }
 
   @Test
-  void a_rebuild_starts_the_writeback_retention_again() {
+  void a_rebuild_records_its_time_for_caches_and_the_writeback_retention() {
     byte[] key = RowKeys.fileSystem(FS);
     survive(history.size(), history.size(), history.size());
-    FileSystem saved = Objects.requireNonNull(coordinator.get(key, FileSystem.parser()));
-    coordinator.put(key, saved.toBuilder().setWriteBack(FileSystem.WriteBack.ENABLED));
 
     new GroupReconciler(coordinator, survivor, CLOCK).skipInodeNumbers(List.of());
 

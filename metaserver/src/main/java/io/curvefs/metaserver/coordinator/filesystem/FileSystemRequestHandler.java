@@ -26,6 +26,7 @@ import io.curvefs.proto.Session;
 import io.curvefs.proto.SetTrash;
 import io.curvefs.proto.SetTrashRequest;
 import io.curvefs.slice.SmallWritesStates;
+import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -173,9 +174,10 @@ public final class FileSystemRequestHandler {
       fileSystem.addPartitionGroups(groups.get(i % groups.size()).getId());
     }
     // only a load creates a file system that does not own its objects
-    return fileSystem
-        .setHasEarlierHistory(UnownedBucketMarker.of(fileSystem.build()) != null)
-        .build();
+    if (UnownedBucketMarker.of(fileSystem.build()) != null) {
+      fileSystem.setHasEarlierHistory(true).setRestoredMillis(PendingWrites.NOT_MOUNTED_YET);
+    }
+    return fileSystem.build();
   }
 
   /**

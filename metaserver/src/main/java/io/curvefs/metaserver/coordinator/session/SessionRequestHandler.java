@@ -93,7 +93,11 @@ public record SessionRequestHandler(
                     ErrorCode.WRONG_STATE,
                     "file system '" + name + "' is being created or deleted: try again later");
           }
-          return lease(tables).setSession(outcome.getId()).build();
+          FileSystem opened = coordinator.tables().fileSystem(fileSystem.getId());
+          return lease(tables)
+              .setSession(outcome.getId())
+              .setRestoredMillis(opened == null ? 0 : opened.getRestoredMillis())
+              .build();
         });
   }
 

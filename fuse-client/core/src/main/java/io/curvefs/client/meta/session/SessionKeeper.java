@@ -90,6 +90,14 @@ public final class SessionKeeper implements AutoCloseable {
   @GuardedBy("refreshing")
   private long refreshes;
 
+  /** The number of times the routing has been requested. */
+  @GuardedBy("refreshing")
+  private long routingRequests;
+
+  /** The number of the request that returned the current routing. */
+  @GuardedBy("refreshing")
+  private long appliedRequest;
+
   private volatile @Nullable ClientSession current; // written under the lock
 
   /**
@@ -220,15 +228,20 @@ public final class SessionKeeper implements AutoCloseable {
 
   void refreshRouting(Deadline deadline) throws ErrorCodeException {
     long before;
+    long request;
     synchronized (refreshing) {
       before = refreshes;
+      request = ++routingRequests;
     }
     Routing latest = rpc.latestRouting(deadline);
     synchronized (refreshing) {
-      // Among concurrent replies, the higher epoch wins. A later refresh always wins, because a
-      // restore lowers the epoch.
-      if (refreshes == before || latest.getEpoch() > routes.epoch()) {
+      // Among concurrent replies, the higher epoch wins, and then the later request. A later
+      // refresh always wins, because a restore lowers the epoch.
+      if (refreshes == before
+          || latest.getEpoch() > routes.epoch()
+          || (latest.getEpoch() == routes.epoch() && request > appliedRequest)) {
         refreshes++;
+        appliedRequest = request;
         routes.update(latest);
         cacheServers.update(latest);
       }
@@ -257,8 +270,11 @@ public final class SessionKeeper implements AutoCloseable {
     long sentAt = scheduler.bootNanos();
     CoordinateReply reply = rpc.open(true, deadline);
     saved.set(SESSION_ID, reply.getSession());
-    if (reply.getRoutingEpoch() != routes.epoch()) {
-      refreshRouting(deadline); // a change of settings does not wait for a session that opens later
+    // A change of settings does not wait for a session that opens later. The first session after a
+    // restore dates that restore, which does not change the routing epoch.
+    if (reply.getRoutingEpoch() != routes.epoch()
+        || reply.getRestoredMillis() != routes.fileSystem().getRestoredMillis()) {
+      refreshRouting(deadline);
     }
     return new ClientSession(
         new SessionId(reply.getSession()), Duration.ofMillis(reply.getLeaseMillis()), sentAt);
