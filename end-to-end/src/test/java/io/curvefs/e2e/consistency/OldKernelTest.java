@@ -158,6 +158,17 @@ class OldKernelTest {
   }
 
   @Test
+  void the_library_for_amx_is_loaded_into_the_kernel_but_not_into_its_programs() {
+    String library = "guest-xstate.so";
+
+    assertThat(ProcessHandle.of(guest.pid()).orElseThrow().descendants())
+        .anyMatch(
+            process ->
+                Shell.run("cat", "/proc/" + process.pid() + "/maps").out().contains(library));
+    assertThat(inGuest(ROOT, "env; cat /proc/{1,self}/maps")).doesNotContain(library);
+  }
+
+  @Test
   void a_program_with_a_file_open_for_reading_and_writing_starts_others() {
     String script =
         """
