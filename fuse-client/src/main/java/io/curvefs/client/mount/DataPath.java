@@ -39,7 +39,7 @@ interface DataPath extends AutoCloseable {
 
   void register(MeterRegistry registry);
 
-  /** Closes the data path. Call {@link FileIoProvider#flushAll} first. */
+  /** Closes the data path. Call {@link FileIoProvider#flushForUnmount} first. */
   @Override
   void close();
 

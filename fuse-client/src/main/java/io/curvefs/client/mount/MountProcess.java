@@ -200,7 +200,7 @@ public final class MountProcess implements AutoCloseable {
   }
 
   private void flushAll() {
-    for (String why : data.flushAll().values()) {
+    for (String why : data.flushForUnmount().values()) {
       succession.state().markLostData();
       log.error("dirty data was lost in the final flush: {}", why);
     }

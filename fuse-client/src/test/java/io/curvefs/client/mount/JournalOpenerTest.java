@@ -95,7 +95,8 @@ class JournalOpenerTest {
             time,
             0,
             -1,
-            BlockPlacement.AT_OFFSET);
+            BlockPlacement.AT_OFFSET,
+            -1);
     assertThat(journal.append(block, List.of(ByteBuffer.allocate(1)), failure -> {})).isPresent();
   }
 

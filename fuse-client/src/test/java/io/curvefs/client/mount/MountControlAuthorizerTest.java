@@ -45,6 +45,7 @@ class MountControlAuthorizerTest {
         1,
         1,
         0,
+        0,
         "",
         0,
         InodeExtras.getDefaultInstance(),

@@ -485,6 +485,9 @@ record MutationService(
     if (outcome.hasInode()) {
       reply.setInode(outcome.getInode());
     }
+    if (outcome.hasPreviousDataVersion()) {
+      reply.setPreviousDataVersion(outcome.getPreviousDataVersion());
+    }
     if (outcome.hasParent()) {
       reply.setParent(outcome.getParent());
     }

@@ -142,7 +142,8 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
       Decision decision = mutation.getDecision();
       rows.put(RowKeys.decision(decision.getId()), decision.toByteArray());
     }
-    Outcome outcome = reply(mutation, index, new NamespaceRows(rows, mutation.getFileSystem()));
+    Outcome outcome =
+        reply(mutation, index, new NamespaceRows(rows, mutation.getFileSystem()), applier);
     if (mutation.hasRequest()) {
       ReplyCache.store(rows, mutation.getRequest(), outcome);
     }
@@ -157,7 +158,8 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
     return mutation.hasDecision() ? mutation.getDecision().getId() : null;
   }
 
-  private static Outcome reply(Mutation mutation, long index, NamespaceRows namespace) {
+  private static Outcome reply(
+      Mutation mutation, long index, NamespaceRows namespace, EffectApplier applier) {
     Outcome.Builder outcome = Outcome.newBuilder().setKind(Outcome.Kind.APPLIED);
     if (mutation.hasReplyValue()) {
       outcome.setInode(mutation.getReplyValue());
@@ -165,6 +167,10 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
       Inode inode = namespace.inode(new InodeId(mutation.getReplyInode()));
       if (inode != null) {
         outcome.setInode(inode);
+      }
+      Long previous = applier.versionBeforeJump(mutation.getReplyInode());
+      if (previous != null) {
+        outcome.setPreviousDataVersion(previous);
       }
     }
     if (mutation.getReplyParent() != 0) {

@@ -6,6 +6,7 @@ import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.space.BlockRange;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Applies the effects of one entry to the rows, checking each effect's precondition first.
@@ -31,6 +32,7 @@ final class EffectApplier {
   private final VolumeBlockEffectApplier blocks;
   private final VolumeSpaceTable space;
   private final QuotaEffectApplier quotas;
+  private final InodeRowUpdater table;
   private final int session;
 
   /**
@@ -51,7 +53,7 @@ final class EffectApplier {
     this.rows = rows;
     this.fileSystem = fileSystem;
     this.locks = locks;
-    InodeRowUpdater table = new InodeRowUpdater(rows, fileSystem, time, logIndex, versionEpoch);
+    this.table = new InodeRowUpdater(rows, fileSystem, time, logIndex, versionEpoch);
     this.trash = new TrashTable(rows, fileSystem, table);
     this.session = session;
     this.quotas = new QuotaEffectApplier(rows, fileSystem, table);
@@ -69,6 +71,11 @@ final class EffectApplier {
   /** Returns the blocks whose allocation bits the effects have cleared. */
   List<BlockRange> freed() {
     return space.freed();
+  }
+
+  /** See {@link InodeRowUpdater#versionBeforeJump}. */
+  @Nullable Long versionBeforeJump(long inode) {
+    return table.versionBeforeJump(inode);
   }
 
   void apply(List<Effect> effects) throws StalePlanException {

@@ -12,7 +12,9 @@ import io.curvefs.proto.InodeOrBuilder;
 import io.curvefs.proto.Partition;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TrashedBytes;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
@@ -28,6 +30,7 @@ public final class InodeRowUpdater {
   private final long logIndex;
   private final int versionEpoch;
   private final NamespaceRows namespace;
+  private final Map<Long, Long> versionsBeforeJump = new HashMap<>();
 
   /**
    * Creates the table for one entry.
@@ -82,10 +85,22 @@ public final class InodeRowUpdater {
    * row afterwards.
    */
   void advanceDataVersion(Inode.Builder inode) {
-    inode.setDataVersion(InodeVersionCalculator.next(inode.getDataVersion(), versionEpoch));
+    long previous = inode.getDataVersion();
+    inode.setDataVersion(InodeVersionCalculator.next(previous, versionEpoch));
+    if (inode.getDataVersion() != previous + 1) {
+      versionsBeforeJump.put(inode.getId(), previous);
+    }
     if (inode.getExtras().hasImported()) {
       inode.getExtrasBuilder().getImportedBuilder().setModified(true);
     }
+  }
+
+  /**
+   * Returns the data version that a file had before this entry, if the entry has raised it by more
+   * than one. Otherwise returns null.
+   */
+  @Nullable Long versionBeforeJump(long inode) {
+    return versionsBeforeJump.get(inode);
   }
 
   /** Writes a changed row, advancing its ctime and version. */

@@ -8,7 +8,7 @@ public interface FileDataListener {
   FileDataListener IGNORING =
       new FileDataListener() {
         @Override
-        public void changedLocally(InodeId inode, long dataVersion) {}
+        public void changedLocally(InodeId inode, long previous, long dataVersion) {}
 
         @Override
         public void localWritesLost(InodeId inode) {}
@@ -17,10 +17,11 @@ public interface FileDataListener {
   /**
    * Reports that this mount has changed a file's data.
    *
-   * @param dataVersion the version after the change. The change was applied to the preceding
-   *     version, unless another mount modified the file in between
+   * @param previous the data version to which the change was applied. If this mount knew an earlier
+   *     one, another mount has modified the file in between
+   * @param dataVersion the version after the change
    */
-  void changedLocally(InodeId inode, long dataVersion);
+  void changedLocally(InodeId inode, long previous, long dataVersion);
 
   /** Reports that data written by this mount, which local readers may have seen, has been lost. */
   void localWritesLost(InodeId inode);

@@ -33,6 +33,16 @@ public interface FileIoProvider extends AutoCloseable {
    */
   Map<InodeId, String> flushAll();
 
+  /**
+   * Like {@link #flushAll}, when the mount ends. It also acknowledges journaled appends as a close
+   * would, because the next mount drops unacknowledged appends as {@linkplain FileWriters late
+   * data}. Writes at offsets stay unacknowledged: the next mount keeps them unless another host has
+   * changed the file, and half of a save must not overwrite a newer one.
+   */
+  default Map<InodeId, String> flushForUnmount() {
+    return flushAll();
+  }
+
   /** Waits until all durable data is committed. Without write-back it already is. */
   default void awaitVisible() throws IOException {}
 
@@ -50,7 +60,7 @@ public interface FileIoProvider extends AutoCloseable {
     return UploadBacklog.NONE;
   }
 
-  /** Call {@link #flushAll} first. */
+  /** Call {@link #flushForUnmount} first. */
   @Override
   void close();
 }

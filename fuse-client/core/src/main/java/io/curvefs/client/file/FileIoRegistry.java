@@ -32,6 +32,12 @@ public final class FileIoRegistry<F extends FileIo> {
   /** A file is created, closed and removed under the lock of its stripe. */
   private final Stripes<Map<InodeId, RefCountedFile<F>>> stripes = new Stripes<>(HashMap::new);
 
+  /** Makes the data of one file durable. */
+  @FunctionalInterface
+  public interface Flush<F> {
+    void run(F file) throws IOException;
+  }
+
   private static final class RefCountedFile<F> {
     final F file;
     int openers;
@@ -132,7 +138,7 @@ public final class FileIoRegistry<F extends FileIo> {
    * See {@link FileIoProvider#flushAll}. Flushes in parallel, because each file may wait for an
    * unresponsive metaserver.
    */
-  public Map<InodeId, String> flushAll(Scheduler scheduler) {
+  public Map<InodeId, String> flushAll(Scheduler scheduler, Flush<F> flush) {
     List<F> all = all();
     if (all.isEmpty()) {
       return Map.of();
@@ -144,7 +150,8 @@ public final class FileIoRegistry<F extends FileIo> {
       scheduler.join(
           CompletableFuture.allOf(
               all.stream()
-                  .map(file -> CompletableFuture.runAsync(() -> flush(file, failures), threads))
+                  .map(
+                      file -> CompletableFuture.runAsync(() -> run(flush, file, failures), threads))
                   .toArray(CompletableFuture<?>[]::new)));
       return failures;
     } finally {
@@ -152,9 +159,9 @@ public final class FileIoRegistry<F extends FileIo> {
     }
   }
 
-  private static void flush(FileIo file, Map<InodeId, String> failures) {
+  private void run(Flush<F> flush, F file, Map<InodeId, String> failures) {
     try {
-      file.makeDurable();
+      flush.run(file);
     } catch (IOException e) {
       failures.put(file.inode(), String.valueOf(e.getMessage()));
     }

@@ -6,6 +6,7 @@ import io.curvefs.posix.UsageAccounting;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeExtras;
+import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.SetAttributes;
 import io.curvefs.proto.Timestamp;
@@ -20,6 +21,9 @@ import org.jspecify.annotations.Nullable;
  * @param parent the parent inode of a directory; 0 for other types
  * @param version increases with every change of the inode
  * @param dataVersion increases when the file's data changes
+ * @param previousDataVersion the data version that this one has replaced. Only the reply to a
+ *     change reports it. Elsewhere it is {@code dataVersion - 1}, which the file never had if the
+ *     version has jumped after an election
  * @param allocated bytes that are backed by objects or blocks
  * @param poolSet the poolset that supplies blocks for the file, or for files created in the
  *     directory; empty for the file system's default
@@ -48,6 +52,7 @@ public record Attributes(
     long parent,
     long version,
     long dataVersion,
+    long previousDataVersion,
     long allocated,
     String poolSet,
     int generation,
@@ -56,6 +61,17 @@ public record Attributes(
   private static final int STICKY = 01000;
 
   public static Attributes of(Inode inode) {
+    return of(inode, inode.getDataVersion() - 1);
+  }
+
+  /** Returns the attributes of the inode that a mutation has changed. */
+  public static Attributes of(MutateReply reply) {
+    return reply.hasPreviousDataVersion()
+        ? of(reply.getInode(), reply.getPreviousDataVersion())
+        : of(reply.getInode());
+  }
+
+  private static Attributes of(Inode inode, long previousDataVersion) {
     return new Attributes(
         new InodeId(inode.getId()),
         inode.getType(),
@@ -75,6 +91,7 @@ public record Attributes(
         inode.getParent(),
         inode.getVersion(),
         inode.getDataVersion(),
+        previousDataVersion,
         inode.getAllocated(),
         inode.getPoolSet(),
         inode.getGeneration(),
@@ -178,6 +195,7 @@ public record Attributes(
         parent,
         version,
         earlierDataVersion,
+        earlierDataVersion - 1,
         allocated,
         poolSet,
         generation,
@@ -211,6 +229,7 @@ public record Attributes(
         parent,
         version,
         dataVersion,
+        previousDataVersion,
         newAllocated,
         poolSet,
         generation,

@@ -126,6 +126,7 @@ public final class InodeDecoder {
         parent,
         version,
         dataVersion,
+        dataVersion - 1,
         allocated,
         poolSet,
         generation,

@@ -271,19 +271,19 @@ final class CachedFile {
     }
   }
 
-  synchronized void changedLocally(long dataVersion) {
+  synchronized void changedLocally(long previous, long dataVersion) {
     if (watch != null && dataVersion > watch.version) {
-      if (dataVersion != watch.version + 1 && dataVersion % ServedPages.ERA_VERSIONS != 1) {
+      if (previous != watch.version) {
         watch.onOtherChange.run();
       }
       watch = null;
     }
-    if (version == dataVersion - 1) {
+    if (version == previous) {
       version = dataVersion;
     }
     ServedPages.ServedFile pages = served;
     if (pages != null) {
-      pages.changedLocally(dataVersion);
+      pages.changedLocally(previous, dataVersion);
     }
   }
 

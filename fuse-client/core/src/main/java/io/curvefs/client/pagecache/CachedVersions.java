@@ -36,15 +36,16 @@ public record CachedVersions(long length, long pages) {
     return new CachedVersions(isCertain ? version : unconfirmed(version), pages);
   }
 
-  CachedVersions afterLocalChange(long version) {
-    return new CachedVersions(advanced(length, version), advanced(pages, version));
+  CachedVersions afterLocalChange(long previous, long version) {
+    return new CachedVersions(
+        advanced(length, previous, version), advanced(pages, previous, version));
   }
 
-  private static long advanced(long cached, long version) {
-    if (cached == version - 1) {
+  private static long advanced(long cached, long previous, long version) {
+    if (cached == previous) {
       return version;
     }
-    return cached != NONE && cached == unconfirmed(version - 1) ? unconfirmed(version) : cached;
+    return cached != NONE && cached == unconfirmed(previous) ? unconfirmed(version) : cached;
   }
 
   CachedVersions withPages(long version) {

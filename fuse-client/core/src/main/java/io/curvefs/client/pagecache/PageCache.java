@@ -96,9 +96,9 @@ public final class PageCache implements FileDataListener {
   }
 
   @Override
-  public void changedLocally(InodeId inode, long dataVersion) {
-    ifOpen(inode, file -> file.changedLocally(dataVersion));
-    versions.changedLocally(inode, dataVersion);
+  public void changedLocally(InodeId inode, long previous, long dataVersion) {
+    ifOpen(inode, file -> file.changedLocally(previous, dataVersion));
+    versions.changedLocally(inode, previous, dataVersion);
   }
 
   @Override

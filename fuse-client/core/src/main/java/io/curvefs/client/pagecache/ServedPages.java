@@ -33,9 +33,6 @@ public final class ServedPages {
   /** The data version of a file that an earlier worker has opened. */
   public static final long UNKNOWN_VERSION = -1;
 
-  /** The first change under a new Raft leader gives a version of 1 modulo this. */
-  static final int ERA_VERSIONS = 1 << 20;
-
   private static final int GROUP_PAGES = 64;
 
   /** The heap that a group takes without its summaries. */
@@ -215,11 +212,8 @@ public final class ServedPages {
       }
     }
 
-    synchronized void changedLocally(long dataVersion) {
-      if (version == UNKNOWN_VERSION || version == dataVersion - 1) {
-        version = dataVersion;
-      } else if (version < dataVersion && dataVersion % ERA_VERSIONS == 1) {
-        isShared = true; // the jump may hide changes of other mounts, but is no evidence of any
+    synchronized void changedLocally(long previous, long dataVersion) {
+      if (version == UNKNOWN_VERSION || version == previous) {
         version = dataVersion;
       } else if (version < dataVersion) {
         markShared();

@@ -119,8 +119,9 @@ public final class VersionTable {
     return known != null && known.pages() == NONE ? known.withPages(version) : null;
   }
 
-  void changedLocally(InodeId inode, long dataVersion) {
-    versions.update(inode, known -> known == null ? null : known.afterLocalChange(dataVersion));
+  void changedLocally(InodeId inode, long previous, long dataVersion) {
+    versions.update(
+        inode, known -> known == null ? null : known.afterLocalChange(previous, dataVersion));
   }
 
   void remove(InodeId inode) {

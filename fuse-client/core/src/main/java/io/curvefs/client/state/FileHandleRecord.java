@@ -24,6 +24,7 @@ public record FileHandleRecord(StateRecord record) {
   private static final int HAS_LOST_DATA = 5;
   private static final int STALE_LENGTH = 6;
   private static final int BYPASSES_JOURNAL = 7;
+  private static final int OPENER = 8;
 
   public static FileHandleRecord add(
       MountState state, InodeId inode, long handle, int generation, boolean writable) {
@@ -115,6 +116,15 @@ public record FileHandleRecord(StateRecord record) {
 
   public void markBypassesJournal() {
     record.set(BYPASSES_JOURNAL, 1);
+  }
+
+  /** Returns a thread of the process that has opened the file; 0 if it is unknown. */
+  public int opener() {
+    return (int) record.get(OPENER);
+  }
+
+  public void setOpener(int thread) {
+    record.set(OPENER, thread);
   }
 
   public void remove() {

@@ -101,7 +101,7 @@ public final class AttributeOperations {
         file -> {
           quotas.chargeGrowth(file, set.getLength());
           Attributes after = file.setAttributes(set, () -> namespace.setAttributesOnce(set));
-          files.pageCache.changedLocally(inode, after.dataVersion());
+          files.pageCache.changedLocally(inode, after.previousDataVersion(), after.dataVersion());
           file.changed();
           Optional.ofNullable(files.dirtyRecordOf(inode)).ifPresent(DirtyFileRecord::onTruncated);
           files.pageCache.onTruncated(inode, set.getLength());

@@ -92,7 +92,8 @@ public final class FileCloner {
 
           @Override
           public void changed(Attributes after) {
-            files.pageCache.changedLocally(copy.inode(), after.dataVersion());
+            files.pageCache.changedLocally(
+                copy.inode(), after.previousDataVersion(), after.dataVersion());
             copy.changed();
           }
         };

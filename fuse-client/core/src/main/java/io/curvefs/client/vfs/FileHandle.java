@@ -65,7 +65,7 @@ final class FileHandle {
       file.writers.add(this);
     }
     if (saved != null && saved.isWritable()) {
-      file.programs.threads.put(saved.handle(), 0);
+      file.programs.add(saved);
       data.setWriters(file.programs);
     }
   }

@@ -11,6 +11,7 @@ import io.curvefs.client.meta.session.MappedFileClient;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.pagecache.PageCache;
 import io.curvefs.client.pagecache.StaleReadGuard;
+import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.client.vfs.OpenFiles.HandleOwner;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -21,7 +22,6 @@ import io.curvefs.proto.FileType;
 import java.io.IOException;
 import java.util.List;
 import java.util.function.Consumer;
-import java.util.function.IntPredicate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -162,20 +162,28 @@ public final class HandleOperations {
     return pending.isLogTail(file, entry == null ? "" : entry.name().toStringUtf8());
   }
 
-  /** Sets the test of whether a fatal signal has reached a thread. It must not block. */
-  public void setKillDetector(IntPredicate isKilled) {
-    files.isKilled = isKilled;
+  /** Sets the test of whether a fatal signal has reached a thread. */
+  public void setKillDetector(CallerThreads threads) {
+    files.threads = threads;
+  }
+
+  /** Records the thread that has opened a handle. */
+  public void onOpened(long handle, int thread) throws ErrorCodeException {
+    FileHandleRecord saved = files.get(handle).saved;
+    if (saved != null && saved.isWritable()) {
+      saved.setOpener(thread);
+    }
   }
 
   /** Records the thread that writes through a handle. */
   public void onWrite(long handle, int thread) throws ErrorCodeException {
-    files.get(handle).programs().threads.replace(handle, thread);
+    files.get(handle).programs().onWrite(handle, thread);
   }
 
   /** Call it when a killed program is gone, although its write or flush is still in progress. */
   public void onAbandoned(long handle) {
     try {
-      files.get(handle).programs().threads.remove(handle);
+      files.get(handle).programs().remove(handle);
     } catch (ErrorCodeException e) {
       log.debug("handle {} has no data left: {}", handle, e.getMessage());
     }

@@ -24,7 +24,6 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
-import java.util.function.IntPredicate;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -50,7 +49,7 @@ final class OpenFiles {
   private final Function<InodeId, @Nullable String> paths;
 
   /** See {@link HandleOperations#setKillDetector}. */
-  volatile IntPredicate isKilled = thread -> false;
+  volatile CallerThreads threads = thread -> false;
 
   /** Set before the final flush of the mount. */
   private volatile boolean refusesWrites;
@@ -126,9 +125,7 @@ final class OpenFiles {
       if (shared == null) {
         shared =
             new SharedFileState(
-                data.open(inode),
-                reads.track(inode),
-                new OpenWriters(thread -> isKilled.test(thread), paths));
+                data.open(inode), reads.track(inode), new OpenWriters(() -> threads, paths));
         files.put(inode, shared);
       }
       shared.handles++;
@@ -405,7 +402,7 @@ final class OpenFiles {
         }
       }
     } finally {
-      released.file.programs.threads.remove(handle); // after the flush of its mapped pages
+      released.file.programs.remove(handle); // after the flush of its mapped pages
       released.file.writers.remove(released);
       SharedFileState shared = released.file;
       boolean last;

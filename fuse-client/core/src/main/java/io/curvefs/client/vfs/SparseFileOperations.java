@@ -77,7 +77,10 @@ public final class SparseFileOperations {
 
   private void punchHole(FileIo file, long offset, long length) throws IOException {
     file.punchHole(offset, length)
-        .ifPresent(after -> files.pageCache.changedLocally(after.id(), after.dataVersion()));
+        .ifPresent(
+            after ->
+                files.pageCache.changedLocally(
+                    after.id(), after.previousDataVersion(), after.dataVersion()));
     files.pageCache.onOverwritten(file.inode(), offset, offset + length);
   }
 
@@ -143,7 +146,8 @@ public final class SparseFileOperations {
                     .setSpan(FileSpan.newBuilder().setBegin(begin).setEnd(end))
                     .setKind(kind));
     if (lengthens && after.length() == end) {
-      files.pageCache.changedLocally(file.inode(), after.dataVersion());
+      files.pageCache.changedLocally(
+          file.inode(), after.previousDataVersion(), after.dataVersion());
       file.changed();
     }
   }
@@ -190,7 +194,8 @@ public final class SparseFileOperations {
       try {
         Attributes after = file.setAttributes(set, () -> extendIfUnchanged(set));
         if (set.hasBasedOn()) {
-          files.pageCache.changedLocally(file.inode(), after.dataVersion());
+          files.pageCache.changedLocally(
+              file.inode(), after.previousDataVersion(), after.dataVersion());
           file.changed();
         }
         return;

@@ -28,7 +28,7 @@ class CachedVersionsTest {
     cache.versions().recordAttributes(at(0));
     assertThat(cache.recordOpen(at(0)).lengthIsCurrent()).isTrue();
 
-    cache.changedLocally(FILE, 1);
+    cache.changedLocally(FILE, 0, 1);
     cache.versions().recordAttributes(at(1));
     assertThat(cache.recordOpen(at(1)).lengthIsCurrent()).isTrue();
   }
@@ -57,7 +57,7 @@ class CachedVersionsTest {
     cache.versions().recordAttributes(at(2));
     assertThat(cache.versions().hasLength(at(2))).isTrue();
 
-    cache.changedLocally(FILE, 3);
+    cache.changedLocally(FILE, 2, 3);
     assertThat(cache.versions().hasLength(at(3))).isTrue();
     assertThat(cache.recordOpen(at(3)).lengthIsCurrent()).isFalse();
   }

@@ -74,8 +74,8 @@ class PageCacheTest {
   void local_changes_and_closed_files_cause_no_notifications() {
     handle.file().onWritten(20);
     cache.beforeReply(at(2, 20)); // overtakes the report of the commit
-    cache.changedLocally(FILE, 2);
-    cache.changedLocally(FILE, 3);
+    cache.changedLocally(FILE, 1, 2);
+    cache.changedLocally(FILE, 2, 3);
     cache.beforeReply(at(3, 30));
     cache.release(handle);
     cache.beforeReply(at(4, 40));

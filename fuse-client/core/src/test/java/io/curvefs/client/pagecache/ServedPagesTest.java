@@ -92,18 +92,25 @@ class ServedPagesTest {
   void a_new_leader_is_not_reported_as_another_host() {
     long first = InodeVersionCalculator.next(5, 77);
     changes(0, new byte[1]);
-    assertThat(logOf(() -> file.changedLocally(first))).isEmpty();
-    assertThat(file.isShared()).as("the jump may hide another host's change").isTrue();
-    assertThat(logOf(() -> file.changedLocally(first + 1))).isEmpty();
+    assertThat(logOf(() -> file.changedLocally(5, first))).isEmpty();
+    assertThat(file.isShared()).isFalse();
+    assertThat(logOf(() -> file.changedLocally(first, first + 1))).isEmpty();
     assertThat(logOf(() -> changes(0, new byte[1]))).isEmpty();
-    assertThat(logOf(() -> file.changedLocally(first + 3))).hasSize(1);
+    assertThat(logOf(() -> file.changedLocally(first + 2, first + 3))).hasSize(1);
+  }
+
+  @Test
+  void a_new_leader_does_not_hide_the_change_of_another_host() {
+    changes(0, new byte[1]);
+    assertThat(logOf(() -> file.changedLocally(6, InodeVersionCalculator.next(6, 77)))).hasSize(1);
+    assertThat(file.isShared()).isTrue();
   }
 
   @Test
   void a_file_is_shared_once_a_commit_skips_a_version() {
-    file.changedLocally(6);
+    file.changedLocally(5, 6);
     assertThat(file.isShared()).isFalse();
-    file.changedLocally(8);
+    file.changedLocally(7, 8);
     assertThat(file.isShared()).isTrue();
     assertThat(file.version()).isEqualTo(6);
   }

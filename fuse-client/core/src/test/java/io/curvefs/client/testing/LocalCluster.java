@@ -7,6 +7,10 @@ import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
+import io.curvefs.metaserver.backup.BackupReader;
+import io.curvefs.metaserver.backup.BackupWriter;
+import io.curvefs.metaserver.backup.DataDirectoryRestorer;
+import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
@@ -14,6 +18,7 @@ import io.curvefs.metaserver.server.MetaServer;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.objectstore.embedded.EmbeddedS3Options;
 import io.curvefs.objectstore.embedded.EmbeddedS3Server;
+import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.CheckSpace;
 import io.curvefs.proto.CoordinateReply;
@@ -50,8 +55,11 @@ import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.RandomAccessFile;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -189,6 +197,41 @@ public final class LocalCluster implements AutoCloseable {
 
   public void stop(ServerId id) {
     servers.remove(id).close();
+  }
+
+  /** Restarts all servers, so that each group has a new leader. */
+  public void restart() throws IOException {
+    List<ServerId> all = running();
+    all.forEach(this::stop);
+    for (ServerId id : all) {
+      start(id);
+    }
+  }
+
+  /** Returns a backup of the metadata, which holds no objects. */
+  public byte[] backUp() throws IOException {
+    ByteArrayOutputStream file = new ByteArrayOutputStream();
+    MetadataSnapshot.Source source =
+        new MetadataSnapshot.Source(rpc, new LeaderClient(rpc, any -> addresses(), timer));
+    try (MetadataSnapshot view = MetadataSnapshot.take(source, BackupHold.Purpose.MANUAL)) {
+      BackupWriter writer = new BackupWriter(file, view.header());
+      view.read(writer::add);
+      writer.end();
+    }
+    return file.toByteArray();
+  }
+
+  /** Replaces the data of all servers with a backup. */
+  public void restore(byte[] backup) throws IOException {
+    List<ServerId> all = running();
+    all.forEach(this::stop);
+    for (ServerId id : all) {
+      Path data = directory.resolve("server-" + id);
+      Files.move(data, Files.createTempDirectory(directory, "lost").resolve("data"));
+      DataDirectoryRestorer.write(
+          new BackupReader(new ByteArrayInputStream(backup), "the backup"), data, bytes -> {});
+      start(id);
+    }
   }
 
   public List<ServerId> running() {

@@ -289,7 +289,7 @@ public final class LocalMount implements AutoCloseable {
 
   @Override
   public void close() throws IOException {
-    data.flushAll();
+    data.flushForUnmount();
     closeDataPath();
     meta.close();
     requireNoLeakedPages();

@@ -5,10 +5,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
 import com.google.common.primitives.Bytes;
+import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileWriters;
 import io.curvefs.client.file.object.PeriodicFlush;
 import io.curvefs.client.testing.FaultyLink;
 import io.curvefs.client.testing.LocalMount;
+import io.curvefs.client.testing.LossySegments;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
 import io.curvefs.objectstore.fault.FaultyObjectStore.Operation;
@@ -16,6 +18,7 @@ import io.curvefs.proto.MutateRequest;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.time.Instant;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -34,6 +37,7 @@ class LateDataTest extends WritebackFixture {
   private static final byte[] LATE = random(2, 200_000);
   private static final byte[] THEIRS = random(3, 300_000);
   private static final int THREAD = 4242;
+  private static final int SHELL = 4000;
 
   private InodeId file;
 
@@ -55,7 +59,12 @@ class LateDataTest extends WritebackFixture {
 
   /** Returns a handle with committed data, and more that waits for the store. */
   private long startDownload(boolean usesJournal) throws IOException {
+    return startDownload(usesJournal, THREAD);
+  }
+
+  private long startDownload(boolean usesJournal, int opener) throws IOException {
     long handle = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
+    mount.vfs.handles().onOpened(handle, opener);
     mount.data.find(file).setBypassesJournal(!usesJournal);
     append(mount, handle, FIRST);
     mount.data.find(file).drain();
@@ -84,6 +93,20 @@ class LateDataTest extends WritebackFixture {
     try (FaultyLink link = new FaultyLink(cluster)) {
       link.expire(mount.meta.session(), mount.meta.fileSystem());
     }
+  }
+
+  /** Elects new leaders, whose first change of the file makes its data version jump. */
+  private void elect() throws Exception {
+    long now = Instant.now().getEpochSecond();
+    awaitThat("a leader would start a new epoch", () -> Instant.now().getEpochSecond() > now);
+    cluster.restart();
+  }
+
+  /** Ends the mount as SIGTERM does, with its backlog, and mounts again. */
+  private void stopAndMountAgain() throws IOException {
+    mount.vfs.refuseWrites();
+    assertThat(mount.data.flushForUnmount()).isEmpty();
+    crash(false);
   }
 
   private void assertEndsAs(byte[]... parts) throws IOException {
@@ -354,5 +377,164 @@ class LateDataTest extends WritebackFixture {
     awaitUploaded();
 
     assertEndsAs(FIRST, THEIRS, FIRST);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"false,false", "false,true", "true,false", "true,true"})
+  void an_election_neither_counts_as_a_change_nor_hides_one(boolean usesJournal, boolean isChanged)
+      throws Exception {
+    long handle = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
+    FileIo data = mount.data.find(file);
+    data.setBypassesJournal(!usesJournal);
+    objects.hold(Operation.PUT);
+    mount.vfs.writes().writeFully(handle, 0, ByteBuffer.wrap(FIRST));
+    FutureTask<Throwable> commit = new FutureTask<>(() -> catchThrowable(data::drain));
+    Thread committing = new Thread(commit);
+    committing.start();
+    awaitThat("the first part is sealed", () -> waitsForPendingBlocks(committing));
+    mount.vfs.writes().writeFully(handle, FIRST.length, ByteBuffer.wrap(LATE));
+    if (isChanged) {
+      other.vfs.attributes().set(set(file).setLength(1));
+    }
+    long before = other.namespace.freshAttributes(file).dataVersion();
+    elect();
+    objects.heal();
+    assertThat(commit.get()).isNull();
+    assertThat(other.namespace.freshAttributes(file).dataVersion()).isGreaterThan(before + 2);
+
+    mount.vfs.handles().onAbandoned(handle);
+    drainQuietly();
+
+    assertEndsAs(FIRST, isChanged ? new byte[0] : LATE);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"false,false", "true,false", "true,true"})
+  void the_kill_of_a_child_during_a_stall_does_not_end_the_log_of_its_shell(
+      boolean usesJournal, boolean restartsWorker) throws Exception {
+    long handle = startDownload(usesJournal, SHELL);
+    if (restartsWorker) {
+      crashWorker();
+      mount.vfs.handles().onWrite(handle, THREAD);
+    }
+    mount.vfs.handles().setKillDetector(thread -> thread == THREAD);
+    expireSession();
+    objects.heal();
+    mount.vfs.writes().flushOnClose(handle);
+    mount.vfs.writes().append(handle, ByteBuffer.wrap(THEIRS));
+    mount.vfs.writes().flushOnClose(handle);
+    awaitUploaded();
+
+    assertEndsAs(FIRST, LATE, THEIRS);
+  }
+
+  @Test
+  void a_killed_program_is_dead_although_the_thread_that_opened_its_file_has_ended()
+      throws Exception {
+    int endedThread = THREAD + 1;
+    int mainThread = THREAD - 1;
+    mount
+        .vfs
+        .handles()
+        .setKillDetector(
+            new CallerThreads() {
+              @Override
+              public boolean isKilled(int thread) {
+                return thread == THREAD || thread == mainThread;
+              }
+
+              @Override
+              public int mainThreadOf(int thread) {
+                return mainThread;
+              }
+            });
+    long handle = startDownload(false, endedThread);
+    expireSession();
+    finishElsewhere();
+    objects.heal();
+
+    assertThatThrownBy(() -> mount.vfs.writes().flushOnClose(handle))
+        .isInstanceOf(IOException.class);
+    assertEndsAs(FIRST, THEIRS);
+  }
+
+  @Test
+  void an_orderly_stop_keeps_the_appends_of_an_open_file() throws Exception {
+    long handle = startDownload(true);
+    append(mount, handle, THEIRS);
+    stopAndMountAgain();
+    awaitUploaded();
+
+    assertEndsAs(FIRST, LATE, THEIRS);
+    assertThat(staged().damaged()).isEmpty();
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void an_orderly_stop_does_not_acknowledge_half_a_save(boolean isSavedElsewhere) throws Exception {
+    objects.hold(Operation.PUT);
+    long handle = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
+    mount.vfs.writes().writeFully(handle, 0, ByteBuffer.wrap(LATE));
+    assertThat(mount.data.flushForUnmount()).isEmpty();
+    assertThat(other.namespace.freshAttributes(file).pending()).isEmpty();
+    if (isSavedElsewhere) {
+      long theirs = other.vfs.handles().open(file, OpenMode.WRITE).handle();
+      other.vfs.writes().writeFully(theirs, 0, ByteBuffer.wrap(FIRST));
+      other.vfs.handles().release(theirs);
+    }
+    stopAndMountAgain();
+    awaitUploaded();
+
+    assertEndsAs(isSavedElsewhere ? FIRST : LATE);
+  }
+
+  @Test
+  void an_orderly_stop_does_not_revive_the_expired_appends_of_a_killed_program() throws Exception {
+    startDownload(true);
+    mount.vfs.handles().setKillDetector(thread -> thread == THREAD);
+    int session = mount.meta.pendingWrites().session();
+    expireSession();
+    awaitThat("the mount notices", () -> mount.meta.pendingWrites().session() != session);
+    long successor = other.vfs.handles().open(file, OpenMode.WRITE).handle();
+
+    objects.heal();
+    var unused = mount.data.flushForUnmount();
+    crash(false);
+    awaitUploaded();
+    append(other, successor, THEIRS);
+    other.vfs.handles().release(successor);
+
+    assertEndsAs(FIRST, THEIRS);
+  }
+
+  /** Restores a backup while no host has a mount. The journal stays as it is. */
+  private void restore(byte[] backup) throws IOException {
+    LossySegments journal = segments.copy();
+    mount.crash();
+    other.close();
+    cluster.restore(backup);
+    other = new LocalMount(cluster, fileSystem);
+    segments = journal;
+    mount = mounted(false);
+  }
+
+  @Test
+  void a_restore_keeps_only_the_unmarked_appends_that_were_journaled_before_it() throws Exception {
+    byte[] backup = cluster.backUp();
+    restore(backup);
+    objects.hold(Operation.PUT);
+    long closed = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
+    append(mount, closed, FIRST);
+    mount.vfs.handles().release(closed);
+    restore(backup); // which loses the mark of that close
+    awaitUploaded();
+    assertEndsAs(FIRST);
+
+    startDownload(true);
+    crash(false);
+    awaitUploaded();
+
+    assertEndsAs(FIRST, FIRST);
+    assertThat(staged().damaged()).singleElement().asString().contains("200000 bytes");
   }
 }

@@ -227,7 +227,8 @@ class WritebackConflictTest extends WritebackFixture {
               WallClock.SYSTEM.now(),
               -1,
               -1,
-              BlockPlacement.AT_OFFSET);
+              BlockPlacement.AT_OFFSET,
+              -1);
       assertThat(journal.append(block, List.of(ByteBuffer.wrap(OLD, 0, length)), failure -> {}))
           .isPresent();
     }

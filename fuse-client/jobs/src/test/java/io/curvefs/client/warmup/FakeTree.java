@@ -93,6 +93,7 @@ final class FakeTree implements WarmupNamespace {
         parent,
         1,
         1,
+        0,
         allocated,
         "",
         0,

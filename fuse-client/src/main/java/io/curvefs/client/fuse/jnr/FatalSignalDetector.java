@@ -1,13 +1,15 @@
 package io.curvefs.client.fuse.jnr;
 
 import io.curvefs.client.text.ProcFiles;
+import io.curvefs.client.vfs.CallerThreads;
 import java.nio.file.Path;
+import java.util.List;
 
 /**
  * Detects from /proc whether a signal is killing a thread. FUSE's own interrupt request does not
  * say which signal arrived, and is sent neither for a second signal nor while a process exits.
  */
-final class FatalSignalDetector {
+final class FatalSignalDetector implements CallerThreads {
   // Field numbers of proc_pid_stat(5).
   private static final int FIRST_AFTER_NAME = 3;
   private static final int FLAGS = 9;
@@ -17,10 +19,20 @@ final class FatalSignalDetector {
   private static final long SIGKILL = 1 << 8;
   private static final long TERMINATING_SIGNAL = 0x7f;
 
-  private FatalSignalDetector() {}
+  @Override
+  public int mainThreadOf(int thread) {
+    List<String> process =
+        ProcFiles.field(ProcFiles.read(directory(thread).resolve("status")), "Tgid");
+    return process.isEmpty() ? thread : Integer.parseInt(process.get(0));
+  }
 
-  static boolean isKilled(int thread) {
-    return isKilled(Path.of("/proc/" + thread + "/task/" + thread));
+  @Override
+  public boolean isKilled(int thread) {
+    return isKilled(directory(thread));
+  }
+
+  private static Path directory(int thread) {
+    return Path.of("/proc/" + thread + "/task/" + thread);
   }
 
   /**

@@ -202,7 +202,7 @@ final class FuseOperations {
     long handle = opened.handle();
     boolean delivered = false;
     try {
-      int caching = finishOpen(opened, flags(fileInfo));
+      int caching = finishOpen(request, opened, flags(fileInfo));
       Attributes attributes = vfs.attributes().get(vfs.handles().inodeOf(handle));
       vfs.pageCache().beforeReply(attributes);
       long node = vfs.nodes().assign(parent, name, attributes);
@@ -216,7 +216,8 @@ final class FuseOperations {
   }
 
   /** Returns the flags for the reply. */
-  private int finishOpen(OpenResult opened, int flags) throws IOException {
+  private int finishOpen(long request, OpenResult opened, int flags) throws IOException {
+    vfs.handles().onOpened(opened.handle(), replies.callerThread(request));
     OpenReply reply = vfs.requests().finishOpen(opened, flags);
     return (reply.keepPages() ? FOPEN_KEEP_CACHE : 0) | (reply.isDirect() ? FOPEN_DIRECT_IO : 0);
   }
@@ -250,7 +251,7 @@ final class FuseOperations {
       if (local > 0) {
         vfs.handles().beginPassthrough(handle);
       }
-      int caching = finishOpen(opened, flags);
+      int caching = finishOpen(request, opened, flags);
       int reply = local > 0 ? FOPEN_PASSTHROUGH : caching;
       if ((flags & OpenFlags.ACCESS_MODE) == OpenFlags.READ_ONLY
           && (caching & FOPEN_DIRECT_IO) == 0

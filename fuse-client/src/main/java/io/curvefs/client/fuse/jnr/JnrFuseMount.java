@@ -127,14 +127,15 @@ public final class JnrFuseMount {
             ? null
             : new PassthroughFiles(
                 libFuse.fuse_chan_fd(channel), metrics, state, vfs.handles().openInodes());
+    FatalSignalDetector signals = new FatalSignalDetector();
     this.inFlight =
         new InFlightFuseRequests(
-            FatalSignalDetector::isKilled,
+            signals::isKilled,
             kernel::interrupt,
             vfs.handles()::onAbandoned,
             System::nanoTime,
             state);
-    vfs.handles().setKillDetector(FatalSignalDetector::isKilled);
+    vfs.handles().setKillDetector(signals);
     this.threads =
         new FuseRequestThreadPool(
             options.threads(),

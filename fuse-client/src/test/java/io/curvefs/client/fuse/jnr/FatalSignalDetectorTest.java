@@ -25,6 +25,16 @@ class FatalSignalDetectorTest {
   }
 
   @Test
+  void a_thread_leads_to_the_main_thread_of_its_process() throws IOException {
+    Path self = Files.readSymbolicLink(Path.of("/proc/thread-self"));
+    int own = Integer.parseInt(self.getFileName().toString());
+
+    assertThat(new FatalSignalDetector().mainThreadOf(own))
+        .isNotEqualTo(own)
+        .isEqualTo(ProcessHandle.current().pid());
+  }
+
+  @Test
   void an_exiting_thread_is_judged_by_its_exit_code() throws IOException {
     Files.writeString(thread.resolve("status"), "SigPnd:\t0000000000000100\n");
     String exiting = "7 (a b) S 1 1 1 0 0 4" + " 0".repeat(42);

@@ -30,6 +30,9 @@ public interface BlockSink {
   /** Like {@link #announce}, but does nothing if it would have to wait for an upload. */
   default void tryAnnounce() throws IOException {}
 
+  /** Like {@link #announce}, but only if the next mount would otherwise drop appends. */
+  default void announceAppends() throws IOException {}
+
   /** Drops the blocks that these attributes show to be obsolete; returns whether there were any. */
   @CanIgnoreReturnValue
   boolean dropObsolete(Attributes file) throws ErrorCodeException;

@@ -1,5 +1,6 @@
 package io.curvefs.client.file.object;
 
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.MarkPending;
 import io.curvefs.slice.WriteOrder;
@@ -55,10 +56,14 @@ final class ConflictState {
     }
   }
 
-  /** A commit or mark of this mount has led to a data version. */
-  void changedLocally(long version) {
-    checkedVersion = version == checkedVersion + 1 ? version : checkedVersion;
-    ownVersion = version == ownVersion + 1 ? version : ownVersion;
+  /**
+   * Records the reply to a commit or mark of this mount. If the request has replaced a version that
+   * this class knows, no other mount has changed the file in between.
+   */
+  void changedLocally(Attributes after) {
+    long previous = after.previousDataVersion();
+    checkedVersion = previous == checkedVersion ? after.dataVersion() : checkedVersion;
+    ownVersion = previous == ownVersion ? after.dataVersion() : ownVersion;
   }
 
   boolean isChecked(long version) {

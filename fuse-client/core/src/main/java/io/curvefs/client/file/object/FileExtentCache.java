@@ -126,6 +126,11 @@ public final class FileExtentCache {
     versionLearnedAt = clock.bootNanos();
   }
 
+  /** Returns the data version of the cached extents, which includes this mount's last commit. */
+  synchronized long version() {
+    return dataVersion;
+  }
+
   /** Returns the latest data version that this mount has seen; 0 if it has seen none. */
   long knownVersion() {
     Attributes last = namespace.lastCached(inode);
@@ -186,8 +191,8 @@ public final class FileExtentCache {
 
   /** Applies this mount's own commit. The cache stays valid if the commit was the only change. */
   public synchronized void committed(Attributes after, List<ChunkExtents> added) {
-    listener.changedLocally(inode, after.dataVersion());
-    if (after.dataVersion() == dataVersion + 1) {
+    listener.changedLocally(inode, after.previousDataVersion(), after.dataVersion());
+    if (after.previousDataVersion() == dataVersion) {
       dataVersion = after.dataVersion();
       versionLearnedAt = clock.bootNanos();
       for (ChunkExtents chunk : added) {

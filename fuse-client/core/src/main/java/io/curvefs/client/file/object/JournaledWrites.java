@@ -170,6 +170,13 @@ public final class JournaledWrites {
     }
   }
 
+  public boolean hasUnmarkedAppends() {
+    synchronized (lock) {
+      return pending.journaledPrefix().stream()
+          .anyMatch(block -> block.isAppend() && file.isUnacknowledged(block));
+    }
+  }
+
   /**
    * Returns the blocks whose marks would cover all that is durable in the journal; null if there
    * are none.
@@ -227,7 +234,7 @@ public final class JournaledWrites {
           .anyMatch(
               mark -> mark.getWriter() == at.writer() && mark.getSequence() == at.sequence())) {
         chunks.committed(after, List.of()); // the mark has advanced the data version
-        conflicts.changedLocally(after.dataVersion());
+        conflicts.changedLocally(after);
       }
     }
   }

@@ -269,6 +269,12 @@ public final class ObjectBackedFileIo implements FileIo {
     writer.makeDurable();
   }
 
+  /** See {@link io.curvefs.client.file.FileIoProvider#flushForUnmount}. */
+  void flushForUnmount() throws IOException {
+    writer.makeDurable();
+    uploader.announceAppends();
+  }
+
   @Override
   public void markJournaled() throws IOException {
     uploader.tryAnnounce();

@@ -149,7 +149,12 @@ public final class ObjectFileIoProvider implements FileIoProvider {
 
   @Override
   public Map<InodeId, String> flushAll() {
-    return files.flushAll(store.scheduler());
+    return files.flushAll(store.scheduler(), FileIo::makeDurable);
+  }
+
+  @Override
+  public Map<InodeId, String> flushForUnmount() {
+    return files.flushAll(store.scheduler(), ObjectBackedFileIo::flushForUnmount);
   }
 
   @Override
@@ -177,7 +182,7 @@ public final class ObjectFileIoProvider implements FileIoProvider {
     return sinks;
   }
 
-  /** Call {@link #flushAll} first. */
+  /** Call {@link #flushForUnmount} first. */
   @Override
   public void close() {
     siblings.close();

@@ -52,6 +52,7 @@ public final class PendingBlock {
 
   private volatile WriteBasis basis = WriteBasis.UNKNOWN;
   private volatile boolean outlivesSession;
+  private volatile long restoredMillis = -1;
 
   /** Null unless the extents include unchanged bytes of mapped pages, and may still be cut. */
   private @Nullable PageChanges pageChanges;
@@ -142,6 +143,7 @@ public final class PendingBlock {
     sequence = original.sequence;
     basis = original.basis;
     outlivesSession = original.outlivesSession;
+    restoredMillis = original.restoredMillis;
     predecessors = original.predecessors;
     mtime = original.mtime;
     List<Extent> left = original.surviving;
@@ -258,6 +260,17 @@ public final class PendingBlock {
   /** Exempts it from {@link #isExpiredAppend}: it may be acknowledged, or have a live writer. */
   public void outliveSession() {
     outlivesSession = true;
+  }
+
+  /**
+   * See {@code JournalBlock.restored_millis}. It is negative if the journal has not recorded it.
+   */
+  public long restoredMillis() {
+    return restoredMillis;
+  }
+
+  public void setRestoredMillis(long millis) {
+    restoredMillis = millis;
   }
 
   public BlockOrigin journalOrigin() {

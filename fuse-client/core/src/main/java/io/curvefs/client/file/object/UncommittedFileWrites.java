@@ -160,7 +160,10 @@ public final class UncommittedFileWrites {
   /** Precedes each write. */
   void setBasis(WriteBasis basis) {
     synchronized (lock) {
-      conflicts.beforeWrite(basis, !active.isEmpty(), hasUnacknowledged());
+      // A commit of this mount may have ended since the caller looked up the version.
+      long version = Math.max(basis.version(), chunks.version());
+      conflicts.beforeWrite(
+          new WriteBasis(basis.session(), version), !active.isEmpty(), hasUnacknowledged());
     }
   }
 
@@ -376,7 +379,7 @@ public final class UncommittedFileWrites {
 
   void onCommitted(Attributes after) {
     synchronized (lock) {
-      conflicts.changedLocally(after.dataVersion());
+      conflicts.changedLocally(after);
       hasChangedVersion = true;
     }
   }

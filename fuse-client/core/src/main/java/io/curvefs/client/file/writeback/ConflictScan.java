@@ -11,11 +11,13 @@ import io.curvefs.id.SliceId;
 import io.curvefs.proto.BlockOrigin;
 import io.curvefs.proto.Chunk;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.PendingWrites;
 import io.curvefs.slice.WriteOrder;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -103,15 +105,25 @@ final class ConflictScan {
         isLate);
   }
 
-  /** After a restore from a backup, an acknowledged block may have lost its mark. */
   private void checkExpiredAppends(Set<PendingBlock> unmarked) {
     for (PendingBlock block : blocks) {
-      if (unmarked.contains(block) && !meta.fileSystem().getHasEarlierHistory()) {
+      if (unmarked.contains(block) && !mayHaveLostMark(block)) {
         abandons |= block.isExpiredAppend(session);
       } else {
         block.outliveSession();
       }
     }
+  }
+
+  /**
+   * Whether the metadata may have been restored from a backup since a block was journaled. The
+   * block may then have been acknowledged, although the file has no mark for it.
+   */
+  private boolean mayHaveLostMark(PendingBlock block) {
+    FileSystem fileSystem = meta.fileSystem();
+    return fileSystem.getHasEarlierHistory()
+        && (block.restoredMillis() != fileSystem.getRestoredMillis()
+            || block.restoredMillis() == PendingWrites.NOT_MOUNTED_YET);
   }
 
   /** Whether another writer has marked, truncated or written any part of the file after a block. */

@@ -55,6 +55,7 @@ final class JournalPlacement implements FileJournal {
   @Override
   public JournalPosition append(PendingBlock block, List<ByteBuffer> content) {
     boolean hasFormat10 = store.meta().pendingWrites().hasFormat10();
+    block.setRestoredMillis(store.meta().fileSystem().getRestoredMillis());
     NewBlock record =
         new NewBlock(
             inode,
@@ -65,7 +66,8 @@ final class JournalPlacement implements FileJournal {
             block.mtime(),
             chunks.generation(),
             hasFormat10 ? block.basis().version() : -1,
-            block.placement());
+            block.placement(),
+            block.restoredMillis());
     if (!isPlaced) {
       // Before format version 10, a file has room for the watermarks of only four writers.
       Journal chosen = uploads.journals().choose(record, hasFormat10);

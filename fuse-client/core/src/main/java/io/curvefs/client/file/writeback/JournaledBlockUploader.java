@@ -188,6 +188,14 @@ final class JournaledBlockUploader
     }
   }
 
+  @Override
+  public void announceAppends() throws IOException {
+    // Before format version 10, the next mount keeps appends that have no mark.
+    if (store.meta().pendingWrites().hasFormat10() && journaled.hasUnmarkedAppends()) {
+      announce();
+    }
+  }
+
   private boolean tryMark() throws ErrorCodeException {
     boolean isMarked = marks().tryMark();
     requests.watch(inode, this);
@@ -435,6 +443,7 @@ final class JournaledBlockUploader
             JournalPosition.of(block.writerId(), block.sequence()));
     pending.setBasis(new WriteBasis(0, block.knownVersion()));
     pending.setPlacement(block.placement());
+    pending.setRestoredMillis(block.restoredMillis());
     if (!block.needsMark()) {
       pending.outliveSession();
     }

@@ -159,6 +159,7 @@ final class CachedInode extends CachedValue {
         parent,
         version,
         dataVersion,
+        dataVersion - 1,
         allocated,
         poolSet,
         generation,

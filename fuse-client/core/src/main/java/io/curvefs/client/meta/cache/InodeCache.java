@@ -176,7 +176,7 @@ public final class InodeCache {
   /** Caches the inode from a mutation response, and its directory if the response includes it. */
   public Attributes putMutated(MutationResult changed) {
     putMutatedParent(changed);
-    return putMutated(changed.reply().getInode(), changed);
+    return putMutated(Attributes.of(changed.reply()), changed);
   }
 
   public void putMutatedParent(MutationResult changed) {
@@ -186,7 +186,10 @@ public final class InodeCache {
   }
 
   public Attributes putMutated(Inode inode, MutationResult changed) {
-    Attributes attributes = Attributes.of(inode);
+    return putMutated(Attributes.of(inode), changed);
+  }
+
+  private Attributes putMutated(Attributes attributes, MutationResult changed) {
     put(attributes, changed.leased(attributes.id()), CachedInode.NOT_REQUESTED);
     return attributes;
   }
@@ -349,7 +352,7 @@ public final class InodeCache {
    * @param requestSequence see {@link #currentSequence}
    */
   public Attributes putMutated(MutationResult changed, FirstChunks chunks, long requestSequence) {
-    Attributes attributes = Attributes.of(changed.reply().getInode());
+    Attributes attributes = Attributes.of(changed.reply());
     InodeId file = attributes.id();
     MetadataReadLeaseTracker.LeaseStamp leased = changed.leased(file);
     boolean isKept =

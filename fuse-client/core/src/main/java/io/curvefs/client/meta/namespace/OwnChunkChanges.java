@@ -28,9 +28,9 @@ import java.util.function.BiPredicate;
  * needs no request.
  *
  * <p>Invariant: cached chunks describe the content of the data version that they are cached with.
- * Every change to the content advances that version, so a commit that returns the next one was the
- * only change, and a merge that returns the same one met none. In any other case the next open
- * fetches the chunks. Thread-safe.
+ * Every change to the content advances that version, so a commit that has replaced it was the only
+ * change, and a merge that returns the same one met none. In any other case the next open fetches
+ * the chunks. Thread-safe.
  *
  * <p>Reopening a log for each line costs only the commit. An open for writing is never served by
  * {@code open_cache} alone, nor on volumes, where the leader may move the blocks of a closed file.
@@ -50,7 +50,7 @@ final class OwnChunkChanges {
     return run(
         new InodeId(commit.getInode()),
         send,
-        1,
+        true,
         (after, chunks) -> {
           for (ChunkExtents added : commit.getChunksList()) {
             chunks
@@ -69,7 +69,7 @@ final class OwnChunkChanges {
     run(
         new InodeId(replace.getInode()),
         send,
-        0,
+        false,
         (after, chunks) -> {
           Chunk.Builder chunk = chunks.get(replace.getIndex());
           List<Extent> before = chunk == null ? List.of() : chunk.getExtentsList();
@@ -84,7 +84,7 @@ final class OwnChunkChanges {
   /**
    * Sends a mutation.
    *
-   * @param versions by how much the mutation advances the data version
+   * @param advancesVersion whether the mutation advances the data version
    * @param change applies the mutation, given its result, to chunks by index, and returns whether
    *     that was possible
    */
@@ -92,16 +92,15 @@ final class OwnChunkChanges {
   private Attributes run(
       InodeId file,
       MutationCall send,
-      int versions,
+      boolean advancesVersion,
       BiPredicate<Inode, Map<Integer, Chunk.Builder>> change)
       throws ErrorCodeException {
     long requestSequence = cache.currentSequence();
     OpenedInode before = cache.open(file);
     MutationResult result = send.run();
-    if (before == null
-        || !before.isVerified()
-        || result.reply().getInode().getDataVersion()
-            != before.attributes().dataVersion() + versions) {
+    Attributes changed = Attributes.of(result.reply());
+    long basis = advancesVersion ? changed.previousDataVersion() : changed.dataVersion();
+    if (before == null || !before.isVerified() || before.attributes().dataVersion() != basis) {
       return cache.putMutated(result);
     }
     Map<Integer, Chunk.Builder> chunks = new TreeMap<>();

@@ -54,7 +54,8 @@ class CommitReconcilerTest {
             0,
             -1,
             BlockPlacement.AT_OFFSET,
-            false));
+            false,
+            -1));
   }
 
   private void mark(long writer, long sequence) {

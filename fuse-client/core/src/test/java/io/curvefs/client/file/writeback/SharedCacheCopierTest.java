@@ -157,7 +157,8 @@ class SharedCacheCopierTest {
     CompletableFuture<Void> durable = new CompletableFuture<>();
     var unused =
         journal.append(
-            new NewBlock(file, id, 0, extents, DATA.length, now, 0, -1, BlockPlacement.AT_OFFSET),
+            new NewBlock(
+                file, id, 0, extents, DATA.length, now, 0, -1, BlockPlacement.AT_OFFSET, -1),
             List.of(ByteBuffer.wrap(DATA)),
             failure -> durable.complete(null));
     durable.join();

@@ -240,7 +240,8 @@ class StagedUploadsTest {
                     CLOCK.now(),
                     0,
                     -1,
-                    BlockPlacement.AT_OFFSET),
+                    BlockPlacement.AT_OFFSET,
+                    -1),
                 List.of(ByteBuffer.wrap(bytes)),
                 failure -> safe.complete(null))
             .orElseThrow();
@@ -260,7 +261,8 @@ class StagedUploadsTest {
             0,
             -1,
             BlockPlacement.AT_OFFSET,
-            false));
+            false,
+            -1));
   }
 
   private static void fail(HeldPuts.Put put) {
@@ -395,7 +397,8 @@ class StagedUploadsTest {
       SliceBlockId id = new SliceBlockId(slice, 0, SliceBlockId.BYTES_MAX);
       CompletableFuture<IOException> failure = new CompletableFuture<>();
       var block =
-          new NewBlock(INODE, id, 0, List.of(), 0, CLOCK.now(), 0, -1, BlockPlacement.AT_OFFSET);
+          new NewBlock(
+              INODE, id, 0, List.of(), 0, CLOCK.now(), 0, -1, BlockPlacement.AT_OFFSET, -1);
       assertThat(
               journal.append(block, List.of(ByteBuffer.allocate(id.length())), failure::complete))
           .isPresent();
@@ -634,6 +637,7 @@ class StagedUploadsTest {
               0,
               0,
               null,
+              0,
               0,
               0,
               0,

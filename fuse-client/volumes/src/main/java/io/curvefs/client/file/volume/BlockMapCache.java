@@ -313,7 +313,7 @@ final class BlockMapCache {
 
   /** Like {@link #committed}, for a commit that leaves written blocks uncommitted. */
   synchronized void advance(Attributes after, List<BlockRun> added) {
-    if (after.dataVersion() == dataVersion + 1) {
+    if (after.previousDataVersion() == dataVersion) {
       dataVersion = after.dataVersion();
       length = after.length();
       confirmedAt = nanoTime.getAsLong();

@@ -435,7 +435,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
     if (ownVersion == basedOn) {
       ownVersion = after.dataVersion();
     }
-    store.listener().changedLocally(inode, after.dataVersion());
+    store.listener().changedLocally(inode, after.previousDataVersion(), after.dataVersion());
   }
 
   synchronized boolean hasDataToCommit() {
@@ -476,7 +476,7 @@ final class UncommittedVolumeWrites implements DirtyMemoryLimiter.DirtyFile {
       writtenEnd = 0;
       durability.onDurable();
     }
-    store.listener().changedLocally(inode, after.dataVersion());
+    store.listener().changedLocally(inode, after.previousDataVersion(), after.dataVersion());
     if (done.wasRestored()) {
       store.listener().localWritesLost(inode); // the kernel's pages may predate the rewrite
     }

@@ -454,7 +454,7 @@ final class VolumeBlockCommitter {
             new CommitInput(added, now.length(), time, time, AttributesToCommit.NONE);
         Attributes after = commitOnVersion(now, zeros, added);
         committed.committed(after, added);
-        store.listener().changedLocally(inode, after.dataVersion());
+        store.listener().changedLocally(inode, after.previousDataVersion(), after.dataVersion());
         version = after.dataVersion();
       } else if (last != null) {
         zeroTail(now);

@@ -294,7 +294,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
 
   @Override
   public Map<InodeId, String> flushAll() {
-    return files.flushAll(scheduler);
+    return files.flushAll(scheduler, FileIo::makeDurable);
   }
 
   /**

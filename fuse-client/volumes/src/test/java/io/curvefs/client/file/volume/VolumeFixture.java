@@ -128,7 +128,7 @@ final class VolumeFixture implements AutoCloseable {
 
   private static final class Deaf implements FileDataListener {
     @Override
-    public void changedLocally(InodeId inode, long dataVersion) {}
+    public void changedLocally(InodeId inode, long previous, long dataVersion) {}
 
     @Override
     public void localWritesLost(InodeId inode) {}

@@ -13,6 +13,7 @@ import java.util.List;
  *
  * @param generation the file's {@code Inode.generation}; negative if unknown
  * @param knownVersion see {@code JournalBlock.known_version}; negative if absent
+ * @param restoredMillis see {@code JournalBlock.restored_millis}; negative if absent
  */
 public record NewBlock(
     InodeId inode,
@@ -23,7 +24,8 @@ public record NewBlock(
     Timestamp mtime,
     int generation,
     long knownVersion,
-    BlockPlacement placement) {
+    BlockPlacement placement,
+    long restoredMillis) {
   JournalBlock.Builder toMessage() {
     JournalBlock.Builder message =
         JournalBlock.newBuilder()
@@ -41,6 +43,9 @@ public record NewBlock(
     if (knownVersion >= 0) {
       message.setKnownVersion(knownVersion);
       message.setNeedsMark(placement == BlockPlacement.AT_END);
+    }
+    if (restoredMillis >= 0) {
+      message.setRestoredMillis(restoredMillis);
     }
     return message;
   }

@@ -24,6 +24,7 @@ import java.util.List;
  * @param generation the file's {@code Inode.generation}; negative if unknown
  * @param knownVersion see {@code JournalBlock.known_version}; negative if absent
  * @param needsMark see {@code JournalBlock.needs_mark}
+ * @param restoredMillis see {@code JournalBlock.restored_millis}; negative if absent
  */
 public record StagedBlock(
     long writerId,
@@ -39,7 +40,8 @@ public record StagedBlock(
     int generation,
     long knownVersion,
     BlockPlacement placement,
-    boolean needsMark) {
+    boolean needsMark,
+    long restoredMillis) {
   public StagedBlock {
     extents = List.copyOf(extents);
   }
@@ -60,7 +62,8 @@ public record StagedBlock(
         message.hasGeneration() ? message.getGeneration() : -1,
         message.hasKnownVersion() ? message.getKnownVersion() : -1,
         message.getPlacement(),
-        message.getNeedsMark());
+        message.getNeedsMark(),
+        message.hasRestoredMillis() ? message.getRestoredMillis() : -1);
   }
 
   StagedBlock withMtime(Timestamp changed) {
@@ -78,7 +81,8 @@ public record StagedBlock(
         generation,
         knownVersion,
         placement,
-        needsMark);
+        needsMark,
+        restoredMillis);
   }
 
   /** Returns the same data under a different block id. */
@@ -97,6 +101,7 @@ public record StagedBlock(
         generation,
         knownVersion,
         placement,
-        needsMark);
+        needsMark,
+        restoredMillis);
   }
 }

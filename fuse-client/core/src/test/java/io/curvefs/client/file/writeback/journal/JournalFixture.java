@@ -94,7 +94,8 @@ abstract class JournalFixture {
                 at(slices),
                 -1,
                 -1,
-                BlockPlacement.AT_OFFSET),
+                BlockPlacement.AT_OFFSET,
+                -1),
             List.of(ByteBuffer.wrap(bytes)),
             failure -> {
               if (failure == null) {

@@ -40,7 +40,16 @@ class JournalSetTest extends JournalFixture {
     SliceBlockId id = new SliceBlockId(1, 0, bytes);
     return journals.choose(
         new NewBlock(
-            new InodeId(inode), id, 0, List.of(), bytes, at(1), -1, -1, BlockPlacement.AT_OFFSET),
+            new InodeId(inode),
+            id,
+            0,
+            List.of(),
+            bytes,
+            at(1),
+            -1,
+            -1,
+            BlockPlacement.AT_OFFSET,
+            -1),
         spreads);
   }
 
