@@ -22,6 +22,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.json.JsonMapper;
 
 /** Opens the sample that {@code make-sample} stored with each release, and compares every file. */
 @Tag("extended")
@@ -42,6 +44,10 @@ class StoredDataCompatibilityTest {
 
   private static final List<String> WITHOUT_FORMAT_10 =
       List.of(FIRST_RELEASE, "42136e6f", "01bde676", "494074ab", "0e2e0457", "acc89400");
+
+  private static final List<String> WITHOUT_FORMAT_11 =
+      List.of(
+          FIRST_RELEASE, "42136e6f", "01bde676", "494074ab", "0e2e0457", "acc89400", "7fa650b2");
 
   // The stored metadata refers to this directory and these ports.
   private static final Path ROOT = Path.of("/var/tmp/curvefs-sample");
@@ -108,12 +114,16 @@ class StoredDataCompatibilityTest {
         }
         if (!WITHOUT_FORMAT_10.contains(release)) {
           checkUploadedJournalAndOverwrittenContent();
-          checkFormatHoldAndS3Client();
+          checkFormatHoldAndS3Client(WITHOUT_FORMAT_11.contains(release) ? 10 : 11);
+        }
+        if (!WITHOUT_FORMAT_11.contains(release)) {
+          checkWriteIntentsAndHeldSpace();
         }
         curvefs("umount", work.resolve("train")).ok(); // waits for the journal's upload
         curvefs("umount", work.resolve("fast")).ok();
       } finally {
-        Shell.run("umount", "-l", work.resolve("train"), work.resolve("fast"));
+        Shell.run(
+            "umount", "-l", work.resolve("train"), work.resolve("fast"), work.resolve("held"));
         metaserver.kill();
       }
     } finally {
@@ -189,14 +199,33 @@ class StoredDataCompatibilityTest {
     }
   }
 
-  private void checkFormatHoldAndS3Client() {
+  private void checkFormatHoldAndS3Client(int hold) {
     assertThat(asAdmin("cluster", "format-version", "--json"))
-        .containsIgnoringWhitespaces("\"format_hold\":10");
+        .containsIgnoringWhitespaces("\"format_hold\":" + hold);
     assertThat(asAdmin("fs", "info", "sdk", "--json"))
         .containsIgnoringWhitespaces("\"s3_client\":\"sdk\"");
   }
 
-  private Path mountAndCompare(String name, String... more) throws IOException {
+  /** A mount was killed while it overwrote two files, of which one is freed. */
+  private void checkWriteIntentsAndHeldSpace() throws IOException {
+    Path held = mount("held");
+    Shell.bash(held, "sha256sum -c " + ROOT.resolve("held.list"));
+    curvefs("umount", held).ok();
+    JsonNode hold = heldSpace().path(0);
+    assertThat(hold.path("held_bytes").asLong()).isGreaterThanOrEqualTo(1 << 20);
+    asAdmin("fsck", "held");
+
+    asAdmin("volume", "fence", "held", hold.path("host").asString());
+    assertThat(heldSpace()).isEmpty();
+  }
+
+  private JsonNode heldSpace() {
+    return JsonMapper.shared()
+        .readTree(asAdmin("volume", "usage", "held", "--json"))
+        .path("held_space");
+  }
+
+  private Path mount(String name, String... more) throws IOException {
     Path root = Files.createDirectory(work.resolve(name));
     List<String> options =
         line(
@@ -206,6 +235,11 @@ class StoredDataCompatibilityTest {
             hasTokens ? List.of("token_file=" + ROOT.resolve(name + ".token")) : List.of(),
             List.of(more));
     Shell.run(Checkout.MOUNT, META + "/" + name, root, "-o", String.join(",", options)).ok();
+    return root;
+  }
+
+  private Path mountAndCompare(String name, String... more) throws IOException {
+    Path root = mount(name, more);
     String compare = ". \"$0\" && list \"$1\" | diff -a \"$2\" -";
     Path expected = ROOT.resolve(name + ".list");
     Shell.run("bash", "-c", compare, SAMPLES.resolve("sample.sh"), root, expected).ok();
