@@ -30,9 +30,6 @@ public final class ClassListGenerator {
   public static void main(String[] args) throws IOException {
     Set<String> lines = new LinkedHashSet<>();
     for (String path : List.of(args).subList(1, args.length)) {
-      if (path.endsWith("-tests.jar")) {
-        continue; // its libraries are not on the class path
-      }
       try (ZipFile jar = new ZipFile(path)) {
         for (ZipEntry entry : Collections.list(jar.entries())) {
           if (entry.getName().endsWith(".class") && !entry.getName().endsWith("-info.class")) {
