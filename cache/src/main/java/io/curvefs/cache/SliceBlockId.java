@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  * @param length size of the whole block in bytes, 1 to {@link #BYTES_MAX}
  * @param origin the file that uses the block, and where its data comes from. Not part of the
  *     identity, because clones share blocks, and a slice id stands for one version of one object.
- *     Only the version of {@link OnVolumes} is.
+ *     Only the history and the version of {@link OnVolumes} are.
  */
 public record SliceBlockId(long slice, int index, int length, @Nullable Origin origin)
     implements DiskCacheEntryId {
@@ -46,11 +46,13 @@ public record SliceBlockId(long slice, int index, int length, @Nullable Origin o
   /**
    * A range of a file on volumes, whose inode takes the place of the slice.
    *
+   * @param history identifies the latest restore of the metadata, or is 0 if there was none; part
+   *     of the block's identity, because a restore brings back versions whose data was overwritten
    * @param dataVersion 1 or more; part of the block's identity
    * @param extents those of its chunk that overlap the block. Without any, only the caches are
    *     asked
    */
-  public record OnVolumes(long inode, long dataVersion, List<BlockExtent> extents)
+  public record OnVolumes(long inode, long history, long dataVersion, List<BlockExtent> extents)
       implements Origin {}
 
   public SliceBlockId {
@@ -71,6 +73,11 @@ public record SliceBlockId(long slice, int index, int length, @Nullable Origin o
   /** Returns the data version of a file on volumes; 0 for a slice, which never changes. */
   public long dataVersion() {
     return origin instanceof OnVolumes file ? file.dataVersion : 0;
+  }
+
+  /** Returns the {@link OnVolumes#history} of a file on volumes; 0 for a slice. */
+  public long history() {
+    return origin instanceof OnVolumes file ? file.history : 0;
   }
 
   /** Whether a miss in all caches is a {@link NotCachedException}. */
@@ -102,7 +109,8 @@ public record SliceBlockId(long slice, int index, int length, @Nullable Origin o
   @Override
   public SliceBlockId asKey() {
     if (origin instanceof OnVolumes file) {
-      return of(new OnVolumes(file.inode, file.dataVersion, List.of()), index, length);
+      return of(
+          new OnVolumes(file.inode, file.history, file.dataVersion, List.of()), index, length);
     }
     return origin == null ? this : new SliceBlockId(slice, index, length);
   }
@@ -113,7 +121,8 @@ public record SliceBlockId(long slice, int index, int length, @Nullable Origin o
         && slice == that.slice
         && index == that.index
         && length == that.length
-        && dataVersion() == that.dataVersion();
+        && dataVersion() == that.dataVersion()
+        && history() == that.history();
   }
 
   @Override
@@ -131,11 +140,14 @@ public record SliceBlockId(long slice, int index, int length, @Nullable Origin o
 
   /**
    * The block's name in file names and logs: {@code <slice>_<index>_<length>}, decimal, and on
-   * volumes also {@code v<data version>}.
+   * volumes also {@code v<data version>} and, after a restore, {@code h<history>}.
    */
   @Override
   public String toString() {
     String name = slice + "_" + index + "_" + length;
-    return dataVersion() == 0 ? name : name + "v" + dataVersion();
+    if (dataVersion() == 0) {
+      return name;
+    }
+    return name + "v" + dataVersion() + (history() == 0 ? "" : "h" + history());
   }
 }

@@ -39,9 +39,9 @@ import org.jspecify.annotations.Nullable;
  * The cache files of one namespace, under {@code <directory>/<namespace>/}:
  *
  * <ul>
- *   <li>{@code blocks/<xx>/<slice>_<index>_<length>[v<data version>]}: a block; {@code xx} is the
- *       low byte of slice + index in hex. A file gets this name only when it is complete (barring a
- *       host crash) and the name is free. It is owner-writable unless it is pinned.
+ *   <li>{@code blocks/<xx>/<slice>_<index>_<length>[v<data version>[h<history>]]}: a block; {@code
+ *       xx} is the low byte of slice + index in hex. A file gets this name only when it is complete
+ *       (barring a host crash) and the name is free. It is owner-writable unless it is pinned.
  *   <li>{@code mounts/<uuid>}: a process that uses the directory, see {@link MountHeartbeatFile}.
  *   <li>{@code files/}: whole-file copies, see {@link WholeFileCopyRegistry}.
  *   <li>{@code last-use}: an empty file, whose mtime is that of the latest hit or write.
@@ -166,18 +166,24 @@ final class CacheDirectory {
       return null;
     }
     int version = fileName.indexOf('v', second);
+    int history = fileName.indexOf('h', second);
+    int end = fileName.length();
+    if (history >= 0 && history < version) {
+      return null;
+    }
     try {
       long slice = Long.parseLong(fileName, 0, first, 10);
       SliceBlockId id =
           new SliceBlockId(
               slice,
               Integer.parseInt(fileName, first + 1, second, 10),
-              Integer.parseInt(fileName, second + 1, version < 0 ? fileName.length() : version, 10),
+              Integer.parseInt(fileName, second + 1, version < 0 ? end : version, 10),
               version < 0
                   ? null
                   : new SliceBlockId.OnVolumes(
                       slice,
-                      Long.parseLong(fileName, version + 1, fileName.length(), 10),
+                      history < 0 ? 0 : Long.parseLong(fileName, history + 1, end, 10),
+                      Long.parseLong(fileName, version + 1, history < 0 ? end : history, 10),
                       List.of()));
       return id.toString().equals(fileName) ? id : null; // no leading zeros
     } catch (IllegalArgumentException e) {

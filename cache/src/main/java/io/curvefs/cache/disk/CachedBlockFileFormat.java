@@ -17,7 +17,7 @@ import java.util.UUID;
  * checksums               one CRC32C (int) per 16 KiB of content, rounded up
  * magic                   8 bytes "CurveBlk"
  * version                 int, 1
- * namespace               2 longs, the UUID of the file system, XOR the block's data version
+ * namespace               2 longs, the UUID of the file system, XOR the block's history and data version
  * slice, index, length    long, int, int
  * checksum                CRC32C (int) of everything from the checksums to here
  * </pre>
@@ -179,7 +179,7 @@ final class CachedBlockFileFormat {
 
   private static void putFooter(ByteBuffer tail, UUID namespace, SliceBlockId id) {
     tail.putLong(MAGIC).putInt(VERSION);
-    tail.putLong(namespace.getMostSignificantBits())
+    tail.putLong(namespace.getMostSignificantBits() ^ id.history())
         .putLong(namespace.getLeastSignificantBits() ^ id.dataVersion());
     tail.putLong(id.slice()).putInt(id.index()).putInt(id.length());
     tail.putInt(Checksums.crc32c(tail.duplicate().flip()));

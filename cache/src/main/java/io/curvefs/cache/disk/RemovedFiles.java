@@ -19,7 +19,8 @@ public interface RemovedFiles {
   Set<Long> among(Set<Long> inodes) throws IOException;
 
   /**
-   * Whether the block is known to be of an earlier version of a file on volumes. Does not block.
+   * Whether the block is known to be of an earlier version or history of a file on volumes. Does
+   * not block.
    */
   default boolean isOutdated(SliceBlockId block) {
     return false;

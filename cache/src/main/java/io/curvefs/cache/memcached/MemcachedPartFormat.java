@@ -12,7 +12,7 @@ import java.util.stream.IntStream;
  * <pre>
  * magic                   8 bytes "CurvePrt"
  * version                 int, 1 or 2
- * namespace               2 longs, the UUID of the file system, XOR the block's data version
+ * namespace               2 longs, the UUID of the file system, XOR the block's history and data version
  * slice, index, length    long, int, int: the block
  * part, bytes             int, int: the part number, and the content length after the header
  * integrity tag           over all of the above and the content; 1: {@link CrcIntegrityTag}, 2: {@link MacIntegrityTag}
@@ -116,7 +116,7 @@ final class MemcachedPartFormat {
 
   private ByteBuffer identity(SliceBlockId id, int part) {
     ByteBuffer identity = ByteBuffer.allocate(IDENTITY_BYTES).putLong(MAGIC).putInt(version);
-    identity.putLong(namespace.getMostSignificantBits());
+    identity.putLong(namespace.getMostSignificantBits() ^ id.history());
     identity.putLong(namespace.getLeastSignificantBits() ^ id.dataVersion());
     identity.putLong(id.slice()).putInt(id.index()).putInt(id.length());
     return identity.putInt(part).putInt(MemcachedPartLayout.length(id, part)).flip();

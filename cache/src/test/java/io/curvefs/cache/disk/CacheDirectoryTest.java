@@ -33,9 +33,16 @@ class CacheDirectoryTest {
     assertThat(CacheDirectory.open(cache, NAMESPACE).pathOf(new SliceBlockId(0x1fe, 3, 4096)))
         .isEqualTo(cache.resolve("00112233-4455-6677-8899-aabbccddeeff/blocks/01/510_3_4096"));
     SliceBlockId onVolumes =
-        SliceBlockId.of(new SliceBlockId.OnVolumes(510, 77, List.of()), 3, 4096);
+        SliceBlockId.of(new SliceBlockId.OnVolumes(510, 0, 77, List.of()), 3, 4096);
     assertThat(CacheDirectory.parseBlockName("510_3_4096v77")).isEqualTo(onVolumes);
     assertThat(CacheDirectory.parseBlockName("510_3_4096v78")).isNotNull().isNotEqualTo(onVolumes);
+    SliceBlockId restored =
+        SliceBlockId.of(new SliceBlockId.OnVolumes(510, 9, 77, List.of()), 3, 4096);
+    assertThat(CacheDirectory.parseBlockName("510_3_4096v77h9"))
+        .isEqualTo(restored)
+        .isNotEqualTo(onVolumes);
+    assertThat(List.of("510_3_4096h9", "510_3_4096h9v77", "510_3_4096v77h0", "510_3_4096v77h"))
+        .allSatisfy(name -> assertThat(CacheDirectory.parseBlockName(name)).isNull());
   }
 
   @Property(tries = 200)

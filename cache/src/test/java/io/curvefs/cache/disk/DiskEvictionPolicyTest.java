@@ -126,7 +126,7 @@ class DiskEvictionPolicyTest {
 
   @Test
   void a_model_replaces_the_earlier_version_of_a_file_on_volumes() {
-    SliceBlockId.OnVolumes file = new SliceBlockId.OnVolumes(++lastInode, 5, List.of());
+    SliceBlockId.OnVolumes file = new SliceBlockId.OnVolumes(++lastInode, 0, 5, List.of());
     for (int epoch = 0; epoch < 4; epoch++) {
       read(
           IntStream.range(0, ROOM).mapToObj(at -> SliceBlockId.of(file, at, 4096)).toList(),

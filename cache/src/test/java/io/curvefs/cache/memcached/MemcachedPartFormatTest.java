@@ -139,6 +139,19 @@ class MemcachedPartFormatTest {
     refusesWhatBelongsElsewhere(SIGNED, MemcachedPartFormat.signed(new UUID(1, 2), SEAL));
   }
 
+  @Test
+  void a_value_from_before_a_restore_has_another_key_and_is_refused() {
+    SliceBlockId before = SliceBlockId.of(new SliceBlockId.OnVolumes(5, 0, 7, List.of()), 6, 10);
+    SliceBlockId after = SliceBlockId.of(new SliceBlockId.OnVolumes(5, 9, 7, List.of()), 6, 10);
+    ByteBuffer content = content(before, 0);
+    ByteBuffer header = header(SIGNED, before, 0, content);
+
+    assertThat(SIGNED.key(before, 0)).endsWith(":5_6_10v7:0");
+    assertThat(SIGNED.key(after, 0)).endsWith(":5_6_10v7h9:0");
+    assertThat(fits(SIGNED, before, 0, header, content)).isTrue();
+    assertThat(fits(SIGNED, after, 0, header, content)).isFalse();
+  }
+
   private static void refusesWhatBelongsElsewhere(
       MemcachedPartFormat format, MemcachedPartFormat ofAnother) {
     SliceBlockId id = new SliceBlockId(5, 6, 2 * MemcachedPartLayout.BYTES);

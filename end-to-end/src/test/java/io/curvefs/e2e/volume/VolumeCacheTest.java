@@ -2,22 +2,27 @@ package io.curvefs.e2e.volume;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.client.control.MountControlClient;
+import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Memcached;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Storage;
 import io.curvefs.space.device.testing.NbdServer;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The caches of a file system on an NBD volume, whose server logs each read. */
+/** The caches of a file system on volumes. An NBD server's log counts the reads of a volume. */
 @Timeout(300)
 @Tag("extended")
 class VolumeCacheTest {
@@ -73,6 +78,74 @@ class VolumeCacheTest {
       Mount.unmountAll(warm, other);
       cluster.fs("delete", NAME, "--yes").ok();
     }
+  }
+
+  @Test
+  @Tag("long")
+  void no_tier_serves_overwritten_data_after_a_restore_or_a_rebuild() throws IOException {
+    try (Cluster cluster = new Cluster(1, List.of("--groups", "1"));
+        Memcached memcached = Memcached.start("-m", "64")) {
+      cluster.createFileSystem(Storage.VOLUME, NAME);
+      cluster.cacheCluster("add", NAME, memcached.address()).ok();
+      cluster.cacheCluster("bind", NAME, "--fs", NAME).ok();
+      Mount pinned = cluster.unmounted(NAME, "nomemcached");
+      Mount shared = cluster.unmounted(NAME, "cache_size=0");
+      Mount writer = cluster.unmounted(NAME, "cache_size=0", "nomemcached");
+      Mount.mountAll(pinned, shared, writer);
+      Shell.bash(writer.root(), "head -c 9000000 /dev/urandom > db; sync db");
+      Path data = cluster.dataDirectory(1);
+      Path backup = local.resolve("backup");
+      cluster.run(List.of("backup", backup.toString())).ok();
+
+      for (String event : List.of("restore", "second restore", "rebuild")) {
+        Shell.run(Checkout.CURVEFS, "warmup", "--pin", pinned.path("db")).ok();
+        Shell.run(Checkout.CURVEFS, "warmup", "--storage", "memcached", shared.path("db")).ok();
+        assertThatReadsHit(pinned, "disk", writer);
+        assertThatReadsHit(shared, "memcached", writer);
+        if (event.equals("rebuild")) { // the survivor misses the overwrite
+          cluster.metaserver(1).kill();
+          Shell.run("cp", "-a", data, local.resolve("survivor")).ok();
+          cluster.startMetaserver(1);
+        }
+        Shell.bash(writer.root(), "dd if=/dev/urandom of=db bs=1M count=8 conv=notrunc,fsync");
+        String overwritten = Shell.bash(writer.root(), "md5sum db");
+
+        long sessions = sessions(pinned) + sessions(shared) + sessions(writer);
+        cluster.metaserver(1).kill();
+        Files.move(data, local.resolve("lost before the " + event));
+        if (event.equals("rebuild")) {
+          Shell.run("mv", local.resolve("survivor"), data).ok();
+          Shell.run(Checkout.CURVEFS, "cluster", "rebuild", "--data-dir", data, "--yes").ok();
+        } else {
+          Shell.run(Checkout.CURVEFS, "restore", backup, "--data-dir", data).ok();
+        }
+        cluster.startMetaserver(1);
+        Await.until(
+            "new sessions",
+            Duration.ofMinutes(1),
+            () -> sessions(pinned) + sessions(shared) + sessions(writer) >= sessions + 3);
+
+        for (Mount mount : List.of(writer, pinned, shared)) {
+          assertThat(Shell.bash(mount.root(), "md5sum db")).as(event).isEqualTo(overwritten);
+        }
+      }
+    }
+  }
+
+  private static long sessions(Mount mount) {
+    return mount.log().lines().filter(line -> line.matches(".*session \\d+ of file.*")).count();
+  }
+
+  /** Also leaves the file in the mount's memory and in the kernel's page cache. */
+  private static void assertThatReadsHit(Mount mount, String tier, Mount uncached)
+      throws IOException {
+    String hits = "curvefs.cache.hits{tier=" + tier + "}";
+    MountControlClient.containing(mount.root()).dropMemory();
+    double before = mount.counted(hits);
+    Shell.bash(mount.root(), "dd if=db of=/dev/null bs=1M iflag=direct");
+    assertThat(Shell.bash(mount.root(), "md5sum db"))
+        .isEqualTo(Shell.bash(uncached.root(), "md5sum db"));
+    assertThat(mount.counted(hits)).isGreaterThan(before);
   }
 
   private void assertThatAllHaveTheLocalData(Mount... mounts) {

@@ -14,6 +14,7 @@ import io.curvefs.cache.page.PagePool;
 import io.curvefs.cache.tier.SaveAdmission;
 import io.curvefs.cache.tier.TieredBlockCache;
 import io.curvefs.cache.tier.TieredCacheOptions;
+import io.curvefs.client.file.cached.VolumeFileVersion;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
@@ -107,10 +108,13 @@ final class MountCaches implements AutoCloseable {
 
     @Override
     public boolean isOutdated(SliceBlockId block) {
-      Attributes known =
-          block.inode() > 0 && block.dataVersion() > 0
-              ? namespace.lastCached(new InodeId(block.inode()))
-              : null;
+      if (block.inode() <= 0 || block.dataVersion() <= 0) {
+        return false;
+      }
+      if (block.history() != VolumeFileVersion.historyOf(meta.fileSystem())) {
+        return true;
+      }
+      Attributes known = namespace.lastCached(new InodeId(block.inode()));
       return known != null && known.dataVersion() > block.dataVersion();
     }
   }

@@ -129,6 +129,8 @@ public final class Vfs {
     VfsHandover handover = new VfsHandover(state(), data, files, directories);
     handover.inheritKernelCache();
     state().register(handover);
+    // A restored version may be older than a cached one, or have other data on a volume.
+    meta.onRestore(this::invalidateCaches);
   }
 
   public void setOpenListener(OpenListener listener) {

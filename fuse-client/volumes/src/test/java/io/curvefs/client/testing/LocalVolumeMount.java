@@ -1,8 +1,13 @@
 package io.curvefs.client.testing;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.memory.MemoryTier;
 import io.curvefs.cache.page.PagePool;
+import io.curvefs.cache.tier.TieredBlockCache;
+import io.curvefs.cache.tier.TieredCacheOptions;
 import io.curvefs.client.file.DirtyMemoryLimiter;
+import io.curvefs.client.file.object.FileBlockLister;
 import io.curvefs.client.file.volume.HostIdentity;
 import io.curvefs.client.file.volume.RegisteredVolumeOpener;
 import io.curvefs.client.file.volume.VolumeFileIoProvider;
@@ -22,6 +27,7 @@ import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
 
 /** A mounted file system on volumes without a kernel: the VFS over a {@link LocalCluster}. */
 public final class LocalVolumeMount implements AutoCloseable {
@@ -38,9 +44,15 @@ public final class LocalVolumeMount implements AutoCloseable {
   public final Vfs vfs;
   public final FakeKernel kernel = new FakeKernel();
   private final PagePool pool;
+  private @Nullable TieredBlockCache cache;
 
   public LocalVolumeMount(LocalCluster cluster, String fileSystem) throws IOException {
     this(cluster, fileSystem, UnaryOperator.identity());
+  }
+
+  public LocalVolumeMount(LocalCluster cluster, String fileSystem, MetaOptions options)
+      throws IOException {
+    this(cluster, fileSystem, UnaryOperator.identity(), MountState.inMemory(), options);
   }
 
   /**
@@ -56,8 +68,18 @@ public final class LocalVolumeMount implements AutoCloseable {
   public LocalVolumeMount(
       LocalCluster cluster, String fileSystem, UnaryOperator<BlockDevice> faults, MountState state)
       throws IOException {
-    meta = cluster.connect(fileSystem, MetaOptions.DEFAULTS, registry, state);
-    namespace = new NamespaceClient(meta, MetaOptions.DEFAULTS);
+    this(cluster, fileSystem, faults, state, MetaOptions.DEFAULTS);
+  }
+
+  private LocalVolumeMount(
+      LocalCluster cluster,
+      String fileSystem,
+      UnaryOperator<BlockDevice> faults,
+      MountState state,
+      MetaOptions options)
+      throws IOException {
+    meta = cluster.connect(fileSystem, options, registry, state);
+    namespace = new NamespaceClient(meta, options);
     pool = new PagePool(64 << 20);
     PageCache seen = new PageCache(kernel, Scheduler.SYSTEM, 1_000);
     VolumeMeters meters = new VolumeMeters();
@@ -99,6 +121,29 @@ public final class LocalVolumeMount implements AutoCloseable {
     }
   }
 
+  /** Makes the files that are opened from now on read through a cache in memory. */
+  public void enableCache() {
+    PagePool pages = new PagePool(32 << 20);
+    MemoryTier memory = new MemoryTier(pages, 16 << 20, 8 << 20, System::nanoTime);
+    cache =
+        new TieredBlockCache(
+            pages, memory, null, null, contents.blockLoader(), TieredCacheOptions.DEFAULTS);
+    contents.readThrough(cache, () -> true);
+  }
+
+  /** Loads the blocks that a warmup of a file lists. */
+  public void warmUp(InodeId file) throws IOException {
+    FileBlockLister lister = new FileBlockLister(namespace, meta, false);
+    for (SliceBlockId id : lister.partFrom(file, 0, (inode, chunk) -> true).blocks()) {
+      cache.read(id).release();
+    }
+  }
+
+  /** Returns the number of reads from the volumes. */
+  public long deviceReads() {
+    return (long) registry.get("curvefs.volume.reads").functionCounter().count();
+  }
+
   /** Requests of one operation that were sent to metaservers. */
   public double requests(String operation) {
     var counter = registry.find("curvefs.meta.requests").tag("operation", operation).counter();
@@ -116,6 +161,9 @@ public final class LocalVolumeMount implements AutoCloseable {
 
   /** Ends without a last flush, as a crash does; but the session is closed. */
   public void crash() {
+    if (cache != null) {
+      cache.close();
+    }
     contents.close();
     meta.close();
   }

@@ -3,9 +3,11 @@ package io.curvefs.client.file.cached;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.cache.readahead.FileRange;
 import io.curvefs.proto.BlockExtent;
+import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.PendingWrites;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -15,16 +17,34 @@ import java.util.TreeMap;
  * One version of a file on volumes, divided into cache blocks of 4 MiB. A range that is all holes
  * has no block.
  *
- * @param dataVersion never denotes other committed content of this inode, even after a restore
+ * @param history see {@link #historyOf}
+ * @param dataVersion never denotes other committed content of this inode within one history
  */
-public record VolumeFileVersion(long inode, long dataVersion, long length) {
+public record VolumeFileVersion(long inode, long history, long dataVersion, long length) {
   /** The unit of a {@link BlockExtent}. */
   private static final int UNITS_PER_BLOCK = ChunkLayout.BLOCK_BYTES / 4096;
 
   private static final int BLOCKS_PER_CHUNK = ChunkLayout.CHUNK_BYTES / ChunkLayout.BLOCK_BYTES;
 
-  public static VolumeFileVersion of(Inode file) {
-    return new VolumeFileVersion(file.getId(), file.getDataVersion(), file.getLength());
+  /** The history between a restore and the first session, which every restore has. */
+  public static final long UNKNOWN_HISTORY = PendingWrites.NOT_MOUNTED_YET;
+
+  /** The history after a restore or rebuild by release 0.8 or earlier, which recorded no time. */
+  private static final long UNDATED_HISTORY = 1;
+
+  public static VolumeFileVersion of(Inode file, long history) {
+    return new VolumeFileVersion(file.getId(), history, file.getDataVersion(), file.getLength());
+  }
+
+  /**
+   * Returns a number that changes with each restore or rebuild, or 0 if there was none. A restore
+   * brings back earlier data versions while the volumes keep the later overwrites, so a block that
+   * was cached before it may differ from the volumes.
+   */
+  public static long historyOf(FileSystem fileSystem) {
+    return fileSystem.getHasEarlierHistory()
+        ? Math.max(UNDATED_HISTORY, fileSystem.getRestoredMillis())
+        : 0;
   }
 
   /** False from 8 PiB, where the index of a block would overflow. */
@@ -54,7 +74,7 @@ public record VolumeFileVersion(long inode, long dataVersion, long length) {
   /** Returns a block that starts before the end of the file. */
   public SliceBlockId block(int index, List<BlockExtent> extents) {
     return SliceBlockId.of(
-        new SliceBlockId.OnVolumes(inode, dataVersion, List.copyOf(extents)),
+        new SliceBlockId.OnVolumes(inode, history, dataVersion, List.copyOf(extents)),
         index,
         (int) rangeOf(index).length());
   }

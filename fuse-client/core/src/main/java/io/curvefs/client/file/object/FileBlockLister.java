@@ -122,7 +122,8 @@ public final class FileBlockLister {
         continue;
       }
       if (chunk.getChunk().getBlocksCount() > 0) {
-        blocks.addAll(VolumeFileVersion.of(inode).blocksOf(chunk));
+        long history = VolumeFileVersion.historyOf(meta.fileSystem());
+        blocks.addAll(VolumeFileVersion.of(inode, history).blocksOf(chunk));
       } else {
         List<Extent> extents = chunk.getChunk().getExtentsList();
         long left = inode.getLength() - at;

@@ -93,6 +93,10 @@ public final class MetaClient implements AutoCloseable {
   private final SettingsWatcher settings;
   private volatile Supplier<CompletableFuture<?>> settingsListener =
       () -> CompletableFuture.completedFuture(null);
+  private volatile Runnable restoreListener = () -> {};
+
+  /** Identifies the latest restore that {@link #restoreListener} need not be told about. */
+  private volatile long restoredMillis;
 
   private MetaClient(
       List<HostPort> servers,
@@ -219,6 +223,7 @@ public final class MetaClient implements AutoCloseable {
     boolean connected = false;
     try {
       client.sessions.start(Deadline.in(scheduler, connectTimeout), options.operationMax());
+      client.restoredMillis = client.fileSystem().getRestoredMillis();
       if (state.origin() != MountState.Origin.MOUNT) {
         client.resume();
       }
@@ -254,6 +259,11 @@ public final class MetaClient implements AutoCloseable {
   }
 
   private void onHeartbeat(SessionKeeper.ClientSession session) {
+    long latest = fileSystem().getRestoredMillis();
+    if (latest != restoredMillis) {
+      restoredMillis = latest;
+      restoreListener.run();
+    }
     reclaimer.start(session.id, mutations, routes);
     reporter.report(session);
   }
@@ -289,6 +299,14 @@ public final class MetaClient implements AutoCloseable {
   /** Sets a step that applies changed settings before they are confirmed. It must not block. */
   public void onSettings(Supplier<CompletableFuture<?>> listener) {
     settingsListener = listener;
+  }
+
+  /**
+   * Sets the listener for a restore or rebuild of the cluster. It runs on the session thread before
+   * the first new session is used, and must not wait for a request.
+   */
+  public void onRestore(Runnable listener) {
+    restoreListener = listener;
   }
 
   /** Returns the state that survives this process. */

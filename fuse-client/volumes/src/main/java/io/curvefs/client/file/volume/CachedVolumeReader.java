@@ -26,6 +26,10 @@ import org.slf4j.LoggerFactory;
  * Reads the committed data of one file through the block cache. A version that is not {@linkplain
  * VersionAdmission admitted} is only looked up, because a warmup may have stored it. The caller
  * reads from the volumes whatever this class cannot serve. Thread-safe.
+ *
+ * <p>Invariant: a read is served only at a data version that is leased, or was the latest within
+ * {@code attr_timeout}. The caller's attributes may have any age, because a read with O_DIRECT
+ * never makes the kernel refresh them, and another mount's overwrite must still become visible.
  */
 final class CachedVolumeReader {
   private static final Logger log = LoggerFactory.getLogger(CachedVolumeReader.class);
@@ -38,12 +42,15 @@ final class CachedVolumeReader {
   private static final long BYPASS_NANOS = TimeUnit.SECONDS.toNanos(1);
 
   private final VolumeCache cache;
+  private final VolumeMetadataClient meta;
   private final BlockMapCache committed;
   private volatile long bypassEnd;
   private volatile @Nullable ReadPatternTracker stream;
   final CachedBlockReader blocks;
 
-  CachedVolumeReader(VolumeCache cache, InodeId inode, BlockMapCache committed) {
+  CachedVolumeReader(
+      VolumeCache cache, VolumeMetadataClient meta, InodeId inode, BlockMapCache committed) {
+    this.meta = meta;
     this.cache = cache;
     this.committed = committed;
     this.blocks = new CachedBlockReader(cache.readAhead(), inode);
@@ -54,7 +61,7 @@ final class CachedVolumeReader {
   boolean tryRead(
       ReadPatternTracker handle, long offset, int length, ByteBuffer dst, Attributes attributes)
       throws ErrorCodeException {
-    Layout layout = layoutOf(attributes);
+    Layout layout = recentLayoutOf(attributes);
     if (layout == null) {
       return false;
     }
@@ -88,8 +95,9 @@ final class CachedVolumeReader {
 
   /** See {@link io.curvefs.client.file.FileIo#borrow}. */
   @Nullable PagedBytesRange borrow(
-      ReadPatternTracker handle, long offset, int length, Attributes attributes) {
-    Layout layout = offset < attributes.length() ? layoutOf(attributes) : null;
+      ReadPatternTracker handle, long offset, int length, Attributes attributes)
+      throws ErrorCodeException {
+    Layout layout = offset < attributes.length() ? recentLayoutOf(attributes) : null;
     if (layout == null || !committed.isAt(layout.version)) {
       return null;
     }
@@ -135,8 +143,31 @@ final class CachedVolumeReader {
     return known;
   }
 
+  private boolean usesCache() {
+    return cache.isEnabled().getAsBoolean() && cache.nanoTime().getAsLong() - bypassEnd >= 0;
+  }
+
+  /** Like {@link #layoutOf}, but also returns null if the file has a newer version by now. */
+  private @Nullable Layout recentLayoutOf(Attributes attributes) throws ErrorCodeException {
+    if (!usesCache()) {
+      return null;
+    }
+    long recent;
+    try {
+      recent = meta.recentDataVersion(attributes.id());
+    } catch (ErrorCodeException e) {
+      bypass(attributes, e);
+      return null;
+    }
+    if (recent != attributes.dataVersion()) {
+      committed.invalidateIfOlderThan(recent);
+      return null;
+    }
+    return layoutOf(attributes);
+  }
+
   private @Nullable Layout layoutOf(Attributes attributes) {
-    if (!cache.isEnabled().getAsBoolean() || cache.nanoTime().getAsLong() - bypassEnd < 0) {
+    if (!usesCache()) {
       return null;
     }
     Layout layout = new Layout(attributes);
@@ -153,7 +184,10 @@ final class CachedVolumeReader {
       version = new BlockMapCache.FileVersion(attributes.dataVersion(), attributes.length());
       file =
           new VolumeFileVersion(
-              attributes.id().value(), attributes.dataVersion(), attributes.length());
+              attributes.id().value(),
+              meta.history(),
+              attributes.dataVersion(),
+              attributes.length());
       isAdmitted = cache.admission().admits(file, attributes.ctimeSeconds());
     }
 

@@ -1,6 +1,7 @@
 package io.curvefs.client.file.volume;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.file.cached.VolumeFileVersion;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.BlockReservationClient;
@@ -92,6 +93,17 @@ final class RpcVolumeMetadataClient implements VolumeMetadataClient {
     Attributes leased = namespace.leasedAttributes(inode);
     // A file without a name loses its blocks under the same version.
     return (leased != null && leased.nlink() > 0 ? leased : attributes(inode)).dataVersion();
+  }
+
+  @Override
+  public long recentDataVersion(InodeId inode) throws ErrorCodeException {
+    Attributes leased = namespace.leasedAttributes(inode);
+    return (leased != null ? leased : namespace.attributes(inode)).dataVersion();
+  }
+
+  @Override
+  public long history() {
+    return VolumeFileVersion.historyOf(meta.fileSystem());
   }
 
   @Override

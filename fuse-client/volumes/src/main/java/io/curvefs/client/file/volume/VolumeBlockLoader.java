@@ -19,9 +19,9 @@ import java.util.concurrent.Executor;
 /**
  * Loads cache blocks from the volumes. Thread-safe.
  *
- * <p>Invariant: a load succeeds only if the file still has the block's data version <i>after</i>
- * the device has answered. A file loses extents only together with its version, so the data is the
- * file's own, however old the extents in the id are.
+ * <p>Invariant: a load succeeds only if the file still has the block's data version and history
+ * <i>after</i> the device has answered. A file loses extents only together with its version, so the
+ * data is the file's own, however old the extents in the id are.
  */
 final class VolumeBlockLoader implements CacheMissBlockLoader {
   private static final int BLOCK = VolumeLayout.BLOCK_BYTES;
@@ -53,7 +53,9 @@ final class VolumeBlockLoader implements CacheMissBlockLoader {
       transfer.submit(() -> read(file, start, length, into));
       transfer.await();
     }
-    if (store.meta().currentDataVersion(new InodeId(file.inode())) != file.dataVersion()) {
+    if (store.meta().currentDataVersion(new InodeId(file.inode())) != file.dataVersion()
+        || store.meta().history() != file.history()
+        || file.history() == VolumeFileVersion.UNKNOWN_HISTORY) {
       throw new ErrorCodeException(ErrorCode.CHANGED, "the file changed while it was being cached");
     }
   }

@@ -20,11 +20,11 @@ record VolumeCache(
     VersionAdmission admission,
     LongSupplier nanoTime) {
   /** Starts loading a small file that is likely to be read next. */
-  void prefetch(FileChunks chunks) {
+  void prefetch(FileChunks chunks, long history) {
     if (!isEnabled.getAsBoolean()) {
       return;
     }
-    VolumeFileVersion file = VolumeFileVersion.of(chunks.getInode());
+    VolumeFileVersion file = VolumeFileVersion.of(chunks.getInode(), history);
     boolean isAdmitted = admission.admits(file, chunks.getInode().getCtime().getSeconds());
     for (IndexedChunk chunk : chunks.getChunksList()) {
       file.blocksOf(chunk).forEach(id -> blocks.prefetch(isAdmitted ? id : id.asKey()));

@@ -55,7 +55,8 @@ final class VolumeFile implements FileIo {
     this.inode = inode;
     this.committed = new BlockMapCache(store.meta(), inode, store.freshness(), store.nanoTime());
     this.reader = new VolumeReader(store.devices(), store.freshness(), committed);
-    this.cached = cache == null ? null : new CachedVolumeReader(cache, inode, committed);
+    this.cached =
+        cache == null ? null : new CachedVolumeReader(cache, store.meta(), inode, committed);
     this.writer = new VolumeWriter(store, inode, committed, reader);
     this.writes = writer.writes();
   }
@@ -124,7 +125,8 @@ final class VolumeFile implements FileIo {
 
   @Override
   public @Nullable PagedBytesRange borrow(
-      ReadPatternTracker stream, long offset, int length, Attributes attributes) {
+      ReadPatternTracker stream, long offset, int length, Attributes attributes)
+      throws ErrorCodeException {
     return cached == null || isDirty() ? null : cached.borrow(stream, offset, length, attributes);
   }
 

@@ -166,7 +166,7 @@ public final class VolumeFileIoProvider implements FileIoProvider {
   private void prefetch(FileChunks file) {
     VolumeCache used = cache;
     if (used != null) {
-      used.prefetch(file);
+      used.prefetch(file, store.meta().history());
     }
   }
 

@@ -2,6 +2,7 @@ package io.curvefs.client.file.volume;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.client.file.AttributesToCommit;
+import io.curvefs.client.file.cached.VolumeFileVersion;
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
@@ -34,6 +35,15 @@ interface VolumeMetadataClient {
    * request.
    */
   long currentDataVersion(InodeId inode) throws ErrorCodeException;
+
+  /**
+   * Returns a data version that is leased, or was the latest within {@code attr_timeout}. Sends a
+   * request only if no such version is cached.
+   */
+  long recentDataVersion(InodeId inode) throws ErrorCodeException;
+
+  /** Returns the last known {@link VolumeFileVersion#historyOf history}. Does not block. */
+  long history();
 
   /** Returns the last known numbers of the file system's volumes. */
   List<Integer> volumes();

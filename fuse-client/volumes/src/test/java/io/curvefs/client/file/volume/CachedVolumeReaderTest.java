@@ -12,6 +12,7 @@ import io.curvefs.cache.tier.TieredBlockCache;
 import io.curvefs.cache.tier.TieredCacheOptions;
 import io.curvefs.client.file.cached.MountReadAhead;
 import io.curvefs.client.file.cached.VolumeFileVersion;
+import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.space.device.fault.FaultyDevice.Operation;
 import io.curvefs.testing.TestSeed;
@@ -72,7 +73,7 @@ class CachedVolumeReaderTest {
 
   private List<SliceBlockId> blocks() {
     ReadReply reply = on.meta.chunks(INODE, 0, 2);
-    VolumeFileVersion file = VolumeFileVersion.of(reply.getInodes(0));
+    VolumeFileVersion file = VolumeFileVersion.of(reply.getInodes(0), on.meta.history);
     return reply.getChunksList().stream().flatMap(chunk -> file.blocksOf(chunk).stream()).toList();
   }
 
@@ -152,6 +153,35 @@ class CachedVolumeReaderTest {
 
     assertThatThrownBy(load::get).hasMessageContaining("changed");
     assertThat(cache.isInMemory(earlier)).isFalse();
+  }
+
+  @Test
+  void a_load_that_a_restore_overtakes_is_not_stored() {
+    SliceBlockId earlier = blocks().get(0);
+    on.meta.history = 7;
+
+    assertThatThrownBy(() -> cache.read(earlier)).hasMessageContaining("changed");
+    assertThat(cache.isInMemory(earlier)).isFalse();
+  }
+
+  @Test
+  void nothing_is_stored_until_a_restore_has_its_time() throws IOException {
+    on.meta.history = VolumeFileVersion.UNKNOWN_HISTORY;
+
+    on.assertHolds(filled(SIZE, 1));
+    assertThatThrownBy(this::warm).hasMessageContaining("changed");
+    assertThat(cache.isInMemory(blocks().get(0))).isFalse();
+  }
+
+  @Test
+  void only_a_file_system_that_was_never_restored_keeps_the_keys_of_earlier_releases() {
+    FileSystem.Builder fileSystem = FileSystem.newBuilder();
+    assertThat(VolumeFileVersion.historyOf(fileSystem.build())).isZero();
+    assertThat(VolumeFileVersion.historyOf(fileSystem.setHasEarlierHistory(true).build()))
+        .as("restored by release 0.8")
+        .isOne();
+    assertThat(VolumeFileVersion.historyOf(fileSystem.setRestoredMillis(500).build()))
+        .isEqualTo(500);
   }
 
   @Test

@@ -70,6 +70,9 @@ class FakeVolumeMeta implements VolumeMetadataClient {
   /** Of the last request for blocks to move to. */
   volatile long movedBehind = -1;
 
+  /** A test changes it to simulate a restore of the metadata. */
+  volatile long history;
+
   /** Whether removed files are held open, and closed here all the time. */
   volatile boolean closes;
 
@@ -414,6 +417,16 @@ class FakeVolumeMeta implements VolumeMetadataClient {
 
   @Override
   public void requireLocks(InodeId inode) {}
+
+  @Override
+  public long recentDataVersion(InodeId inode) {
+    return attributes(inode).dataVersion();
+  }
+
+  @Override
+  public long history() {
+    return history;
+  }
 
   @Override
   public long currentDataVersion(InodeId inode) {
