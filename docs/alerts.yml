@@ -40,7 +40,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'Metaserver {{ $labels.server_id }} has {{ $value | humanize1024 }}B free'
-          description: Below 1 GiB it rejects requests that create files. Enlarge the disk of its --data-dir, or remove files.
+          description: Below 1 GiB it gives up its leaderships, or rejects requests that create files if no other server has space. Enlarge the disk of its --data-dir, or remove files.
 
       - alert: CurveFSSmallWritesStuck
         expr: curvefs_inline_backlog_age_seconds > 60

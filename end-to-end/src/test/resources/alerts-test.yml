@@ -173,7 +173,7 @@ tests:
           - exp_labels: {severity: critical, job: 'c', instance: 's1', server_id: '1'}
             exp_annotations:
               summary: "Metaserver 1 has 1GiB free"
-              description: "Below 1 GiB it rejects requests that create files. Enlarge the disk of its --data-dir, or remove files."
+              description: "Below 1 GiB it gives up its leaderships, or rejects requests that create files if no other server has space. Enlarge the disk of its --data-dir, or remove files."
 
   - name: an outage is told while it lasts, a pause is not
     interval: 1m

@@ -28,7 +28,7 @@ import picocli.CommandLine.Option;
       "Exits with 1 if a metaserver is down, cut off from its peers or catching up; if"
           + " a Raft group has no leader, or fewer replicas than the servers allow; if"
           + " small writes have waited a minute for their upload; or if a"
-          + " data disk is full (below 1 GiB free, nothing new can be created) or nearly"
+          + " data disk is full (below 1 GiB free) or nearly"
           + " full (below 2 GiB)."
     },
     subcommands = {

@@ -110,6 +110,12 @@ final class BalanceModel {
     return group.members().size() == 1 || !member.equals(group.leader());
   }
 
+  /** Whether the server's disk is so full that it would reject creates as a leader. */
+  boolean isFull(ServerId id) {
+    ServerView server = servers.get(id);
+    return server != null && server.diskBytes() != 0 && server.diskFreeBytes() < RESERVE_BYTES / 2;
+  }
+
   /** Whether the server's disk could store this many more bytes if necessary. */
   static boolean canTake(ServerView server, long bytes) {
     return server.diskBytes() == 0 || server.diskFreeBytes() - bytes >= RESERVE_BYTES;

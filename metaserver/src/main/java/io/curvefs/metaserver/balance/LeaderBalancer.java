@@ -24,6 +24,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Each move, or pair of moves, reduces the sum of the squared loads, so the process terminates
  * under constant load.
+ *
+ * <p>A server with a full disk gives up its leaderships, so it takes no part unless all are full.
  */
 final class LeaderBalancer {
   /** A load is close to the mean if it differs by at most this multiple of the minimum gain. */
@@ -44,9 +46,12 @@ final class LeaderBalancer {
     this.cluster = cluster;
     this.inFlight = inFlight;
     for (ServerView server : cluster.servers()) {
-      if (cluster.isResponsive(server.id()) && !server.leaving()) {
+      if (isAvailable(server.id())) {
         loads.put(server.id(), 0.0);
       }
+    }
+    if (!loads.keySet().stream().allMatch(cluster::isFull)) {
+      loads.keySet().removeIf(cluster::isFull);
     }
     for (GroupView group : cluster.groups()) {
       ServerId leader = group.leader();
@@ -71,6 +76,7 @@ final class LeaderBalancer {
         } else if (loads.containsKey(leader) && !group.id().equals(BalanceModel.COORDINATOR)) {
           double operations = cluster.operations(group);
           eligibleLeaders(group)
+              .filter(loads::containsKey)
               .filter(cluster::isStable)
               .map(to -> new CandidateMove(group.id(), leader, to, operations))
               .forEach(move -> moves.computeIfAbsent(leader, id -> new ArrayList<>()).add(move));
@@ -107,15 +113,22 @@ final class LeaderBalancer {
     return group.members().stream()
         .filter(member -> !member.equals(group.leader()))
         .filter(member -> !group.lagging().contains(member))
-        .filter(loads::containsKey);
+        .filter(this::isAvailable);
   }
 
-  /** Moves leadership off a leaving server, if necessary to a server that has just started. */
+  private boolean isAvailable(ServerId server) {
+    return cluster.isResponsive(server) && !cluster.isLeaving(server);
+  }
+
+  /**
+   * Moves leadership off a leaving server, if necessary to one that has just started or is full.
+   */
   private void drainLeader(GroupView group, ServerId from) {
     String reason = "server " + from + " is leaving the cluster";
     eligibleLeaders(group)
         .min(
-            Comparator.comparing((ServerId member) -> !cluster.isStable(member))
+            Comparator.comparing(cluster::isFull)
+                .thenComparing(member -> !cluster.isStable(member))
                 .thenComparing(this::load))
         .ifPresent(to -> inFlight.begin(new MoveLeader(group.id(), from, to, reason)));
   }

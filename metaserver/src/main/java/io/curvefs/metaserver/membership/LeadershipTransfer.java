@@ -31,16 +31,20 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Transfers the leadership of this server's groups to other members: one group on command, or all
- * groups before shutdown. Thread-safe.
+ * groups before shutdown or while its disk is full. Thread-safe.
  *
  * <p>Leadership goes only to a member that has applied the log, because any other could not serve
- * yet.
+ * yet. A member with a full disk is the last resort, because it would reject creates. It never gets
+ * a group that moves because of a full disk, so groups do not circulate among full servers.
  */
 public final class LeadershipTransfer {
   private static final Logger log = LoggerFactory.getLogger(LeadershipTransfer.class);
 
-  /** Timeout for transferring all groups before shutdown. */
-  private static final Duration SHUTDOWN_TIMEOUT = Duration.ofSeconds(10);
+  /** Timeout for transferring all groups. */
+  private static final Duration TRANSFER_ALL_TIMEOUT = Duration.ofSeconds(10);
+
+  /** A transfer that fails blocks its group for an election timeout, so it is retried rarely. */
+  private static final Duration FULL_DISK_RETRY_DELAY = Duration.ofSeconds(10);
 
   /**
    * Maximum number of concurrent transfers. Each is an election, for which all members write to
@@ -60,6 +64,7 @@ public final class LeadershipTransfer {
   private final Supplier<List<RaftGroupReplica<?>>> groups;
   private final Function<HostPort, CompletableFuture<HelloReply>> greet;
   private volatile boolean shuttingDown;
+  private volatile long nextFullDiskAttemptNanos;
 
   /**
    * Creates the service.
@@ -79,6 +84,7 @@ public final class LeadershipTransfer {
     this.servers = servers;
     this.groups = groups;
     this.greet = greet;
+    this.nextFullDiskAttemptNanos = scheduler.nanoTime();
   }
 
   /** Returns whether this server is shutting down and must not be given any leadership. */
@@ -117,9 +123,12 @@ public final class LeadershipTransfer {
         .thenCompose(
             hello -> {
               ErrorCodeException obstacle = whyCannotLead(group, to, hello);
-              return obstacle == null
-                  ? group.transferLeadership(RaftNames.of(to))
-                  : CompletableFuture.failedFuture(obstacle);
+              if (obstacle != null) {
+                return CompletableFuture.failedFuture(obstacle);
+              }
+              return isFull(hello)
+                  ? transferAsLastResort(group, to)
+                  : group.transferLeadership(RaftNames.of(to));
             })
         .thenCompose(
             leads ->
@@ -128,6 +137,27 @@ public final class LeadershipTransfer {
                     : CompletableFuture.failedFuture(
                         wrongState(
                             "server " + to.getId() + " has not taken over group " + group.id())));
+  }
+
+  /** Transfers leadership to a server with a full disk, unless a third member has free space. */
+  private CompletableFuture<Boolean> transferAsLastResort(
+      RaftGroupReplica<?> group, ServerInfo to) {
+    Map<ServerInfo, CompletableFuture<@Nullable HelloReply>> asked = greetOthers();
+    return CompletableFuture.allOf(asked.values().toArray(CompletableFuture[]::new))
+        .thenCompose(
+            answered -> {
+              for (Map.Entry<ServerInfo, CompletableFuture<@Nullable HelloReply>> one :
+                  asked.entrySet()) {
+                HelloReply hello = scheduler.join(one.getValue());
+                if (!isFull(hello) && whyCannotLead(group, one.getKey(), hello) == null) {
+                  return CompletableFuture.failedFuture(
+                      wrongState(
+                          "the disk of server %s is full: free some space there, or choose server %s"
+                              .formatted(to.getId(), one.getKey().getId())));
+                }
+              }
+              return group.transferLeadership(RaftNames.of(to));
+            });
   }
 
   private static ErrorCodeException wrongState(String why) {
@@ -144,18 +174,20 @@ public final class LeadershipTransfer {
         .thenCompose(
             answered -> {
               List<ServerInfo> candidates = new ArrayList<>();
+              List<ServerInfo> full = new ArrayList<>();
               ErrorCodeException problem =
                   wrongState("no other server can lead group " + group.id());
               for (Map.Entry<ServerInfo, CompletableFuture<@Nullable HelloReply>> one :
                   asked.entrySet()) {
-                ErrorCodeException obstacle =
-                    whyCannotLead(group, one.getKey(), scheduler.join(one.getValue()));
+                HelloReply hello = scheduler.join(one.getValue());
+                ErrorCodeException obstacle = whyCannotLead(group, one.getKey(), hello);
                 if (obstacle == null) {
-                  candidates.add(one.getKey());
+                  (isFull(hello) ? full : candidates).add(one.getKey());
                 } else if (obstacle.errorCode() == ErrorCode.BUSY) {
                   problem = obstacle;
                 }
               }
+              candidates.addAll(full);
               return candidates.isEmpty()
                   ? CompletableFuture.failedFuture(problem)
                   : transferToAny(group, candidates);
@@ -215,19 +247,42 @@ public final class LeadershipTransfer {
    */
   public void transferAllForShutdown() {
     shuttingDown = true;
+    transferAll(/* acceptsFullDisks= */ true);
+  }
+
+  /**
+   * Transfers the leadership of all groups to members with free disk space. One thread calls this
+   * regularly while this server's disk is full, because a leader with a full disk rejects creates.
+   * A group stays here if its other members are full too. Blocks for a few seconds at most.
+   */
+  public void transferAllFromFullDisk() {
+    if (!shuttingDown
+        && scheduler.nanoTime() - nextFullDiskAttemptNanos >= 0
+        && !transferAll(/* acceptsFullDisks= */ false)) {
+      nextFullDiskAttemptNanos = scheduler.nanoTime() + FULL_DISK_RETRY_DELAY.toNanos();
+    }
+  }
+
+  /**
+   * Transfers each group that this server leads and that another member can take over.
+   *
+   * @param acceptsFullDisks whether a member with a full disk is the last resort
+   * @return false if a transfer was tried and failed
+   */
+  private boolean transferAll(boolean acceptsFullDisks) {
     List<RaftGroupReplica<?>> led =
         groups.get().stream().filter(one -> one.leaderTerm() >= 0).toList();
     Map<ServerInfo, CompletableFuture<@Nullable HelloReply>> asked =
         led.isEmpty() ? Map.of() : greetOthers();
     if (asked.isEmpty()) {
-      return;
+      return true;
     }
     long begun = scheduler.nanoTime();
     Map<ServerInfo, HelloReply> others = new LinkedHashMap<>();
     asked.forEach(
         (server, answer) -> {
           HelloReply hello = scheduler.join(answer);
-          if (hello != null) {
+          if (hello != null && (acceptsFullDisks || !hello.getDiskFull())) {
             others.put(server, hello);
           }
         });
@@ -237,7 +292,11 @@ public final class LeadershipTransfer {
             leads.put(
                 server.getId(),
                 (int) hello.getReplicasList().stream().filter(GroupLoad::getLeader).count()));
-    int left = led.size();
+    Comparator<ServerInfo> bestFirst =
+        Comparator.comparing((ServerInfo server) -> isFull(others.get(server)))
+            .thenComparingInt(server -> leads.getOrDefault(server.getId(), 0));
+    int tried = 0;
+    int transferred = 0;
     for (int from = 0; from < led.size(); from += CONCURRENT_TRANSFERS) {
       List<CompletableFuture<Boolean>> some = new ArrayList<>();
       for (RaftGroupReplica<?> group :
@@ -245,14 +304,14 @@ public final class LeadershipTransfer {
         List<ServerInfo> candidates =
             others.keySet().stream()
                 .filter(server -> whyCannotLead(group, server, others.get(server)) == null)
-                .sorted(Comparator.comparingInt(server -> leads.getOrDefault(server.getId(), 0)))
+                .sorted(bestFirst)
                 .toList();
         if (!candidates.isEmpty()) {
           leads.merge(candidates.get(0).getId(), 1, Integer::sum);
           some.add(transferToAny(group, candidates));
         }
       }
-      Duration rest = SHUTDOWN_TIMEOUT.minusNanos(scheduler.nanoTime() - begun);
+      Duration rest = TRANSFER_ALL_TIMEOUT.minusNanos(scheduler.nanoTime() - begun);
       try {
         scheduler.join(
             scheduler.orTimeout(
@@ -260,18 +319,27 @@ public final class LeadershipTransfer {
                 rest.isNegative() ? Duration.ZERO : rest));
       } catch (RuntimeException e) {
         log.warn(
-            "leadership of some groups was not transferred within {}: the other servers will"
-                + " hold an election",
-            SHUTDOWN_TIMEOUT);
-        return;
+            "leadership of some groups was not transferred within {}: {}",
+            TRANSFER_ALL_TIMEOUT,
+            shuttingDown ? "the other servers will hold an election" : "this server will retry");
+        return false;
       }
-      left -= (int) some.stream().filter(scheduler::join).count();
+      tried += some.size();
+      transferred += (int) some.stream().filter(scheduler::join).count();
     }
-    log.info(
-        "transferred leadership of {} of {} groups in {} ms",
-        led.size() - left,
-        led.size(),
-        Duration.ofNanos(scheduler.nanoTime() - begun).toMillis());
+    if (shuttingDown || tried > 0) {
+      log.info(
+          "transferred leadership of {} of {} groups in {} ms{}",
+          transferred,
+          led.size(),
+          Duration.ofNanos(scheduler.nanoTime() - begun).toMillis(),
+          shuttingDown ? "" : ", because the disk of this server is full");
+    }
+    return transferred == tried;
+  }
+
+  private static boolean isFull(@Nullable HelloReply hello) {
+    return hello != null && hello.getDiskFull();
   }
 
   private CompletableFuture<Boolean> transferToAny(

@@ -40,15 +40,33 @@ final class DiskReserve {
     }
     if (free < BYTES && before >= BYTES) {
       log.error(
-          "only {} MiB are free on the disk of --data-dir: nothing new can be created"
-              + " until 1 GiB is free; enlarge the disk, or remove files",
+          "only {} MiB are free on the disk of --data-dir: until 1 GiB is free, nothing new can"
+              + " be created in a group that no other server can take over; enlarge the disk, or"
+              + " remove files",
           free >> 20);
+    }
+  }
+
+  /** Like {@link #refresh()}, and then runs an action if the disk is full. Never throws. */
+  void refresh(Runnable whileFull) {
+    refresh();
+    try {
+      if (isFull()) {
+        whileFull.run();
+      }
+    } catch (RuntimeException e) { // it would cancel all later refreshes
+      log.warn("cannot react to the full disk: {}", String.valueOf(e));
     }
   }
 
   /** Returns the free bytes at the last refresh. */
   long free() {
     return free;
+  }
+
+  /** Returns whether only the reserve was left at the last refresh. */
+  boolean isFull() {
+    return free < BYTES;
   }
 
   /**
@@ -65,7 +83,7 @@ final class DiskReserve {
             || change.hasShareChunks()
             || change.hasCreateBatch()
             || change.hasShareFiles();
-    if (adds && free < BYTES) {
+    if (adds && isFull()) {
       throw new ErrorCodeException(
           ErrorCode.ENOSPC, "the disk of the metaserver is full: enlarge it, or remove files");
     }

@@ -316,9 +316,8 @@ public final class MetaServer implements AutoCloseable {
         new DiskReserve(() -> environment.disk().of(config.dataDirectory()).freeBytes());
     reserve.refresh();
     metrics.gauge("curvefs.server.disk.free.bytes", reserve::free);
-    resources
-        .add(scheduler.newScheduledPool("disk-reserve", 1))
-        .scheduleWithFixedDelay(reserve::refresh, 1, 1, TimeUnit.SECONDS);
+    ScheduledExecutorService diskThread =
+        resources.add(scheduler.newScheduledPool("disk-reserve", 1));
 
     ScheduledExecutorService uploadThread =
         resources.add(scheduler.newScheduledPool("inline-upload", 1));
@@ -327,7 +326,7 @@ public final class MetaServer implements AutoCloseable {
             hosted::all,
             map::activeFileSystems,
             new CurrentBuckets(buckets::forInlineBlocks, map, work),
-            () -> reserve.free() < DiskReserve.BYTES,
+            reserve::isFull,
             maintenanceClock,
             uploadThread);
     uploadThread.scheduleWithFixedDelay(
@@ -350,6 +349,8 @@ public final class MetaServer implements AutoCloseable {
             map::servers,
             hosted::rafts,
             server -> rpc.call(server, RpcMethod.HELLO, whoIs, HelloReply.class, HELLO_TIMEOUT));
+    diskThread.scheduleWithFixedDelay(
+        () -> reserve.refresh(leadershipTransfer::transferAllFromFullDisk), 1, 1, TimeUnit.SECONDS);
     RpcHandler dispatcher =
         new RequestDispatcher(
             hosted::find,
@@ -374,6 +375,7 @@ public final class MetaServer implements AutoCloseable {
                           .map(one -> HostedGroups.replica(one).build())
                           .toList())
                   .setShuttingDown(leadershipTransfer.isShuttingDown())
+                  .setDiskFull(reserve.isFull())
                   .build();
             },
             directory::clusterUuid,

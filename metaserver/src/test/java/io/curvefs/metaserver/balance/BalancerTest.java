@@ -22,6 +22,7 @@ import org.junit.jupiter.api.Test;
 class BalancerTest {
   private static final Duration LONG = Duration.ofDays(1);
   private static final long DISK = 100L << 30;
+  private static final long FULL = (1L << 30) - 1;
 
   private final List<ServerView> servers = new ArrayList<>();
   private final List<GroupView> groups = new ArrayList<>();
@@ -95,6 +96,39 @@ class BalancerTest {
       groups.add(new GroupView(new RaftGroupId(i), ids(1, 2, 3), id(1), Set.of(id(2)), load(100)));
     }
     assertThat(plan()).hasSize(1).allMatch(step -> ((MoveLeader) step).to().equals(id(3)));
+  }
+
+  @Test
+  void a_server_with_a_full_disk_gets_no_leader_unless_all_are_full() {
+    servers(3);
+    for (int i = 1; i <= 6; i++) {
+      group(i, 100, 1, 2, 3);
+    }
+    servers.set(1, withFree(servers.get(1), FULL));
+    assertThat(Balancer.forecast(picture(), limits).steps())
+        .hasSize(3)
+        .allMatch(step -> ((MoveLeader) step).to().equals(id(3)));
+
+    servers.set(1, withFree(servers.get(1), FULL + 1));
+    assertThat(Balancer.forecast(picture(), limits).after().ratio()).isEqualTo(1);
+    assertThat(Balancer.forecast(picture(), limits).steps()).hasSize(4);
+
+    servers.replaceAll(server -> withFree(server, FULL));
+    assertThat(Balancer.forecast(picture(), limits).steps()).hasSize(4);
+  }
+
+  @Test
+  void a_leaving_server_gives_its_leader_to_a_full_one_only_as_the_last_resort() {
+    server(1, "a", LONG, Duration.ZERO, true);
+    server(2, "a", LONG, Duration.ZERO, false);
+    server(3, "a", Duration.ofSeconds(20), Duration.ZERO, false);
+    server(4, "a", Duration.ofSeconds(20), Duration.ZERO, false);
+    group(1, 100, 1, 2, 3);
+    servers.set(1, withFree(servers.get(1), FULL));
+    assertThat(plan()).hasSize(1).allMatch(step -> ((MoveLeader) step).to().equals(id(3)));
+
+    servers.set(2, withFree(servers.get(2), FULL));
+    assertThat(plan()).hasSize(1).allMatch(step -> ((MoveLeader) step).to().equals(id(2)));
   }
 
   @Test

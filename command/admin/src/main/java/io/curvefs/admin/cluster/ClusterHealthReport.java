@@ -100,7 +100,11 @@ public final class ClusterHealthReport {
               + " see docs/operating/recover.md");
     }
     checkConnectivity();
-    checkDisks(ServerHealthState.FULL, "full, so nothing new can be created");
+    checkDisks(
+        ServerHealthState.FULL,
+        servers(ServerHealthState.FULL).stream().allMatch(server -> server.leads().isEmpty())
+            ? "full, so other servers lead all groups"
+            : "full, so nothing new can be created");
     checkDownServers();
     checkReplicaCounts();
     checkLag();

@@ -204,7 +204,7 @@ class ClusterHealthReportTest {
     servers.add(server(5, true, 0, 0, 1.5 * GIB));
     assertThat(lines())
         .containsExactly(
-            "the disk of server 4 is full, so nothing new can be created: enlarge it, or remove files",
+            "the disk of server 4 is full, so other servers lead all groups: enlarge it, or remove files",
             "server 3 is down: start it, or if it is permanently lost, run 'curvefs cluster replace 3'",
             "server 2 is catching up: wait before you stop another server",
             "the disk of server 5 is nearly full: enlarge it, or remove files");
