@@ -5,6 +5,7 @@ import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.client.control.MountTable;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.client.text.TerminalEscaper;
+import io.curvefs.proto.KeptEntries;
 import io.curvefs.proto.PendingFile;
 import io.curvefs.proto.ResumeAfterLoss;
 import io.curvefs.proto.ResumeEvent;
@@ -64,6 +65,7 @@ final class WritebackResumeCommand implements Callable<Integer> {
   private final List<String> irreplaceable = new ArrayList<>();
   private final List<String> truncated = new ArrayList<>();
   private final List<String> held = new ArrayList<>();
+  private @Nullable KeptEntries kept;
   private boolean isInDoubt;
 
   @Override
@@ -129,10 +131,7 @@ final class WritebackResumeCommand implements Callable<Integer> {
       return UploadWait.EXIT_LOST;
     }
     if (!irreplaceable.isEmpty()) {
-      job.warn(
-          ("cannot resume. If %s is a single checkpoint, name its parent. Otherwise mount the lost host"
-                  + " again with its journal, or add --allow-empty to start without these files")
-              .formatted(directory));
+      new ResumeAdvice(directory, job::pathOf).lines(kept).forEach(job::warn);
       return UploadWait.EXIT_LOST;
     }
     return job.unreadableDirectories() == 0 ? 0 : 1;
@@ -161,7 +160,8 @@ final class WritebackResumeCommand implements Callable<Integer> {
       job.warn("cannot tell whether the step of " + path + " is complete: " + event.getReason());
     } else if (event.getIrreplaceable()) {
       irreplaceable.add(path);
-      job.warn(path + " is from a lost save, and no earlier version of yours was kept");
+      kept = event.hasKept() ? event.getKept() : kept;
+      job.warn(path + " is from a lost save");
     } else if (event.getRestored()) {
       restored.add(path);
       print(job, "restored", "restore", path);

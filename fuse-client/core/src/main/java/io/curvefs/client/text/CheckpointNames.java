@@ -24,6 +24,10 @@ public final class CheckpointNames {
   private static final Pattern POINTER = pattern("^(latest[a-z_]*|last_checkpoint)(\\.txt)?$");
   private static final Pattern TEMPORARY = pattern("^\\.?tmp|[-_.](tmp|temp$|partial$)");
   private static final Pattern UNFINISHED = pattern("[-_.]?(unfinished|incomplete|in.?progress)$");
+  private static final String BACKUP_WORD = "(bak|backup|old|prev(ious)?)";
+  private static final Pattern BACKUP_MARK =
+      pattern("^" + BACKUP_WORD + "[-_.]|[-_.]" + BACKUP_WORD + "(?=$|\\.)|~$|\\.\\d+$");
+  private static final Pattern BACKUP = pattern("^" + BACKUP_WORD + "(\\.[a-z]+)?$");
   private static final Pattern LOST = pattern("\\.lost(\\.\\d+)?$");
   private static final Pattern TRANSIENT =
       Pattern.compile("(^|/)(\\.git/|\\.curvefs-)|(\\.lock|\\.pid|-journal|-wal|-shm)$");
@@ -116,6 +120,16 @@ public final class CheckpointNames {
   /** NeMo deletes each checkpoint that has such a marker. */
   public static boolean isUnfinishedMarker(String name) {
     return UNFINISHED.matcher(name).find();
+  }
+
+  /**
+   * Whether a name suggests an earlier version of another: for model.pt, these are model.pt itself,
+   * model.pt.bak, model_prev.pt and prev.pt, among others.
+   */
+  public static boolean isBackupOf(String name, String original) {
+    return name.equals(original)
+        || BACKUP_MARK.matcher(name).replaceFirst("").equals(original)
+        || BACKUP.matcher(name).matches();
   }
 
   /** Whether a name already says that the data is incomplete. */

@@ -201,6 +201,12 @@ public final class ResumeJob {
       }
     }
     if (!obstacles.isEmpty()) {
+      if (obstacles.stream().allMatch(obstacle -> obstacle.getReason().isEmpty())) {
+        List<ByteString> paths = obstacles.stream().map(ResumeEvent.Builder::getPath).toList();
+        new KeptEntrySearch(history, scan.trash(), plan, paths)
+            .run()
+            .ifPresent(obstacles.get(0)::setKept);
+      }
       for (ResumeEvent.Builder obstacle : obstacles) {
         tree.send(obstacle);
       }

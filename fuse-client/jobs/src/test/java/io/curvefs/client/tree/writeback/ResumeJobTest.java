@@ -21,6 +21,8 @@ import io.curvefs.posix.Acl;
 import io.curvefs.proto.CloneTree;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.KeptEntries;
+import io.curvefs.proto.KeptEntry;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.Quota;
@@ -141,9 +143,23 @@ class ResumeJobTest extends LostFileFixture {
             e -> assertThat(e.errorCode()).isEqualTo(ErrorCode.EHOSTDOWN));
   }
 
-  /** Runs steps such as "a/b" (saved), "!a/b" (saved and lost) and "-a/b" (removed). */
+  /**
+   * Runs steps such as "a/b" (saved), "!a/b" (saved and lost), "-a/b" (removed), "-a/" (removed
+   * with its files), "a>b" (renamed) and "a+b" (linked).
+   */
   private void play(String steps) throws IOException {
     for (String step : steps.split(" ", -1)) {
+      String[] pair = step.split("[>+]", -1);
+      if (step.contains(">")) {
+        asOwner(() -> mount.vfs.entries().rename(top, name(pair[0]), top, name(pair[1])));
+        continue;
+      } else if (step.contains("+")) {
+        mount.namespace.mutator().link(child(pair[0]), top, name(pair[1]));
+        continue;
+      } else if (step.endsWith("/")) {
+        removeDirectory(step.substring(1, step.length() - 1));
+        continue;
+      }
       List<String> path = List.of(step.replaceFirst("^[-!]", "").split("/", -1));
       InodeId parent = top;
       for (String each : path.subList(0, path.size() - 1)) {
@@ -205,6 +221,94 @@ class ResumeJobTest extends LostFileFixture {
         .noneMatch(ResumeEvent::getIrreplaceable)
         .noneMatch(event -> event.getPath().equals(name("latest")) && !event.getRemoved());
     assertThat(String.join(" ", files(top))).isEqualTo(left);
+  }
+
+  /** Resumes, which must give up and change nothing, and returns what it reports as kept. */
+  private KeptEntries resumeAndGiveUp() throws IOException {
+    List<String> before = files(top);
+    List<ResumeEvent> events = resume();
+    assertThat(events).isNotEmpty().allMatch(ResumeEvent::getIrreplaceable);
+    assertThat(events.get(0).hasKept()).isTrue();
+    assertThat(files(top)).isEqualTo(before);
+    return events.get(0).getKept();
+  }
+
+  /** Returns "a" for a kept entry, "-a" for a removed one, and "a>b" if it is suggested for b. */
+  private static String describe(KeptEntry entry) {
+    return (entry.getRemoved() ? "-" : "")
+        + entry.getPath().toStringUtf8()
+        + (entry.getReplaces().isEmpty() ? "" : ">" + entry.getReplaces().toStringUtf8());
+  }
+
+  @ParameterizedTest
+  @CsvSource(
+      delimiter = '|',
+      textBlock =
+          """
+          last.pth last.pth+checkpoint-1.pth !tmp.pth -last.pth tmp.pth>last.pth last.pth+checkpoint-2.pth | checkpoint-1.pth>last.pth
+          model.pt model.pt>model.pt.bak !model.pt | model.pt.bak>model.pt
+          last.ckpt last.ckpt>prev.ckpt !last.ckpt | prev.ckpt>last.ckpt
+          state.cpt state.cpt>state_prev.cpt traj.xtc !state.cpt | state_prev.cpt>state.cpt traj.xtc
+          ckpt/a ckpt/b ckpt>ckpt.old ckpt/a !ckpt/b | ckpt.old>ckpt ckpt/a
+          ckpt/m ckpt>ckpt.old !ckpt/m -ckpt.old/ | -ckpt.old>ckpt
+          fa3c/m !b7e9d/m | fa3c
+          fa3c/m !b7e9d/m -fa3c/ | -fa3c>b7e9d
+          m.pt o.pt m.pt>m.pt.bak o.pt>o.pt.bak !m.pt !o.pt | o.pt.bak>o.pt m.pt.bak>m.pt
+          m.pt m.pt>m.pt.bak !m.pt !o.pt | m.pt.bak
+          model_ema.pt !model.pt | model_ema.pt
+          """)
+  void a_resume_that_gives_up_reports_what_was_kept(String steps, String expected)
+      throws IOException {
+    play(steps);
+
+    List<KeptEntry> kept = resumeAndGiveUp().getEntriesList();
+    assertThat(kept).map(ResumeJobTest::describe).containsExactly(expected.split(" ", -1));
+    assertThat(kept).allMatch(entry -> entry.getRemoved() == entry.getRestoredByResume());
+
+    resume(context(OWNER), true);
+    for (KeptEntry entry : kept) {
+      assertThat(files(top)).anyMatch(path -> path.startsWith(entry.getPath().toStringUtf8()));
+    }
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "!model.pt",
+    "train.log train.py logs/train.log !step1/a step1/b latest",
+    "!model.pt model.pt>model.pt.bak !model.pt",
+    "step1-rank0.pt !step1-rank1.pt"
+  })
+  void logs_and_the_parts_of_lost_saves_are_not_reported_as_kept(String steps) throws IOException {
+    play(steps);
+
+    assertThat(resumeAndGiveUp()).isEqualTo(KeptEntries.getDefaultInstance());
+  }
+
+  @Test
+  void a_removed_directory_is_reported_although_an_empty_one_has_its_name() throws IOException {
+    play("saved/m !model.pt -saved/");
+    directory(top, "saved");
+
+    assertThat(resumeAndGiveUp().getEntriesList())
+        .map(ResumeJobTest::describe)
+        .containsExactly("-saved");
+  }
+
+  @Test
+  void the_list_of_kept_entries_is_limited_and_skips_private_directories() throws IOException {
+    for (char letter = 'a'; letter <= 'l'; letter++) {
+      file(top, letter + ".bin", 0);
+    }
+    CallerIdentity other = new CallerIdentity(OWNER + 1, OWNER + 1);
+    file(
+        mount.vfs.entries().make(other, top, name("private"), FileType.DIRECTORY, 0700, 0).id(),
+        "secret",
+        0);
+    play("!model.pt");
+
+    KeptEntries kept = resumeAndGiveUp();
+    assertThat(kept.getCount()).isEqualTo(12);
+    assertThat(kept.getEntriesList()).hasSize(KeptEntrySearch.LISTED_MAX);
   }
 
   private static void changeAfterLoss(InodeId entry) throws IOException {
