@@ -42,6 +42,37 @@ groups:
           summary: 'Metaserver {{ $labels.server_id }} has {{ $value | humanize1024 }}B free'
           description: Below 1 GiB it gives up its leaderships, or rejects requests that create files if no other server has space. Enlarge the disk of its --data-dir, or remove files.
 
+      - alert: CurveFSReplicaDamaged
+        expr: curvefs_replicas_damaged > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Metaserver {{ $labels.server_id }} has a damaged replica that is not being repaired'
+          description: "'curvefs cluster' shows the group, the cause and the fix."
+
+      - alert: CurveFSReplicasDiffer
+        expr: curvefs_replicas_differing > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'A replica on metaserver {{ $labels.server_id }} differs from the others, and no version has a majority'
+          description: "Run 'curvefs cluster check' with all metaservers up. If the replicas still differ, take a backup and see 'Damaged data' in docs/operating/recover.md."
+
+      - alert: CurveFSReplicaRepaired
+        expr: curvefs_replicas_repaired > 0
+        labels: {severity: warning}
+        annotations:
+          summary: 'Metaserver {{ $labels.server_id }} has repaired a damaged replica in the last seven days'
+          description: "No data was lost, but its disk or memory may be failing. 'curvefs cluster' shows the cause."
+
+      - alert: CurveFSReplicaCheckOld
+        expr: curvefs_replicas_check_age_seconds > 14 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'A replica on metaserver {{ $labels.server_id }} has not been checked for two weeks'
+          description: "Replicas are normally checked weekly. Run 'curvefs cluster check', which shows what prevents the check."
+
       - alert: CurveFSSmallWritesStuck
         expr: curvefs_inline_backlog_age_seconds > 60
         for: 5m

@@ -175,6 +175,65 @@ tests:
               summary: "Metaserver 1 has 1GiB free"
               description: "Below 1 GiB it gives up its leaderships, or rejects requests that create files if no other server has space. Enlarge the disk of its --data-dir, or remove files."
 
+  - name: a damaged replica fires unless it is repaired soon
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_replicas_damaged{job="c",instance="s1",server_id="1"}', values: '0 1x20'}
+      - {series: 'curvefs_replicas_damaged{job="c",instance="s2",server_id="2"}', values: '0 1 1 0x18'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: CurveFSReplicaDamaged, exp_alerts: []}
+      - eval_time: 10m
+        alertname: CurveFSReplicaDamaged
+        exp_alerts:
+          - exp_labels: {severity: critical, job: 'c', instance: 's1', server_id: '1'}
+            exp_annotations:
+              summary: "Metaserver 1 has a damaged replica that is not being repaired"
+              description: "'curvefs cluster' shows the group, the cause and the fix."
+
+  - name: differing replicas fire unless a late digest decides
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_replicas_differing{job="c",instance="s1",server_id="1"}', values: '0 1x20'}
+      - {series: 'curvefs_replicas_differing{job="c",instance="s2",server_id="2"}', values: '0 1 0x19'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: CurveFSReplicasDiffer, exp_alerts: []}
+      - eval_time: 10m
+        alertname: CurveFSReplicasDiffer
+        exp_alerts:
+          - exp_labels: {severity: critical, job: 'c', instance: 's1', server_id: '1'}
+            exp_annotations:
+              summary: "A replica on metaserver 1 differs from the others, and no version has a majority"
+              description: "Run 'curvefs cluster check' with all metaservers up. If the replicas still differ, take a backup and see 'Damaged data' in docs/operating/recover.md."
+
+  - name: a repair fires until it is a week old
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_replicas_repaired{job="c",instance="s1",server_id="1"}', values: '0 1x20'}
+      - {series: 'curvefs_replicas_repaired{job="c",instance="s2",server_id="2"}', values: '1 1 0x19'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: CurveFSReplicaRepaired
+        exp_alerts:
+          - exp_labels: {severity: warning, job: 'c', instance: 's1', server_id: '1'}
+            exp_annotations:
+              summary: "Metaserver 1 has repaired a damaged replica in the last seven days"
+              description: "No data was lost, but its disk or memory may be failing. 'curvefs cluster' shows the cause."
+
+  - name: a check that is two weeks old fires, and one that is eight days old does not
+    interval: 1m
+    input_series:
+      - {series: 'curvefs_replicas_check_age_seconds{job="c",instance="s1",server_id="1"}', values: '1209601+60x90'}
+      - {series: 'curvefs_replicas_check_age_seconds{job="c",instance="s2",server_id="2"}', values: '691200+60x90'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: CurveFSReplicaCheckOld, exp_alerts: []}
+      - eval_time: 70m
+        alertname: CurveFSReplicaCheckOld
+        exp_alerts:
+          - exp_labels: {severity: warning, job: 'c', instance: 's1', server_id: '1'}
+            exp_annotations:
+              summary: "A replica on metaserver 1 has not been checked for two weeks"
+              description: "Replicas are normally checked weekly. Run 'curvefs cluster check', which shows what prevents the check."
+
   - name: an outage is told while it lasts, a pause is not
     interval: 1m
     input_series:

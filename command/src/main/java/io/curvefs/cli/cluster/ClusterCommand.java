@@ -3,6 +3,7 @@ package io.curvefs.cli.cluster;
 import io.curvefs.admin.cluster.ClusterHealthReport;
 import io.curvefs.admin.cluster.ClusterStatusCollector;
 import io.curvefs.admin.cluster.ClusterStatusFormatter;
+import io.curvefs.admin.cluster.ReplicaIntegrityReport;
 import io.curvefs.admin.cluster.ReportedClusterStatus;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.BackupStatusReport;
@@ -24,9 +25,10 @@ import picocli.CommandLine.Option;
       "Show cluster health, and manage metaservers and tokens. Without a subcommand,"
           + " shows each metaserver's state, leader count, replication lag and free disk"
           + " space, the format version, the age of each file system's last backup,"
-          + " then 'healthy' or each problem with its fix.",
+          + " then 'healthy' or each problem with its fix, and the age of the oldest replica check.",
       "Exits with 1 if a metaserver is down, cut off from its peers or catching up; if"
           + " a Raft group has no leader, or fewer replicas than the servers allow; if"
+          + " a replica is damaged or differs from the others; if"
           + " small writes have waited a minute for their upload; or if a"
           + " data disk is full (below 1 GiB free) or nearly"
           + " full (below 2 GiB)."
@@ -74,6 +76,7 @@ public final class ClusterCommand extends MetaServerRequestCommand {
           .forEach(status -> BackupStatusReport.summary(status).ifPresent(System.out::println));
       held.print();
       verdict.lines().forEach(System.out::println);
+      ReplicaIntegrityReport.lastCheck(view, Instant.now()).ifPresent(System.out::println);
     }
     return verdict.isHealthy() ? 0 : 1;
   }

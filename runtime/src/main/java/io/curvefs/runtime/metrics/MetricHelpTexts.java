@@ -124,6 +124,10 @@ final class MetricHelpTexts {
       curvefs.server.disk.total.bytes Size of the disk of the data directory.
       curvefs.server.format.version Format version of the data directory.
       curvefs.server.lease.polls Completed requests that renew a metadata lease and wait for recalls.
+      curvefs.replicas.damaged Replicas on this server that are damaged and not repaired yet.
+      curvefs.replicas.differing Replicas on this server whose rows differ from another replica's, while no version has a majority.
+      curvefs.replicas.repaired Damaged replicas that this server has repaired in the last seven days.
+      curvefs.replicas.check.age.seconds Time since the last check of this server's least recently checked replica.
       curvefs.sessions Mounts that have a lease; 0 unless this server leads group 0.
       curvefs.raft.entries Entries that this server proposed and that were applied.
       curvefs.raft.commits Latency from proposing an entry to its response.

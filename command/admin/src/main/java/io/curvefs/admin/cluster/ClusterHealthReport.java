@@ -94,6 +94,7 @@ public final class ClusterHealthReport {
       checkCoordinatorDown(view.problem());
     }
     checkLeaders();
+    problems.addAll(ReplicaIntegrityReport.problems(view.servers(), this::hasLeader));
     if (hasLostMajority) {
       notes.add(
           "if a majority of the metaservers has lost its disks for good, run 'curvefs cluster rebuild' on a survivor;"
@@ -113,6 +114,7 @@ public final class ClusterHealthReport {
     noteLeaving();
     notePause(now);
     checkBacklog();
+    notes.addAll(ReplicaIntegrityReport.repairs(view.servers(), now));
     view.fileSystems().forEach(this::noteBackups);
     view.fileSystems()
         .forEach(status -> SmallWritesReport.suspension(status).ifPresent(notes::add));
@@ -141,7 +143,13 @@ public final class ClusterHealthReport {
             .filter(server -> server.isResponding() && server.groups() > 0)
             .count();
     hasLostMajority = survivors > 0 && view.servers().size() - survivors >= Math.min(2, survivors);
-    if (down.isEmpty()) {
+    List<MetaserverStatus> damaged = damagedIn(0);
+    if (!damaged.isEmpty() && !hasLeader(0)) {
+      problems.add(
+          "group 0 has no leader, so nothing can be read or written: "
+              + damageAdvice(damaged, down));
+      hasLostMajority = false; // the manual's section gives the steps for that case too
+    } else if (down.isEmpty()) {
       problems.add(problem);
     } else if (down.size() == view.servers().size()) {
       problems.add(
@@ -215,6 +223,7 @@ public final class ClusterHealthReport {
         .filter(known -> known.getGroup() == group)
         .forEach(known -> reported.add(known.getLeader()));
     return view.servers().stream()
+        .filter(server -> !server.integrity().isDamaged(group))
         .anyMatch(
             server ->
                 server.leads().contains(group)
@@ -232,9 +241,15 @@ public final class ClusterHealthReport {
             .filter(server -> group.getServersList().contains(server.id()))
             .toList();
     int members = group.getServersCount();
-    int missing = members / 2 + 1 - (members - down.size());
+    List<MetaserverStatus> damaged = damagedIn(group.getId());
+    int missing = members / 2 + 1 - (members - down.size() - damaged.size());
     if (missing <= 0) {
       return "an election is in progress, try again in a few seconds";
+    }
+    if (!damaged.isEmpty()) {
+      List<MetaserverStatus> toStart = missing <= down.size() ? down : List.of();
+      named.addAll(toStart);
+      return damageAdvice(damaged, toStart);
     }
     named.addAll(down);
     hasLostMajority |= down.size() < members;
@@ -243,6 +258,21 @@ public final class ClusterHealthReport {
         : missing == 1
             ? "start " + names(down, "or")
             : "start " + missing + " of " + names(down, "and");
+  }
+
+  private List<MetaserverStatus> damagedIn(int group) {
+    return view.servers().stream().filter(server -> server.integrity().isDamaged(group)).toList();
+  }
+
+  /** Returns the advice for a group whose damaged replicas keep it from electing a leader. */
+  private static String damageAdvice(List<MetaserverStatus> damaged, List<MetaserverStatus> down) {
+    return (damaged.size() == 1
+                ? "the replica on %s is damaged; "
+                : "the replicas on %s are damaged; ")
+            .formatted(names(damaged, "and"))
+        + (down.isEmpty() ? "" : "start " + names(down, "and") + ", or ")
+        + "see "
+        + ReplicaIntegrityReport.MANUAL;
   }
 
   /** Reports servers that are running but could not contribute to a quorum. */
@@ -411,7 +441,9 @@ public final class ClusterHealthReport {
   }
 
   private List<MetaserverStatus> servers(ServerHealthState state) {
-    return view.servers().stream().filter(server -> server.state() == state).toList();
+    return view.servers().stream()
+        .filter(server -> server.stateApartFromDamage() == state)
+        .toList();
   }
 
   private static String names(List<MetaserverStatus> servers, String last) {

@@ -48,7 +48,7 @@ public final class ClusterStatusCollector {
 
   private static final String LEADER = "curvefs.raft.leader";
   private static final String LEADER_KNOWN = "curvefs.raft.leader.known";
-  private static final String APPLIED = "curvefs.raft.applied.index";
+  static final String APPLIED = "curvefs.raft.applied.index";
   private static final String BACKLOG_BYTES = "curvefs.inline.backlog.bytes";
   private static final String BACKLOG_AGE = "curvefs.inline.backlog.age.seconds";
 
@@ -198,6 +198,9 @@ public final class ClusterStatusCollector {
       Map<Integer, Double> applied = metricByGroup(answer, APPLIED);
       Map<Integer, Double> expected = new HashMap<>(newest);
       Set<Integer> groups = expected.keySet();
+      ServerStatsReply reply = replies.getOrDefault(address, ServerStatsReply.getDefaultInstance());
+      ReportedIntegrity integrity = ReportedIntegrity.of(reply);
+      groups.removeIf(integrity::isDamaged); // a damaged replica is stopped, not catching up
       groups.removeIf(group -> isBeingAdded(group, id, routing));
       groups.removeIf(
           group -> !applied.containsKey(group) && !shouldHaveReplica(group, id, routing));
@@ -210,6 +213,7 @@ public final class ClusterStatusCollector {
       leads.values().removeIf(is -> is <= 0);
       boolean isUp = answers.containsKey(address);
       Set<Integer> leaderless = leaderless(address, ids, answers, routing);
+      leaderless.removeIf(integrity::isDamaged);
       if (later.containsKey(address)) {
         leaderless.retainAll(leaderless(address, ids, later, routing));
       }
@@ -229,7 +233,8 @@ public final class ClusterStatusCollector {
                   unreachable.getOrDefault(address, Set.of()),
                   isIsolated(address, id, unreachable)),
               backlog(answer, leads.keySet()),
-              replies.getOrDefault(address, ServerStatsReply.getDefaultInstance()).getVersion()));
+              integrity,
+              reply.getVersion()));
     }
     return all;
   }
@@ -312,7 +317,7 @@ public final class ClusterStatusCollector {
   }
 
   /** Returns the values of a per-group metric, by group. */
-  private static Map<Integer, Double> metricByGroup(Map<String, Double> values, String metric) {
+  static Map<Integer, Double> metricByGroup(Map<String, Double> values, String metric) {
     String before = metric + "{group=";
     Map<Integer, Double> found = new TreeMap<>();
     values.forEach(

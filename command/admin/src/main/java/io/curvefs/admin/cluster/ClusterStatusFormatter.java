@@ -103,6 +103,7 @@ public final class ClusterStatusFormatter {
       described.put("entries_behind", server.behind());
       described.put("backlog_bytes", server.backlog().bytes());
       described.put("backlog_age_seconds", server.backlog().age().toSeconds());
+      described.putAll(ReplicaIntegrityReport.toJson(server.integrity()));
       if (!server.version().isEmpty()) {
         described.put("version", server.version());
       }

@@ -45,6 +45,7 @@ public record ReportedClusterStatus(
   /** A server's state; the first that applies is reported. */
   enum ServerHealthState {
     DOWN,
+    DAMAGED,
     CUT_OFF,
     BEHIND,
     FULL,
@@ -110,12 +111,18 @@ public record ReportedClusterStatus(
       @Nullable ServerBalance coordinatorInfo,
       PeerConnectivity links,
       InlineBacklog backlog,
+      ReportedIntegrity integrity,
       String version) {
     MetaserverStatus {
       leads = Set.copyOf(leads);
     }
 
     ServerHealthState state() {
+      return integrity.damaged().isEmpty() ? stateApartFromDamage() : ServerHealthState.DAMAGED;
+    }
+
+    /** Returns the state of the server and of its sound replicas. */
+    ServerHealthState stateApartFromDamage() {
       if (!isResponding) {
         return ServerHealthState.DOWN;
       }

@@ -9,7 +9,10 @@ import io.curvefs.admin.cluster.ReportedClusterStatus.ServerHealthState;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.GroupBalance;
 import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.ReplicaIntegrity;
+import io.curvefs.proto.ReplicaIntegrity.State;
 import io.curvefs.proto.ReplicaMove;
+import io.curvefs.proto.ReplicaRepair;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerBalance;
 import io.curvefs.proto.Timestamp;
@@ -18,7 +21,10 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
@@ -55,10 +61,15 @@ class ClusterHealthReportTest {
         null,
         CONNECTED,
         InlineBacklog.NONE,
+        ReportedIntegrity.NONE,
         "");
   }
 
   private void up(int id, Integer... leads) {
+    up(id, ReportedIntegrity.NONE, leads);
+  }
+
+  private void up(int id, ReportedIntegrity integrity, Integer... leads) {
     servers.add(
         new MetaserverStatus(
             id,
@@ -72,6 +83,7 @@ class ClusterHealthReportTest {
             ServerBalance.newBuilder().setServer(id).setHeartbeatAgeMillis(500).build(),
             CONNECTED,
             InlineBacklog.NONE,
+            integrity,
             ""));
   }
 
@@ -89,6 +101,7 @@ class ClusterHealthReportTest {
             told.setServer(id).build(),
             CONNECTED,
             InlineBacklog.NONE,
+            ReportedIntegrity.NONE,
             ""));
   }
 
@@ -126,6 +139,7 @@ class ClusterHealthReportTest {
             silent(silentMillis).build(),
             links,
             InlineBacklog.NONE,
+            ReportedIntegrity.NONE,
             ""));
   }
 
@@ -336,6 +350,136 @@ class ClusterHealthReportTest {
         .contains("object store errors", "write access");
   }
 
+  private static ReplicaIntegrity.Builder replica(int group, State state) {
+    return ReplicaIntegrity.newBuilder().setGroup(group).setState(state);
+  }
+
+  private static ReplicaIntegrity.Builder damaged(int group) {
+    return replica(group, State.DAMAGED).setProblem("bad checksum");
+  }
+
+  private static ReportedIntegrity reports(ReplicaIntegrity.Builder... replicas) {
+    return new ReportedIntegrity(
+        Stream.of(replicas).map(ReplicaIntegrity.Builder::build).toList(), List.of());
+  }
+
+  private Optional<String> lastCheck() {
+    return ReplicaIntegrityReport.lastCheck(
+        new ReportedClusterStatus(servers, routing.build(), balance.build(), List.of(), null),
+        Instant.ofEpochSecond(10_000));
+  }
+
+  private Map<String, Object> json(int index) {
+    return ClusterStatusFormatter.toJson(servers, List.of()).get(index);
+  }
+
+  @Test
+  void a_damaged_replica_is_named_with_its_cause_and_its_fix() {
+    up(1, 0, 1, 2);
+    up(2, reports(damaged(2)));
+    up(3, reports(damaged(1).setNeedsAdmin(true), replica(2, State.AGREES)));
+
+    assertThat(lines())
+        .containsExactly(
+            "the replica of group 2 on server 2 is damaged (bad checksum): the server repairs it automatically once the other members have a leader",
+            "the replica of group 1 on server 3 is damaged (bad checksum): this disk has failed too often, so replace it as in docs/operating/recover.md, or empty the folder 'damaged' of the data directory to allow more repairs");
+    assertThat(json(2))
+        .containsEntry("state", "damaged")
+        .containsEntry(
+            "damaged_replicas",
+            List.of(Map.of("group", 1, "problem", "bad checksum", "needs_admin", true)));
+  }
+
+  @Test
+  void a_group_without_a_sound_majority_is_not_said_to_hold_an_election() {
+    up(1, 0, 1);
+    up(2, reports(damaged(2)));
+    up(3);
+    assertThat(lines().get(0)).as("two sound members can elect").contains("election");
+
+    servers.remove(2);
+    down(3, 3, silent(MINUTE));
+    assertThat(lines().get(0))
+        .isEqualTo(
+            "group 2 has no leader, its files are unavailable: the replica on server 2 is damaged; start server 3, or see 'Damaged data' in docs/operating/recover.md");
+
+    servers.remove(2);
+    up(3, reports(damaged(2)));
+    balance.addGroups(
+        GroupBalance.newBuilder().setGroup(2).setLeader(3).addAllServers(List.of(1, 2, 3)));
+    assertThat(lines())
+        .startsWith(
+            "group 2 has no leader, its files are unavailable: the replicas on servers 2 and 3 are damaged; see 'Damaged data' in docs/operating/recover.md")
+        .noneMatch(line -> line.contains("election") || line.contains("catching up"));
+  }
+
+  @Test
+  void a_coordinator_without_a_sound_majority_points_to_the_manual() {
+    routing.clear();
+    up(1);
+    up(2, reports(damaged(0)));
+    up(3, reports(damaged(0)));
+
+    assertThat(lines("no response"))
+        .hasSize(3)
+        .startsWith(
+            "group 0 has no leader, so nothing can be read or written: the replicas on servers 2 and 3 are damaged; see 'Damaged data' in docs/operating/recover.md");
+  }
+
+  @Test
+  void replicas_that_differ_are_not_healthy() {
+    up(1, reports(replica(1, State.DIFFERS)), 0, 1, 2);
+    up(2, reports(replica(1, State.DIFFERS)));
+    up(3, reports(replica(1, State.CHECKING)));
+
+    assertThat(lines())
+        .singleElement()
+        .asString()
+        .contains("group 1 differ", "servers 1 and 2", "cluster check", "backup", "Damaged data");
+    assertThat(json(0)).containsEntry("differing_groups", List.of(1));
+  }
+
+  @Test
+  void a_repair_is_noted_and_the_cluster_is_healthy() {
+    ReplicaRepair.Builder repair =
+        ReplicaRepair.newBuilder().setGroup(1).setProblem("bad checksum");
+    up(1, 0, 1, 2);
+    up(2);
+    up(
+        3,
+        new ReportedIntegrity(
+            List.of(replica(1, State.UNCHECKED).build()),
+            List.of(repair.build(), repair.setGroup(2).setMillis(9_700_000).build())));
+
+    assertThat(lines())
+        .containsExactly(
+            "healthy; server 3 repaired its damaged replica of group 2 5m ago (bad checksum), and 1 more in the last seven days: check its disk");
+    assertThat(json(2).get("repairs").toString()).contains("time=1970-01-01T02:41:40Z");
+  }
+
+  @Test
+  void the_age_of_the_oldest_check_is_shown_and_never_makes_a_cluster_unhealthy() {
+    up(1, 0, 1, 2);
+    assertThat(lastCheck()).as("only servers of 0.8").isEmpty();
+
+    servers.clear();
+    up(1, reports(replica(1, State.UNCHECKED)), 0, 1, 2);
+    assertThat(lastCheck().orElseThrow()).startsWith("no replica has been checked yet");
+
+    up(
+        2,
+        reports(
+            replica(1, State.AGREES).setCheckedMillis(9_940_000),
+            replica(2, State.VERIFIED).setCheckedMillis(9_400_000)));
+    up(3);
+    assertThat(lastCheck())
+        .hasValue(
+            "oldest replica check: 10m ago; 1 of 3 replicas has not been checked yet; server 3 cannot be checked until it is upgraded");
+    assertThat(lines()).containsExactly("healthy");
+    assertThat(json(1)).containsEntry("oldest_check_time", "1970-01-01T02:36:40Z");
+    assertThat(json(0)).containsEntry("unchecked_replicas", 1L);
+  }
+
   private static MetaserverStatus leaderWithBacklog(Duration age) {
     return new MetaserverStatus(
         3,
@@ -349,6 +493,7 @@ class ClusterHealthReportTest {
         null,
         CONNECTED,
         new InlineBacklog(4096, age),
+        ReportedIntegrity.NONE,
         "");
   }
 }

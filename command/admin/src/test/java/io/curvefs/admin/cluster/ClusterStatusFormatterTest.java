@@ -24,6 +24,7 @@ class ClusterStatusFormatterTest {
         told,
         new ReportedClusterStatus.PeerConnectivity(Set.of(), Set.of(), false),
         ReportedClusterStatus.InlineBacklog.NONE,
+        ReportedIntegrity.NONE,
         "");
   }
 
