@@ -26,7 +26,7 @@ import picocli.CommandLine.Option;
 @Command(
     name = "rebuild",
     description = {
-      "Rebuild the cluster from a surviving metaserver. Use it if a majority has lost its disks.",
+      "Rebuild the cluster from a surviving metaserver. Use it if a majority has lost its disks, or if the only metaserver reports damaged data.",
       "Stop the survivor, and run this on its host as the user that runs it. The command shows"
           + " what may be lost and asks first. It refuses while another metaserver with data is"
           + " running. See docs/operating/recover.md."

@@ -9,6 +9,7 @@ import io.curvefs.metaserver.node.RaftNames;
 import io.curvefs.metaserver.node.RaftTags;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.JoinServer;
 import io.curvefs.proto.ServerInfo;
@@ -53,8 +54,9 @@ public record ClusterJoiner(
    * The result of a handshake.
    *
    * @param isFormed whether this server, or one that responded, belongs to a cluster
+   * @param replicas those of the other servers that share this one's Raft groups
    */
-  public record Handshake(boolean isFormed, List<HostPort> unresponsive) {
+  public record Handshake(boolean isFormed, List<HostPort> unresponsive, List<GroupLoad> replicas) {
     /** A server stores its cluster's UUID before it hosts a data group, so no file can exist. */
     boolean provesNewCluster() {
       return !isFormed && unresponsive.isEmpty();
@@ -76,6 +78,7 @@ public record ClusterJoiner(
     }
     boolean isFormed = !directory.clusterUuid().isEmpty();
     List<HostPort> unresponsive = new ArrayList<>();
+    List<GroupLoad> replicas = new ArrayList<>();
     for (ServerInfo other : servers.others(self.get().getId())) {
       Optional<HelloReply> reply = others.greet(LeaderClient.address(other));
       if (reply.isPresent()) {
@@ -87,13 +90,16 @@ public record ClusterJoiner(
         if (!reply.get().getClusterUuid().isEmpty()) {
           isFormed = true;
           adoptRaftNames(reply.get());
+          if (reply.get().getRaftTag().equals(directory.raftTag())) {
+            replicas.addAll(reply.get().getReplicasList());
+          }
         }
       } else {
         unresponsive.add(LeaderClient.address(other));
       }
     }
     servers.recordSelfReport(self.get());
-    return new Handshake(isFormed, unresponsive);
+    return new Handshake(isFormed, unresponsive, replicas);
   }
 
   /**

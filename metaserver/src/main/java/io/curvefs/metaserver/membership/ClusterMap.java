@@ -79,6 +79,24 @@ public final class ClusterMap implements PartitionPlacement {
         .toList();
   }
 
+  /**
+   * Returns all members of a group, or none unless all of them are known.
+   *
+   * @param founders the ids of the initial servers, which are the coordinator's members at first
+   */
+  public List<ServerInfo> allMembers(RaftGroupId group, List<Integer> founders) {
+    List<Integer> ids =
+        group.equals(RaftGroupId.COORDINATOR)
+            ? (coordinators().isEmpty() ? founders : coordinators())
+            : groups().stream()
+                .filter(info -> info.getId() == group.value())
+                .flatMap(info -> info.getServersList().stream())
+                .toList();
+    List<ServerInfo> known =
+        servers().stream().filter(server -> ids.contains(server.getId())).toList();
+    return known.size() == ids.size() ? known : List.of();
+  }
+
   /** The members of a group that have registered. */
   List<ServerInfo> servers(GroupInfo group) {
     return servers().stream()

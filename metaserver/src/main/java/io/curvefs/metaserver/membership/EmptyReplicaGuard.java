@@ -88,11 +88,14 @@ public final class EmptyReplicaGuard {
     if (directory.isNew(group)) {
       return true;
     }
+    // A sole member that has lost the group's directory must not replace it with an empty one.
     boolean isNew =
-        others.stream()
-            .map(this::greet)
-            .allMatch(
-                reply -> reply.isPresent() && !reply.get().getGroupsList().contains(group.value()));
+        !(others.isEmpty() && directory.mayHaveHosted(group))
+            && others.stream()
+                .map(this::greet)
+                .allMatch(
+                    reply ->
+                        reply.isPresent() && !reply.get().getGroupsList().contains(group.value()));
     return isNew || directory.has(group) || mayRejoin(group);
   }
 
@@ -119,7 +122,11 @@ public final class EmptyReplicaGuard {
     return false;
   }
 
-  private boolean othersCommit(RaftGroupId group) {
+  /**
+   * Returns whether a majority of a group commits an entry while this server has no running
+   * replica.
+   */
+  boolean othersCommit(RaftGroupId group) {
     if (group.equals(RaftGroupId.COORDINATOR)) {
       return coordinatorCommits();
     }

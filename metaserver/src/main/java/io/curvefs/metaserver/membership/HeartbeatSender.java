@@ -82,6 +82,8 @@ public final class HeartbeatSender implements SessionLivenessQuery {
   @GuardedBy("this")
   private long heartbeatInMap;
 
+  private volatile AfterHeartbeat afterHeartbeat = () -> {};
+
   /** The leader states for which lease holders were last requested from the coordinator. */
   private volatile Set<LeaderState> settling = Set.of();
 
@@ -119,12 +121,20 @@ public final class HeartbeatSender implements SessionLivenessQuery {
     this.nanoTime = nanoTime;
     this.started = nanoTime.getAsLong();
     this.replicaReconciler =
-        new LocalReplicaReconciler(self, leaders, map, groups, emptyReplicaGuard);
+        new LocalReplicaReconciler(
+            self, leaders, map, directory.founders(), groups, emptyReplicaGuard);
     this.raft = raft;
     this.fatal = fatal;
   }
 
-  public void start(ScheduledExecutorService thread) {
+  /** Work that needs a current cluster map. It must not wait for another server. */
+  @FunctionalInterface
+  public interface AfterHeartbeat {
+    void run() throws IOException;
+  }
+
+  public void start(ScheduledExecutorService thread, AfterHeartbeat work) {
+    afterHeartbeat = work;
     groups.onLeadership(
         () -> {
           try {
@@ -151,6 +161,7 @@ public final class HeartbeatSender implements SessionLivenessQuery {
             .scheduler()
             .join(sendHeartbeat()); // the coordinator is waiting for the report of the new replica
       }
+      afterHeartbeat.run();
     } catch (IOException e) { // local disk failure
       fatal.accept(String.valueOf(e.getMessage()));
     } catch (RuntimeException e) {

@@ -10,13 +10,18 @@ import io.curvefs.metaserver.group.ForegroundLoad;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.group.RecentClones;
+import io.curvefs.metaserver.integrity.DamagedReplicas;
+import io.curvefs.metaserver.integrity.ReplicaHealth;
+import io.curvefs.metaserver.integrity.WatchedReplica;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.ReplicaRaftProgress;
+import io.curvefs.metaserver.raft.ReplicaWatcher;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.state.DataGroupStateMachine;
+import io.curvefs.metaserver.store.DamagedDataException;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
@@ -59,6 +64,7 @@ public final class HostedGroups implements AutoCloseable {
   private final IntPredicate hasEarlierHistory;
   private final Map<RaftGroupId, MetadataRaftGroup> groups = new ConcurrentHashMap<>();
   private final ForegroundLoad foreground;
+  private final ReplicaHealth health;
   private volatile @Nullable RaftGroupReplica<CoordinatorOutcome> coordinatorGroup;
   private volatile Runnable leadershipListener = () -> {};
 
@@ -76,7 +82,9 @@ public final class HostedGroups implements AutoCloseable {
       Coordinator coordinator,
       LeasePeriods periods,
       Predicate<SessionId> mayHaveLeases,
-      IntPredicate hasEarlierHistory) {
+      IntPredicate hasEarlierHistory,
+      ReplicaHealth health) {
+    this.health = health;
     this.scheduler = scheduler;
     this.clockBounds = clockBounds;
     this.foreground = new ForegroundLoad(scheduler::nanoTime);
@@ -102,23 +110,40 @@ public final class HostedGroups implements AutoCloseable {
   private boolean closed;
 
   /**
-   * Starts a group, unless it is already running or this server is shutting down.
+   * Starts a group, unless it is already running or damaged, or this server is shutting down.
    *
    * @param members the Raft addresses, used only if the group is new on this server; if empty, the
    *     replica waits to be added
    */
   public synchronized void ensure(RaftGroupId id, List<HostPort> members) throws IOException {
-    if (closed || raft(id) != null) {
+    if (closed || raft(id) != null || health.damaged().contains(id)) {
       return;
     }
+    WatchedReplica watcher = health.watch(id);
+    try {
+      watcher.onStarted(start(id, members, watcher));
+    } catch (DamagedDataException e) {
+      watcher.stop();
+      health.damaged().add(id, String.valueOf(e.getMessage()));
+    }
+  }
+
+  @GuardedBy("this")
+  private RaftGroupReplica<?> start(RaftGroupId id, List<HostPort> members, ReplicaWatcher watcher)
+      throws IOException {
     if (id.equals(RaftGroupId.COORDINATOR)) {
       RaftGroupReplica<CoordinatorOutcome> raft =
           host.startGroup(
-              id, directory.group(id), members, new CoordinatorStateMachine(), metrics.group(id));
+              id,
+              directory.group(id),
+              members,
+              new CoordinatorStateMachine(),
+              metrics.group(id),
+              watcher);
       coordinatorGroup = raft;
       metrics.registerGroup(raft);
       coordinator.attachReplica(raft);
-      return;
+      return raft;
     }
     RecentClones clones = new RecentClones();
     LogEntryApplier<Outcome> replica = clones.recording(new DataGroupStateMachine());
@@ -130,7 +155,7 @@ public final class HostedGroups implements AutoCloseable {
           return replica.apply(entry, index, rows);
         };
     RaftGroupReplica<Outcome> raft =
-        host.startGroup(id, directory.group(id), members, applier, metrics.group(id));
+        host.startGroup(id, directory.group(id), members, applier, metrics.group(id), watcher);
     MetadataRaftGroup group =
         new MetadataRaftGroup(
             raft,
@@ -146,6 +171,40 @@ public final class HostedGroups implements AutoCloseable {
     group.onLeadership(() -> leadershipListener.run());
     metrics.registerGroup(group, () -> load(group));
     log.info("group {} is hosted here", id);
+    return raft;
+  }
+
+  /**
+   * Stops a replica that has found damage. Closing a leader makes JRaft call an election at once.
+   *
+   * @throws IOException with the advice for the admin, if the server cannot continue without it
+   */
+  public synchronized void stopDamaged(WatchedReplica replica, String problem) throws IOException {
+    if (!replica.isStopped()) {
+      try {
+        health.damaged().mark(replica.group(), problem);
+      } finally {
+        stop(replica.group());
+      }
+    }
+  }
+
+  /**
+   * Replaces a damaged replica with an empty one, which its leader then fills.
+   *
+   * @param members see {@link #ensure}
+   */
+  synchronized void replaceDamaged(RaftGroupId id, List<HostPort> members) throws IOException {
+    if (!closed) {
+      health.damaged().setAside(id);
+      host.deleteLog(id);
+      ensure(id, members);
+      health.damaged().onReplaced(id);
+    }
+  }
+
+  DamagedReplicas damaged() {
+    return health.damaged();
   }
 
   /** Stops this server's replica of a group, keeping its directory. */
@@ -154,6 +213,7 @@ public final class HostedGroups implements AutoCloseable {
     if (raft == null) {
       return;
     }
+    health.unwatch(id);
     metrics.unregisterGroup(id);
     if (id.equals(RaftGroupId.COORDINATOR)) {
       coordinatorGroup = null;
@@ -233,6 +293,7 @@ public final class HostedGroups implements AutoCloseable {
         GroupLoad.newBuilder()
             .setGroup(group.id().value())
             .setLastIndex(term < 0 ? position.appliedIndex() : position.lastIndex())
+            .setAppliedIndex(position.appliedIndex())
             .setDiskBytes(figures.fileBytes() + figures.memoryBytes());
     return term < 0 ? replica : replica.setLeader(true).setTerm(term);
   }
@@ -254,6 +315,7 @@ public final class HostedGroups implements AutoCloseable {
   @Override
   public synchronized void close() {
     closed = true;
+    rafts().forEach(raft -> health.unwatch(raft.id()));
     rafts().forEach(RaftGroupReplica::close);
     coordinatorGroup = null;
     groups.clear();

@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.membership;
 
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.node.RaftNames;
 import io.curvefs.proto.ChangeMembers;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.ReconfigureGroupReply;
@@ -19,12 +20,13 @@ import org.slf4j.LoggerFactory;
 
 /**
  * This server's part in replica moves: creates empty replicas that wait for their group's leader,
- * and removes replicas that are no longer members. Single-threaded.
+ * replaces damaged replicas, and removes replicas that are no longer members. Single-threaded.
  */
 record LocalReplicaReconciler(
     ServerInfo self,
     LeaderClient leaders,
     ClusterMap map,
+    List<Integer> founders,
     HostedGroups groups,
     EmptyReplicaGuard rejoining) {
   private static final Logger log = LoggerFactory.getLogger(LocalReplicaReconciler.class);
@@ -36,7 +38,7 @@ record LocalReplicaReconciler(
    * @return whether a replica was created
    */
   boolean reconcile() throws IOException {
-    boolean hasBegun = false;
+    boolean hasBegun = repairDamaged();
     List<Integer> incoming =
         map.moves().stream()
             .filter(move -> move.getAdd() == self.getId())
@@ -44,7 +46,7 @@ record LocalReplicaReconciler(
             .toList();
     for (int group : incoming) {
       RaftGroupId id = new RaftGroupId(group);
-      if (groups.raft(id) == null && rejoining.mayJoin(id)) {
+      if (groups.raft(id) == null && !groups.damaged().contains(id) && rejoining.mayJoin(id)) {
         groups.ensure(id, List.of());
         hasBegun = true;
       }
@@ -56,6 +58,28 @@ record LocalReplicaReconciler(
     }
     if (!incoming.contains(RaftGroupId.COORDINATOR.value())) {
       removeIfNotMember(RaftGroupId.COORDINATOR, map.coordinators());
+    }
+    return hasBegun;
+  }
+
+  /**
+   * Replaces each damaged replica whose group has committed an entry without it. A sound majority
+   * then has all that the replica has acknowledged. A member that is still being copied cannot be
+   * part of that majority, so a group of three is repaired one replica at a time.
+   */
+  private boolean repairDamaged() throws IOException {
+    boolean hasBegun = false;
+    for (RaftGroupId group : groups.damaged().repairable()) {
+      if (groups.raft(group) == null && rejoining.othersCommit(group)) {
+        // With its members, the empty replica can vote if their leader fails before it has any
+        // entry.
+        List<ServerInfo> members = map.allMembers(group, founders);
+        boolean isOneOfSeveral =
+            members.size() > 1 && members.stream().anyMatch(one -> one.getId() == self.getId());
+        groups.replaceDamaged(
+            group, isOneOfSeveral ? members.stream().map(RaftNames::of).toList() : List.of());
+        hasBegun = true;
+      }
     }
     return hasBegun;
   }

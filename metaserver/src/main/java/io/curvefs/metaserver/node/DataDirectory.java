@@ -10,8 +10,8 @@ import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import java.io.IOException;
-import java.io.Reader;
-import java.io.Writer;
+import java.io.StringReader;
+import java.io.StringWriter;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -42,7 +42,8 @@ import org.slf4j.LoggerFactory;
  * restored.properties} and one RocksDB per group, from a restore or rebuild until the first start.
  * A rebuild prepares that as {@code rebuilding/}. A group's directory has {@code state}, {@code
  * log}, {@code vote}, {@code snapshot}, {@code members} (the initial members), and {@code joining}
- * if the replica started empty.
+ * if the replica started empty. It has {@code checked} after a check, and the entries of a {@code
+ * DamageMarker} after damage.
  *
  * <p>In {@code identity.properties}, {@code server.id} and {@code cluster.uuid} identify the server
  * and its cluster. {@code raft.tag} is the prefix of the Raft group names, and {@code raft.name}
@@ -295,9 +296,7 @@ public final class DataDirectory implements AutoCloseable {
     Properties identity = new Properties();
     Path file = root.resolve(IDENTITY);
     if (Files.exists(file)) {
-      try (Reader reader = Files.newBufferedReader(file)) {
-        identity.load(reader);
-      }
+      identity.load(new StringReader(IdentityChecksum.verified(file)));
     }
     return identity;
   }
@@ -376,10 +375,11 @@ public final class DataDirectory implements AutoCloseable {
     Path next = root.resolve(IDENTITY + ".new");
     try {
       Files.deleteIfExists(next);
-      try (Writer writer =
-          Files.newBufferedWriter(Files.createFile(next, LocalFiles.OWNER_ONLY_FILE))) {
-        identity.store(writer, "Which server and cluster this directory belongs to");
-      }
+      StringWriter text = new StringWriter();
+      identity.store(text, "Which server and cluster this directory belongs to");
+      Files.writeString(
+          Files.createFile(next, LocalFiles.OWNER_ONLY_FILE),
+          IdentityChecksum.prependedTo(text.toString()));
     } catch (IOException e) {
       throw new IOException(
           "cannot write "
@@ -509,6 +509,13 @@ public final class DataDirectory implements AutoCloseable {
   public synchronized boolean isNew(RaftGroupId group) {
     String known = identity.getProperty(GROUPS_KNOWN);
     return known != null && group.value() > Integer.parseInt(known) && !has(group);
+  }
+
+  /**
+   * Whether this directory has recorded that the group existed, and so may have had its replica.
+   */
+  public synchronized boolean mayHaveHosted(RaftGroupId group) {
+    return group.value() <= Integer.parseInt(identity.getProperty(GROUPS_KNOWN, "0"));
   }
 
   /** Records that this server hosts all of its assigned groups up to the given number. */

@@ -14,6 +14,7 @@ import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.store.DamagedDataException;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
@@ -50,6 +51,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   private final int flushEntries;
   private final SnapshotThreshold snapshotThreshold;
   private final RaftGroupMetrics metrics;
+  private final ReplicaWatcher watcher;
   private final Consumer<String> fatal;
 
   /** The latest term in which this server led or followed. */
@@ -104,7 +106,9 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
       int flushEntries,
       SnapshotThreshold snapshotThreshold,
       RaftGroupMetrics metrics,
+      ReplicaWatcher watcher,
       Consumer<String> fatal) {
+    this.watcher = watcher;
     this.fatal = fatal;
     this.group = group;
     this.replica = replica;
@@ -217,15 +221,17 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
             metrics.applied(entry.getBodyCase());
           }
           last = index;
+          if (entry.hasCheck()) {
+            write(rows, index);
+            rows = new WriteSet(store.writerView());
+            watcher.onCheck(index, entry.getCheck(), store.snapshot(false));
+          }
         }
         entries.next();
       }
       failing = null;
       if (last > applied) {
-        rows.put(RowKeys.appliedIndex(), ByteBuffer.allocate(8).putLong(last).array());
-        store.write(rows);
-        applied = last;
-        flushIfDue();
+        write(rows, last);
       }
     } catch (RuntimeException | IOException e) {
       log.error("group {} stops on this server: entry {} cannot be applied", group, last + 1, e);
@@ -244,6 +250,13 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
       metrics.committed(answer.proposal.ageNanos());
       answer.proposal.succeed(answer.outcome);
     }
+  }
+
+  private void write(WriteSet rows, long last) {
+    rows.put(RowKeys.appliedIndex(), ByteBuffer.allocate(8).putLong(last).array());
+    store.write(rows);
+    applied = last;
+    flushIfDue();
   }
 
   /**
@@ -278,6 +291,9 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
       done.run(Status.OK());
     } catch (IOException e) {
       log.error("group {}: cannot create a snapshot", group, e);
+      if (e instanceof DamagedDataException) {
+        watcher.onDamage(String.valueOf(e.getMessage()));
+      }
       // Not EIO, which would stop the group on this server: the log is complete, and the next
       // snapshot may succeed.
       done.run(new Status(RaftError.EINTERNAL, "%s", e.toString()));

@@ -1,10 +1,8 @@
 package io.curvefs.metaserver.raft;
 
-import com.alipay.sofa.jraft.entity.LocalStorageOutter.StablePBMeta;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.entity.RaftOutter.SnapshotMeta;
 import com.alipay.sofa.jraft.option.RaftOptions;
-import com.alipay.sofa.jraft.storage.io.ProtoBufFile;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import com.alipay.sofa.jraft.storage.snapshot.local.LocalSnapshotStorage;
 import io.curvefs.metaserver.store.ReplicaRowStore;
@@ -17,9 +15,6 @@ import java.util.List;
 
 /** Writes the initial snapshot of a group whose rows do not come from its log. */
 public final class InitialSnapshotWriter {
-  /** The name of JRaft's file that stores the term and vote. */
-  private static final String VOTE = "raft_meta";
-
   private InitialSnapshotWriter() {}
 
   /**
@@ -61,13 +56,6 @@ public final class InitialSnapshotWriter {
     // Never reuse a term: terms of leaders elected after the rows were copied may still be known
     // elsewhere. If an earlier restore ran with a clock that was ahead, the time alone is too low.
     long now = Instant.now().getEpochSecond();
-    StablePBMeta voted =
-        StablePBMeta.newBuilder()
-            .setTerm(term < now ? now : term + now)
-            .setVotedfor(PeerId.emptyPeer().toString())
-            .build();
-    if (!new ProtoBufFile(vote.resolve(VOTE).toString()).save(voted, true)) {
-      throw new IOException("cannot write into " + vote);
-    }
+    VoteFile.write(VoteFile.of(directory), term < now ? now : term + now, PeerId.emptyPeer());
   }
 }

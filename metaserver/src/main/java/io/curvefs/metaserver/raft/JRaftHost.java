@@ -10,8 +10,11 @@ import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.option.ReadOnlyOption;
 import com.alipay.sofa.jraft.rpc.RpcServer;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.store.DamageMarker;
+import io.curvefs.metaserver.store.DamagedDataException;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.proto.AuthStage;
 import io.curvefs.runtime.io.LocalFiles;
@@ -21,6 +24,7 @@ import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Collection;
@@ -33,8 +37,11 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
+import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
 
 /** Runs all Raft groups of one process with JRaft, on a single Raft port. Thread-safe. */
 public final class JRaftHost implements RaftHost {
@@ -55,6 +62,9 @@ public final class JRaftHost implements RaftHost {
   private static final String MEMBERS = "members";
 
   static final String STATE = "state";
+
+  /** The directory of a checkpoint whose files are being verified. */
+  static final String CHECK = "check";
 
   /**
    * Long enough for an 80 GB snapshot at 1 MiB/s, because a transfer that keeps timing out would
@@ -148,6 +158,10 @@ public final class JRaftHost implements RaftHost {
           new LinkedBlockingQueue<>(),
           new DefaultThreadFactory("row-compaction", true));
 
+  /** Verifies the snapshots that are being sent, at most one for each group. */
+  private final Executor verifications =
+      Executors.newCachedThreadPool(new DefaultThreadFactory("snapshot-verify", true));
+
   /** Whether {@link #resources} was created for this host alone, and is closed with it. */
   private volatile boolean ownsResources;
 
@@ -205,9 +219,11 @@ public final class JRaftHost implements RaftHost {
       throw new IOException("cannot listen for Raft on " + listen + ": is the port in use?");
     }
     try {
-      this.logStore = SharedRaftLogStore.open(logs);
+      this.logStore =
+          SharedRaftLogStore.open(logs, problem -> stopForDamagedLogs(logs, problem, fatal));
     } catch (IOException e) {
       rpcServer.shutdown();
+      awaitPortRelease();
       throw e;
     }
     timer.scheduleWithFixedDelay(this.logs::check, 1, 1, TimeUnit.SECONDS);
@@ -274,7 +290,8 @@ public final class JRaftHost implements RaftHost {
       Path directory,
       List<HostPort> initialMembers,
       LogEntryApplier<O> replica,
-      RaftGroupMetrics metrics)
+      RaftGroupMetrics metrics,
+      ReplicaWatcher watcher)
       throws IOException {
     Files.createDirectories(directory);
     List<HostPort> members = firstMembers(directory, initialMembers);
@@ -284,28 +301,43 @@ public final class JRaftHost implements RaftHost {
     }
     boolean hasOthers = joining || members.size() > 1;
     AtomicBoolean loggedOthers = new AtomicBoolean(hasOthers);
+    boolean hasRun = Files.exists(directory.resolve(STATE)) && Files.exists(VoteFile.of(directory));
+    int logNumber = new RaftLogLinkFile(id, directory.resolve(LOG), logStore).resolve(hasRun);
+    AtomicReference<@Nullable String> damage = new AtomicReference<>();
+    Consumer<String> onDamage =
+        problem -> {
+          if (damage.compareAndSet(null, problem)) {
+            watcher.onDamage(problem);
+          }
+        };
     ReplicaRowStore store =
-        ReplicaRowStore.open(
-            directory.resolve(STATE),
-            resources,
-            compactions,
-            damage -> {
-              // a sole replica keeps serving the data that is still readable
-              if (loggedOthers.get()) {
-                fatal.accept(
-                    "group "
-                        + id
-                        + " cannot be read ("
-                        + damage
-                        + "): "
-                        + rebuildAdvice(directory));
-              }
-            });
+        ReplicaRowStore.open(directory.resolve(STATE), resources, compactions, onDamage);
     NodeOptions options = new AddressedRpcFactory.AddressedNodeOptions(addresses, guard);
     SnapshotThreshold threshold = new SnapshotThreshold(options, settings.snapshotEntriesMin());
-    GroupStateMachine<O> machine =
-        new GroupStateMachine<>(
-            id, replica, store, hasOthers, settings.flushEntries(), threshold, metrics, fatal);
+    GroupStateMachine<O> machine;
+    try {
+      machine =
+          new GroupStateMachine<>(
+              id,
+              replica,
+              store,
+              hasOthers,
+              settings.flushEntries(),
+              threshold,
+              metrics,
+              watcher,
+              message -> {
+                if (damage.get()
+                    == null) { // otherwise the replica is repaired, and the others continue
+                  fatal.accept(message);
+                }
+              });
+    } catch (RowStoreFailedException e) {
+      store.close();
+      throw e.isDamage()
+          ? new DamagedDataException(String.valueOf(e.getMessage()), e)
+          : new IOException(e.getMessage(), e);
+    }
 
     RaftOptions raft = new RaftOptions();
     raft.setSync(true);
@@ -321,26 +353,7 @@ public final class JRaftHost implements RaftHost {
         logs.watch(
             logStore.directory().toString(),
             () -> (machine.hasOthers() || loggedOthers.get()) && machine.isLeader());
-    RaftGroupLogStorage log;
-    try {
-      boolean hasRows = GroupStateMachine.storedIndex(store) > 0;
-      log =
-          new RaftGroupLogStorage(
-              logStore,
-              new RaftLogLinkFile(id, directory.resolve(LOG), logStore).resolve(hasRows),
-              metrics,
-              watched,
-              loggedOthers::set);
-    } catch (IOException e) {
-      logs.unwatch(watched);
-      store.close();
-      if (e instanceof RaftLogLostException) {
-        throw new IOException(e.getMessage() + "; " + rebuildAdvice(directory), e);
-      }
-      throw e;
-    }
     options.setLogUri(logStore.directory().toString());
-    options.setServiceFactory(log.factory());
     options.setRaftMetaUri(directory.resolve(VOTE).toString());
     options.setSnapshotUri(directory.resolve(SNAPSHOT).toString());
     options.setSnapshotThrottle(copyRate);
@@ -357,39 +370,56 @@ public final class JRaftHost implements RaftHost {
     options.setSharedSnapshotTimer(true);
     options.setSharedTimerPool(true);
 
+    ReplicaFiles files;
+    Node node;
+    try {
+      files =
+          new ReplicaFiles(
+              directory,
+              store,
+              new RaftGroupLogStorage(logStore, logNumber, metrics, watched, loggedOthers::set),
+              new VerifiedSnapshotStorage(
+                  options, peer(name).getEndpoint(), verifications, onDamage));
+      options.setServiceFactory(files);
+      node =
+          new JRaftNode(cluster + "-" + id, peer(name), files.log(), watcher.committedElsewhere());
+      init(id, directory, node, options);
+    } catch (IOException e) {
+      logs.unwatch(watched);
+      store.close();
+      throw e;
+    }
+    return new JRaftReplica<>(
+        id, name, machine, files, node, readCallbackExecutor, timer, () -> logs.unwatch(watched));
+  }
+
+  private void init(RaftGroupId id, Path directory, Node node, NodeOptions options)
+      throws IOException {
     NodeManager.getInstance().addAddress(peer(name).getEndpoint());
-    Node node = new JRaftNode(cluster + "-" + id, peer(name), log);
     try {
       if (!node.init(options)) {
         throw new IllegalStateException("JRaft has logged the cause");
       }
     } catch (IllegalStateException e) {
-      logs.unwatch(watched);
-      store.close();
       throw new IOException(
-          "group "
-              + id
-              + " cannot start, possibly because its files are damaged: see the log; "
-              + rebuildAdvice(directory),
+          ("group %s cannot start, possibly because its files are damaged: see the log; if the other"
+                  + " servers are running, move %s aside and restart this one; they will rebuild it")
+              .formatted(id, directory),
           e);
     }
-    return new JRaftReplica<>(
-        id,
-        name,
-        machine,
-        store,
-        log,
-        node,
-        readCallbackExecutor,
-        timer,
-        () -> logs.unwatch(watched));
   }
 
   private static List<HostPort> firstMembers(Path directory, List<HostPort> initialMembers)
       throws IOException {
     Path file = directory.resolve(MEMBERS);
     if (Files.exists(file)) {
-      return Files.readAllLines(file).stream().map(HostPort::parse).toList();
+      try {
+        return Files.readAllLines(file, StandardCharsets.ISO_8859_1).stream()
+            .map(HostPort::parse)
+            .toList();
+      } catch (IllegalArgumentException e) {
+        throw new DamagedDataException(file + " is corrupt", e);
+      }
     }
     if (!initialMembers.isEmpty() && !Files.exists(directory.resolve(STATE))) {
       Path next = directory.resolve(MEMBERS + ".new");
@@ -422,10 +452,23 @@ public final class JRaftHost implements RaftHost {
     return configuration;
   }
 
-  private static String rebuildAdvice(Path group) {
-    return "if the other servers are running, move "
-        + group
-        + " aside and restart this one; they will rebuild it";
+  @Override
+  public void verifyLogs(LongConsumer onRead) throws IOException {
+    logStore.verifyFiles(onRead);
+  }
+
+  /** All groups share the logs, so the server stops. Its next start finds the marker. */
+  private static void stopForDamagedLogs(Path logs, String problem, Consumer<String> fatal) {
+    String next = "start this server again, and it will repair them or say why it cannot";
+    try {
+      DamageMarker marker = new DamageMarker(logs);
+      if (marker.problem() == null) {
+        marker.set(problem);
+      }
+    } catch (IOException e) {
+      next = "replace the disk, which is not writable either; see docs/operating/recover.md";
+    }
+    fatal.accept("the Raft logs are damaged (" + problem + "): " + next);
   }
 
   /**
@@ -441,6 +484,10 @@ public final class JRaftHost implements RaftHost {
     if (ownsResources) {
       resources.close();
     }
+    awaitPortRelease();
+  }
+
+  private void awaitPortRelease() {
     long start = System.nanoTime();
     while (!isPortReleased() && System.nanoTime() - start < RELEASE_SECONDS * 1_000_000_000L) {
       LockSupport.parkNanos(RELEASE_PAUSE_NANOS);

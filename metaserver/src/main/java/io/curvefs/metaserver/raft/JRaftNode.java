@@ -5,7 +5,10 @@ import com.alipay.sofa.jraft.core.State;
 import com.alipay.sofa.jraft.entity.LogId;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteResponse;
 import com.alipay.sofa.jraft.util.Utils;
+import com.google.protobuf.Message;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.util.concurrent.Executor;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -24,6 +27,9 @@ final class JRaftNode extends NodeImpl {
 
   private final RaftGroupLogStorage entries;
 
+  /** See {@link ReplicaWatcher#committedElsewhere}. */
+  private final long committedElsewhere;
+
   private final Executor appendThread =
       new ThreadPoolExecutor(
           0,
@@ -36,9 +42,37 @@ final class JRaftNode extends NodeImpl {
   /** The requests that {@link #appendThread} has not finished. No later request overtakes them. */
   private final AtomicInteger queued = new AtomicInteger();
 
-  JRaftNode(String group, PeerId self, RaftGroupLogStorage entries) {
+  JRaftNode(String group, PeerId self, RaftGroupLogStorage entries, long committedElsewhere) {
     super(group, self);
     this.entries = entries;
+    this.committedElsewhere = committedElsewhere;
+  }
+
+  @Override
+  public Message handlePreVoteRequest(RequestVoteRequest request) {
+    return request.getLastLogIndex() < committedElsewhere
+        ? refusal()
+        : super.handlePreVoteRequest(request);
+  }
+
+  @Override
+  public Message handleRequestVoteRequest(RequestVoteRequest request) {
+    return request.getLastLogIndex() < committedElsewhere
+        ? refusal()
+        : super.handleRequestVoteRequest(request);
+  }
+
+  /** Has no term, so that it changes nothing at the candidate. */
+  private static Message refusal() {
+    return RequestVoteResponse.newBuilder().setTerm(0).setGranted(false).build();
+  }
+
+  /** A node starts an election only after a majority has granted its pre-vote. */
+  @Override
+  public void handlePreVoteResponse(PeerId peer, long term, RequestVoteResponse response) {
+    if (!response.getGranted() || getLastLogIndex() >= committedElsewhere) {
+      super.handlePreVoteResponse(peer, term, response);
+    }
   }
 
   /**

@@ -18,6 +18,7 @@ import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.NotLeaderException;
+import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Optional;
@@ -27,6 +28,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongConsumer;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -48,6 +50,7 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
   private final RaftGroupId id;
   private final HostPort self;
   private final GroupStateMachine<O> machine;
+  private final ReplicaFiles files;
   private final ReplicaRowStore store;
   private final RaftGroupLogStorage entries;
   private final Node node;
@@ -65,8 +68,7 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
       RaftGroupId id,
       HostPort self,
       GroupStateMachine<O> machine,
-      ReplicaRowStore store,
-      RaftGroupLogStorage entries,
+      ReplicaFiles files,
       Node node,
       Executor callbackExecutor,
       ScheduledExecutorService timer,
@@ -74,8 +76,9 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
     this.id = id;
     this.self = self;
     this.machine = machine;
-    this.store = store;
-    this.entries = entries;
+    this.files = files;
+    this.store = files.rows();
+    this.entries = files.log();
     this.node = node;
     this.callbackExecutor = callbackExecutor;
     this.timer = timer;
@@ -299,6 +302,11 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
   @Override
   public ReplicaRowStore.SizeStats storeStats() {
     return store.sizeStats();
+  }
+
+  @Override
+  public void verifyFiles(LongConsumer onRead) throws IOException {
+    files.verify(onRead);
   }
 
   @Override

@@ -1,17 +1,14 @@
 package io.curvefs.metaserver.raft;
 
-import com.alipay.sofa.jraft.JRaftServiceFactory;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.conf.ConfigurationEntry;
 import com.alipay.sofa.jraft.conf.ConfigurationManager;
-import com.alipay.sofa.jraft.core.DefaultJRaftServiceFactory;
 import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
 import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.entity.LogId;
 import com.alipay.sofa.jraft.entity.codec.LogEntryCodecFactory;
 import com.alipay.sofa.jraft.entity.codec.v2.LogEntryV2CodecFactory;
 import com.alipay.sofa.jraft.option.LogStorageOptions;
-import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.storage.LogStorage;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -80,16 +77,6 @@ final class RaftGroupLogStorage implements LogStorage {
     this.last = store.last(number);
   }
 
-  /** Returns JRaft's default service factory with this log storage substituted. */
-  JRaftServiceFactory factory() {
-    return new DefaultJRaftServiceFactory() {
-      @Override
-      public LogStorage createLogStorage(String uri, RaftOptions options) {
-        return RaftGroupLogStorage.this;
-      }
-    };
-  }
-
   @Override
   public boolean init(LogStorageOptions options) {
     try {
@@ -142,9 +129,13 @@ final class RaftGroupLogStorage implements LogStorage {
     return cached == null ? null : cached.getId();
   }
 
+  private boolean has(long index) {
+    return index >= first && index <= last;
+  }
+
   @Override
   public @Nullable LogEntry getEntry(long index) {
-    if (index < first || index > last) {
+    if (!has(index)) {
       return null;
     }
     LogEntry cached = lastWritten;
@@ -153,10 +144,16 @@ final class RaftGroupLogStorage implements LogStorage {
     }
     try {
       byte[] content = store.read(number, index);
-      if (content != null) {
-        return CODEC.decoder().decode(content);
+      LogEntry entry = content == null ? null : CODEC.decoder().decode(content);
+      if (entry != null && !entry.isCorrupted()) {
+        return entry;
       }
-      log.error("entry {} of Raft log {} is missing", index, number);
+      // The bounds shrink before entries are removed, and grow after entries are added.
+      if (content != null || (has(index) && store.read(number, index) == null && has(index))) {
+        store.reportDamage(
+            "entry %d of log %d in %s is missing or corrupt"
+                .formatted(index, number, store.directory()));
+      }
     } catch (IOException e) {
       log.error("cannot read entry {} of Raft log {}", index, number, e);
     }
@@ -225,35 +222,26 @@ final class RaftGroupLogStorage implements LogStorage {
 
   @Override
   public boolean truncatePrefix(long firstKept) {
-    if (!tryWrite(() -> store.truncatePrefix(number, firstKept))) {
-      return false;
-    }
     first = firstKept;
     if (last < firstKept) {
       last = 0;
     }
-    return true;
+    return tryWrite(() -> store.truncatePrefix(number, firstKept));
   }
 
   @Override
   public boolean truncateSuffix(long lastKept) {
     lastWritten = null;
-    if (!tryWrite(() -> store.truncateSuffix(number, lastKept))) {
-      return false;
-    }
     last = lastKept < first ? 0 : Math.min(last, lastKept);
-    return true;
+    return tryWrite(() -> store.truncateSuffix(number, lastKept));
   }
 
   @Override
   public boolean reset(long next) {
     lastWritten = null;
-    if (!tryWrite(() -> store.clear(number, next))) {
-      return false;
-    }
     first = next;
     last = 0;
-    return true;
+    return tryWrite(() -> store.clear(number, next));
   }
 
   /** Returns the approximate size on disk, or 0 if the store is being closed. */

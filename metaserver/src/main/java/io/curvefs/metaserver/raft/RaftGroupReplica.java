@@ -7,11 +7,13 @@ import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.NotLeaderException;
+import java.io.IOException;
 import java.util.Collections;
 import java.util.LinkedHashSet;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.LongConsumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -165,6 +167,14 @@ public interface RaftGroupReplica<O> extends AutoCloseable {
 
   /** Returns the memory and disk usage of the rows. */
   ReplicaRowStore.SizeStats storeStats();
+
+  /**
+   * Verifies the files of the rows and of the Raft snapshot, without delaying writes.
+   *
+   * @param onRead gets the size of each verified file. It may pause, or throw to cancel
+   * @throws io.curvefs.metaserver.store.DamagedDataException if one is damaged
+   */
+  void verifyFiles(LongConsumer onRead) throws IOException;
 
   /** Triggers a Raft snapshot, which allows the log before it to be truncated. */
   CompletableFuture<Boolean> snapshot();

@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.raft;
 
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.store.DamagedDataException;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RaftPeerAuthenticator;
@@ -8,6 +9,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.function.Consumer;
+import java.util.function.LongConsumer;
 
 /** Runs all Raft groups of one process. Thread-safe. */
 public interface RaftHost extends AutoCloseable {
@@ -43,7 +45,10 @@ public interface RaftHost extends AutoCloseable {
   /** Starts the host of a server. */
   @FunctionalInterface
   interface Factory {
-    /** Fails if the address cannot be bound or the logs cannot be opened. */
+    /**
+     * Fails if the address cannot be bound or the logs cannot be opened, with a {@link
+     * DamagedDataException} if they are damaged.
+     */
     RaftHost open(Config config) throws IOException;
   }
 
@@ -64,13 +69,15 @@ public interface RaftHost extends AutoCloseable {
    *
    * @param initialMembers the members' Raft names, used only if the directory is empty; if there
    *     are none, the replica neither votes nor leads until the group's leader adds it as a member
+   * @throws DamagedDataException if the replica has lost state, or cannot verify it
    */
   <O> RaftGroupReplica<O> startGroup(
       RaftGroupId id,
       Path directory,
       List<HostPort> initialMembers,
       LogEntryApplier<O> replica,
-      RaftGroupMetrics metrics)
+      RaftGroupMetrics metrics,
+      ReplicaWatcher watcher)
       throws IOException;
 
   /**
@@ -85,6 +92,14 @@ public interface RaftHost extends AutoCloseable {
    * group's directory.
    */
   void deleteLog(RaftGroupId group) throws IOException;
+
+  /**
+   * Verifies the files of all groups' logs. If they are damaged, this also stops the process, whose
+   * next start repairs them.
+   *
+   * @param onRead gets the size of each verified file. It may pause, or throw to cancel
+   */
+  void verifyLogs(LongConsumer onRead) throws IOException;
 
   /** Returns the memory in use for caching the rows of all groups. */
   long blockCacheBytes();

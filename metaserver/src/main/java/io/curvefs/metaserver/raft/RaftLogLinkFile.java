@@ -3,6 +3,7 @@ package io.curvefs.metaserver.raft;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -26,31 +27,35 @@ import org.slf4j.LoggerFactory;
 record RaftLogLinkFile(RaftGroupId group, Path directory, SharedRaftLogStore store) {
   private static final Logger log = LoggerFactory.getLogger(RaftLogLinkFile.class);
   private static final String FILE = "CURRENT";
-  private static final Pattern CONTENT = Pattern.compile("log (\\d+) .*\n");
+  private static final Pattern CONTENT = Pattern.compile("log (\\d{1,9}) .*\n");
+  private static final Pattern LEGACY_CONTENT = Pattern.compile("MANIFEST-\\d+\n");
 
   /**
    * Resolves the group's log. Creates the log if the group is new, and migrates it if an older
    * version wrote it. An interrupted migration restarts at the next start.
    *
-   * @param hasRows whether entries have been applied, in which case a log must exist
+   * @param hasRun whether the replica has run before, in which case a log must exist
    * @return the log's number
    * @throws IOException with a one-line description of the problem
    */
-  int resolve(boolean hasRows) throws IOException {
+  int resolve(boolean hasRun) throws IOException {
     String content = read();
     if (content == null) {
-      if (hasRows) {
+      if (hasRun) {
         throw new RaftLogLostException(
             "group " + group + " has data, but its log " + directory + " is missing");
       }
       return createLog();
     }
     Matcher link = CONTENT.matcher(content);
+    if (!link.matches() && !LEGACY_CONTENT.matcher(content).matches()) {
+      throw new RaftLogLostException(directory.resolve(FILE) + " is corrupt");
+    }
     int number = link.matches() ? Integer.parseInt(link.group(1)) : migrate();
     RaftLogHeader head = store.head(number);
     if (head == null || !head.group().equals(group)) {
       throw new RaftLogLostException(
-          "%s refers to log %s, which is not in %s: restore both from the same backup"
+          "%s refers to log %s, which is not in %s"
               .formatted(directory, number, store.directory()));
     }
     deleteLegacyFiles();
@@ -59,7 +64,7 @@ record RaftLogLinkFile(RaftGroupId group, Path directory, SharedRaftLogStore sto
 
   private @Nullable String read() throws IOException {
     Path file = directory.resolve(FILE);
-    return Files.exists(file) ? Files.readString(file) : null;
+    return Files.exists(file) ? Files.readString(file, StandardCharsets.ISO_8859_1) : null;
   }
 
   /** Creates a new log. Keeps the group's previous log in case its directory is moved back. */

@@ -2,7 +2,11 @@ package io.curvefs.metaserver.raft;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.store.DamageMarker;
+import io.curvefs.metaserver.store.DamagedDataException;
+import io.curvefs.metaserver.store.RocksDbFiles;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
+import io.curvefs.runtime.io.LocalFiles;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -12,13 +16,17 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Objects;
 import java.util.concurrent.ConcurrentSkipListMap;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
+import java.util.function.Consumer;
+import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
+import org.rocksdb.Checkpoint;
 import org.rocksdb.CompressionType;
 import org.rocksdb.Options;
 import org.rocksdb.Range;
@@ -112,21 +120,27 @@ final class SharedRaftLogStore implements AutoCloseable {
   private int newest;
 
   /**
-   * Deletes files in the background. Tasks submitted after close are discarded, and their files
-   * remain.
+   * Deletes files, and syncs the position, in the background. Tasks submitted after close are
+   * discarded, and their files remain.
    */
-  private final ExecutorService sweeper =
-      new ThreadPoolExecutor(
+  private final ScheduledExecutorService sweeper =
+      new ScheduledThreadPoolExecutor(
           1,
-          1,
-          0,
-          TimeUnit.SECONDS,
-          new LinkedBlockingQueue<>(),
           new DefaultThreadFactory("raft-log-sweeper", true),
           new ThreadPoolExecutor.DiscardPolicy());
 
+  private final Consumer<String> onDamage;
+
+  /** Null until the store is loaded, and if it is only read. */
+  private volatile @Nullable SyncedLogPosition position;
+
   private SharedRaftLogStore(
-      Path directory, Options options, SstPartitionerFixedPrefixFactory files, RocksDB db) {
+      Path directory,
+      Options options,
+      SstPartitionerFixedPrefixFactory files,
+      RocksDB db,
+      Consumer<String> onDamage) {
+    this.onDamage = onDamage;
     this.directory = directory;
     this.options = options;
     this.files = files;
@@ -136,10 +150,28 @@ final class SharedRaftLogStore implements AutoCloseable {
   /**
    * Opens the store in a directory, creating it if absent.
    *
+   * @param onDamage gets the cause if the open store turns out to be damaged
+   * @throws DamagedDataException if the store has lost acknowledged writes, or was marked as
+   *     damaged. Its files are then unchanged
    * @throws IOException with a one-line message that names the directory and the problem
    */
-  static SharedRaftLogStore open(Path directory) throws IOException {
+  static SharedRaftLogStore open(Path directory, Consumer<String> onDamage) throws IOException {
     Files.createDirectories(directory);
+    String problem = new DamageMarker(directory).problem();
+    if (problem != null) {
+      throw new DamagedDataException(problem);
+    }
+    SyncedLogPosition.verify(directory);
+    return open(directory, /* isReadOnly= */ false, onDamage);
+  }
+
+  /** Opens a damaged store for reading. Each log ends before the first write that was lost. */
+  static SharedRaftLogStore openDamaged(Path directory) throws IOException {
+    return open(directory, /* isReadOnly= */ true, problem -> {});
+  }
+
+  private static SharedRaftLogStore open(
+      Path directory, boolean isReadOnly, Consumer<String> onDamage) throws IOException {
     SstPartitionerFixedPrefixFactory files =
         new SstPartitionerFixedPrefixFactory(RaftLogKeys.KIND_BYTES);
     Options options =
@@ -157,10 +189,17 @@ final class SharedRaftLogStore implements AutoCloseable {
             .setKeepLogFileNum(SharedRocksDbMemory.LOG_FILES_KEPT)
             .setMaxLogFileSize(SharedRocksDbMemory.LOG_FILE_BYTES_MAX);
     try {
-      RocksDB db = RocksDB.open(options, directory.toString());
-      SharedRaftLogStore store = new SharedRaftLogStore(directory, options, files, db);
+      RocksDB db =
+          isReadOnly
+              ? RocksDB.openReadOnly(options, directory.toString())
+              : RocksDB.open(options, directory.toString());
+      SharedRaftLogStore store = new SharedRaftLogStore(directory, options, files, db, onDamage);
       boolean known = false;
       try {
+        if (!isReadOnly) {
+          store.position = new SyncedLogPosition(directory, db);
+          store.sweeper.scheduleWithFixedDelay(store::syncPosition, 1, 1, TimeUnit.SECONDS);
+        }
         store.load();
         known = true;
         return store;
@@ -170,13 +209,16 @@ final class SharedRaftLogStore implements AutoCloseable {
         }
       }
     } catch (RocksDBException e) {
-      throw new IOException("cannot open the Raft logs in " + directory + ": " + e.getMessage(), e);
+      throw RocksDbFiles.failure("cannot open the Raft logs in " + directory, e);
     }
   }
 
   private void load() throws IOException, RocksDBException {
     byte[] format = db.get(RaftLogKeys.format());
-    if (format == null) {
+    if (format == null && position == null) {
+      throw new DamagedDataException(
+          "the Raft logs in " + directory + " have lost their first write");
+    } else if (format == null) {
       db.put(synced, RaftLogKeys.format(), FORMAT);
     } else if (format.length != 1 || format[0] < FORMAT[0] || format[0] > FORMAT_MAX) {
       throw new IOException(
@@ -240,7 +282,7 @@ final class SharedRaftLogStore implements AutoCloseable {
   }
 
   private interface DbOperation<T> {
-    T apply(RocksDB open) throws RocksDBException;
+    T apply(RocksDB open) throws RocksDBException, IOException;
   }
 
   private <T> T use(DbOperation<T> use) throws IOException {
@@ -251,9 +293,59 @@ final class SharedRaftLogStore implements AutoCloseable {
       }
       return use.apply(db);
     } catch (RocksDBException e) {
-      throw new IOException("the Raft logs in " + directory + ": " + e.getMessage(), e);
+      IOException failure = RocksDbFiles.failure("the Raft logs in " + directory, e);
+      if (failure instanceof DamagedDataException) {
+        reportDamage(String.valueOf(failure.getMessage()));
+      }
+      throw failure;
     } finally {
       closing.readLock().unlock();
+    }
+  }
+
+  /** Reports that the store has lost or changed what was written to it. */
+  void reportDamage(String problem) {
+    onDamage.accept(problem);
+  }
+
+  private void syncPosition() {
+    SyncedLogPosition recorded = position;
+    try {
+      if (recorded != null) {
+        use(
+            open -> {
+              recorded.sync(open);
+              return NOTHING;
+            });
+      }
+    } catch (IOException e) {
+      log.debug("cannot sync the position of the Raft logs", e); // the next write reports the disk
+    }
+  }
+
+  /**
+   * Verifies the store's files. This first moves the newest entries from RocksDB's write-ahead log
+   * into a table, so damage in that log does no harm afterwards.
+   *
+   * @param onRead see {@link RocksDbFiles#verify}
+   */
+  void verifyFiles(LongConsumer onRead) throws IOException {
+    Path copy = directory.resolve(JRaftHost.CHECK);
+    LocalFiles.deleteTree(copy);
+    try {
+      use(
+          open -> {
+            try (Checkpoint checkpoint = Checkpoint.create(open)) {
+              checkpoint.createCheckpoint(copy.toString());
+            }
+            return NOTHING;
+          });
+      RocksDbFiles.verify(copy, onRead);
+    } catch (DamagedDataException e) {
+      reportDamage(String.valueOf(e.getMessage()));
+      throw e;
+    } finally {
+      LocalFiles.deleteTree(copy);
     }
   }
 
@@ -268,6 +360,8 @@ final class SharedRaftLogStore implements AutoCloseable {
             changes.addTo(batch);
             open.write(synced, batch);
           }
+          // Every write is synced, and RocksDB publishes its sequence number only afterwards.
+          Objects.requireNonNull(position).advance(open.getLatestSequenceNumber());
           return NOTHING;
         });
   }
@@ -424,6 +518,7 @@ final class SharedRaftLogStore implements AutoCloseable {
   @Override
   public void close() {
     sweeper.shutdownNow();
+    syncPosition();
     closing.writeLock().lock();
     try {
       if (!closed) {
@@ -433,7 +528,13 @@ final class SharedRaftLogStore implements AutoCloseable {
         synced.close();
         options.close();
         files.close();
+        SyncedLogPosition recorded = position;
+        if (recorded != null) {
+          recorded.close();
+        }
       }
+    } catch (IOException e) {
+      log.warn("cannot close the Raft logs in {}", directory, e);
     } finally {
       closing.writeLock().unlock();
     }

@@ -3,38 +3,75 @@ package io.curvefs.metaserver.raft;
 import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
 import com.alipay.sofa.jraft.entity.RaftOutter.SnapshotMeta;
 import com.alipay.sofa.jraft.entity.codec.v2.LogEntryV2CodecFactory;
-import com.alipay.sofa.jraft.option.RaftOptions;
-import com.alipay.sofa.jraft.storage.snapshot.SnapshotReader;
-import com.alipay.sofa.jraft.storage.snapshot.local.LocalSnapshotStorage;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.store.DamageMarker;
+import io.curvefs.metaserver.store.DamagedDataException;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.store.RocksDbFiles;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.Timestamp;
+import io.curvefs.runtime.io.LocalFiles;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** Reads the replicas of a metaserver that is not running. Not thread-safe. */
+/**
+ * Reads the replicas of a metaserver that is not running. Of a damaged replica, it reads the latest
+ * state that it can verify. Not thread-safe.
+ */
 public final class StoppedReplicas implements AutoCloseable {
   /** Limits the search for the time of the last change. */
   private static final int ENTRIES_SEARCHED_MAX = 1000;
 
-  private final SharedRaftLogStore logs;
+  /** The current store of the logs, and then those that repairs have set aside, if they open. */
+  private final List<SharedRaftLogStore> stores = new ArrayList<>();
 
-  private StoppedReplicas(SharedRaftLogStore logs) {
-    this.logs = logs;
+  private final Consumer<String> onDamage;
+
+  private StoppedReplicas(Consumer<String> onDamage) {
+    this.onDamage = onDamage;
   }
 
-  /** Opens the directory of the shared Raft logs. */
-  public static StoppedReplicas open(Path logs) throws IOException {
+  /**
+   * Opens the directory of the shared Raft logs.
+   *
+   * @param onDamage gets a description of each defect that makes this class use an earlier state
+   */
+  public static StoppedReplicas open(Path logs, Consumer<String> onDamage) throws IOException {
     JRaftHost.configureLibraries();
-    return new StoppedReplicas(SharedRaftLogStore.open(logs));
+    StoppedReplicas replicas = new StoppedReplicas(onDamage);
+    try {
+      replicas.stores.add(SharedRaftLogStore.open(logs, problem -> {}));
+    } catch (DamagedDataException e) {
+      replicas.report(e);
+      replicas.addDamaged(logs);
+    }
+    List<DamageMarker.SetAside> repairs = new DamageMarker(logs).repairs();
+    if (!repairs.isEmpty()) {
+      replicas.addDamaged(repairs.get(repairs.size() - 1).directory());
+    }
+    return replicas;
+  }
+
+  private void addDamaged(Path logs) throws IOException {
+    try {
+      stores.add(SharedRaftLogStore.openDamaged(logs));
+    } catch (DamagedDataException e) {
+      report(e);
+    }
+  }
+
+  private void report(DamagedDataException damage) {
+    onDamage.accept(String.valueOf(damage.getMessage()));
   }
 
   /** Opens a group's replica, which is valid until this is closed. */
@@ -45,35 +82,70 @@ public final class StoppedReplicas implements AutoCloseable {
   /** One group's rows, Raft snapshot and log. */
   public final class Replica {
     private final Path directory;
-    private final int log;
-    private final long logEnd;
+
+    /** Null if the log is lost. */
+    private @Nullable SharedRaftLogStore logs;
+
+    private int log;
+    private long logStart = Long.MAX_VALUE;
+    private long logEnd;
     private SnapshotMeta snapshot = SnapshotMeta.getDefaultInstance();
-    private @Nullable Path snapshotRows;
+    private @Nullable SnapshotFiles snapshotFiles;
 
     private Replica(RaftGroupId group, Path directory) throws IOException {
       this.directory = directory;
-      this.log =
-          new RaftLogLinkFile(group, directory.resolve(JRaftHost.LOG), logs)
-              .resolve(/* hasRows= */ true);
-      this.logEnd = logs.last(log);
-      Path snapshots = directory.resolve(JRaftHost.SNAPSHOT);
-      if (Files.exists(snapshots)) {
-        readSnapshot(snapshots.toString());
+      String problem = new DamageMarker(directory).problem();
+      if (problem != null) {
+        onDamage.accept(problem);
+      }
+      try {
+        findLog(group);
+      } catch (DamagedDataException e) {
+        logs = null;
+        logEnd = 0;
+        report(e);
+      }
+      try {
+        SnapshotFiles newest = SnapshotFiles.newest(directory);
+        snapshot = newest == null ? snapshot : newest.readDescription();
+        snapshotFiles = newest;
+      } catch (DamagedDataException e) {
+        report(e);
       }
     }
 
-    private void readSnapshot(String snapshots) throws IOException {
-      LocalSnapshotStorage storage =
-          new LocalSnapshotStorage(snapshots, snapshots, new RaftOptions());
-      if (!storage.init(null)) {
-        throw new IOException("cannot read the snapshots in " + snapshots);
-      }
-      try (SnapshotReader reader = storage.open()) {
-        if (reader != null) {
-          snapshot = reader.load();
-          snapshotRows = Path.of(reader.getPath(), JRaftHost.STATE);
+    private void findLog(RaftGroupId group) throws IOException {
+      for (SharedRaftLogStore store : stores) {
+        List<Integer> numbers = store.logsOf(group);
+        if (!numbers.isEmpty()) {
+          try {
+            log = new RaftLogLinkFile(group, directory.resolve(JRaftHost.LOG), store).resolve(true);
+          } catch (RaftLogLostException e) {
+            report(e);
+            log = numbers.get(numbers.size() - 1);
+          }
+          use(store);
+          return;
         }
       }
+      if (stores.isEmpty()) {
+        throw new RaftLogLostException("the Raft log of " + directory + " is lost");
+      }
+      // This converts a log of release 0.1, and otherwise fails.
+      log =
+          new RaftLogLinkFile(group, directory.resolve(JRaftHost.LOG), stores.get(0)).resolve(true);
+      use(stores.get(0));
+    }
+
+    private void use(SharedRaftLogStore store) throws IOException {
+      logs = store;
+      logStart = Objects.requireNonNull(store.head(log)).first();
+      logEnd = store.last(log);
+    }
+
+    /** Whether the replica has ever had an entry, as far as its remaining files show. */
+    public boolean hasEntries() {
+      return logs == null || lastIndex() > 0;
     }
 
     /** Returns the index of the last entry, or 0 if the replica is empty. */
@@ -81,19 +153,20 @@ public final class StoppedReplicas implements AutoCloseable {
       return Math.max(logEnd, snapshot.getLastIncludedIndex());
     }
 
-    /** Returns the term of the last entry. */
+    /** Returns the term of the last entry, or an earlier term if that entry is damaged. */
     public long lastTerm() throws IOException {
-      return logEnd > snapshot.getLastIncludedIndex()
-          ? entry(logEnd).getId().getTerm()
-          : snapshot.getLastIncludedTerm();
+      com.alipay.sofa.jraft.entity.LogEntry last =
+          logEnd > snapshot.getLastIncludedIndex() ? entry(logEnd) : null;
+      return last != null ? last.getId().getTerm() : Math.max(1, snapshot.getLastIncludedTerm());
     }
 
-    /** Returns the time of the last change, or null if the log no longer has it. */
-    public @Nullable Timestamp lastChange() throws IOException {
-      RaftLogHeader head = logs.head(log);
-      long first = Math.max(head == null ? 1 : head.first(), logEnd - ENTRIES_SEARCHED_MAX);
-      for (long index = logEnd; index >= first; index--) {
-        LogEntry change = change(index);
+    /**
+     * Returns the time of the last change in a {@link #copyTo copy}, or null if the log lacks it.
+     */
+    public @Nullable Timestamp lastChange(ReplicaRowStore copy) throws IOException {
+      long end = Math.min(logEnd, GroupStateMachine.storedIndex(copy));
+      for (long index = end; index >= Math.max(logStart, end - ENTRIES_SEARCHED_MAX); index--) {
+        LogEntry change = change(entry(index));
         if (change != null && change.getTime().getSeconds() > 0) {
           return change.getTime();
         }
@@ -103,32 +176,36 @@ public final class StoppedReplicas implements AutoCloseable {
 
     /**
      * Copies the rows and applies the whole log to the copy, as a new leader would. A follower
-     * cannot tell which of its last entries were committed and acknowledged.
+     * cannot tell which of its last entries were committed and acknowledged. The copy ends before
+     * the first damaged entry.
      *
      * @param target must not exist
      * @return the copy, which the caller closes
+     * @throws DamagedDataException if no state of the replica can be verified
      */
     public ReplicaRowStore copyTo(
         Path target, LogEntryApplier<?> applier, SharedRocksDbMemory memory) throws IOException {
-      try (ReplicaRowStore rows =
-          ReplicaRowStore.open(directory.resolve(JRaftHost.STATE), memory, damage -> {})) {
-        if (snapshotRows != null
-            && GroupStateMachine.storedIndex(rows) < snapshot.getLastIncludedIndex()) {
-          rows.restore(snapshotRows); // as the server would at its next start
-        }
-        rows.checkpoint(target);
-      }
-      ReplicaRowStore copy = ReplicaRowStore.open(target, memory, damage -> {});
+      ReplicaRowStore copy = copySoundRows(target, memory);
       try {
         for (long index = GroupStateMachine.storedIndex(copy) + 1; index <= logEnd; index++) {
+          com.alipay.sofa.jraft.entity.LogEntry entry = entry(index);
+          if (entry == null) {
+            onDamage.accept(
+                "entry %d of the %d in the Raft log of %s is missing or corrupt"
+                    .formatted(index, logEnd, directory));
+            break;
+          }
           WriteSet changes = new WriteSet(copy.writerView());
-          LogEntry change = change(index);
+          LogEntry change = change(entry);
           if (change != null) {
             applier.apply(change, index, changes);
           }
           changes.put(
               RowKeys.appliedIndex(), ByteBuffer.allocate(Long.BYTES).putLong(index).array());
           copy.write(changes);
+        }
+        if (GroupStateMachine.storedIndex(copy) == 0) {
+          throw new DamagedDataException("nothing in " + directory + " can be verified");
         }
         return copy;
       } catch (IOException | RuntimeException e) {
@@ -137,28 +214,56 @@ public final class StoppedReplicas implements AutoCloseable {
       }
     }
 
-    /** Returns null for an entry of Raft itself. */
-    private @Nullable LogEntry change(long index) throws IOException {
-      com.alipay.sofa.jraft.entity.LogEntry entry = entry(index);
-      return entry.getType() == EntryType.ENTRY_TYPE_DATA
+    /** Copies the newer of the rows and the snapshot. If both are damaged, the copy is empty. */
+    private ReplicaRowStore copySoundRows(Path target, SharedRocksDbMemory memory)
+        throws IOException {
+      try (ReplicaRowStore rows =
+          ReplicaRowStore.open(directory.resolve(JRaftHost.STATE), memory, damage -> {})) {
+        rows.checkpoint(target);
+        RocksDbFiles.verify(target, bytes -> {});
+      } catch (DamagedDataException e) {
+        report(e);
+        LocalFiles.deleteTree(target);
+      }
+      ReplicaRowStore copy = ReplicaRowStore.open(target, memory, damage -> {});
+      try {
+        if (snapshotFiles != null
+            && GroupStateMachine.storedIndex(copy) < snapshot.getLastIncludedIndex()) {
+          snapshotFiles.verify(bytes -> {});
+          copy.restore(snapshotFiles.rows()); // as the server would at its next start
+        }
+      } catch (DamagedDataException e) {
+        report(e);
+      } catch (IOException | RuntimeException e) {
+        copy.close();
+        throw e;
+      }
+      return copy;
+    }
+
+    /** Returns null for an entry of Raft itself, or a damaged one. */
+    private @Nullable LogEntry change(com.alipay.sofa.jraft.entity.@Nullable LogEntry entry)
+        throws IOException {
+      return entry != null && entry.getType() == EntryType.ENTRY_TYPE_DATA
           ? LogEntry.parseFrom(entry.getData())
           : null;
     }
 
-    private com.alipay.sofa.jraft.entity.LogEntry entry(long index) throws IOException {
-      byte[] content = logs.read(log, index);
-      com.alipay.sofa.jraft.entity.LogEntry entry =
-          content == null ? null : LogEntryV2CodecFactory.getInstance().decoder().decode(content);
-      if (entry == null || entry.isCorrupted()) {
-        throw new IOException(
-            "entry %d of the Raft log of %s is missing or damaged".formatted(index, directory));
+    /** Returns null if the entry is missing or damaged. */
+    private com.alipay.sofa.jraft.entity.@Nullable LogEntry entry(long index) throws IOException {
+      try {
+        byte[] content = logs == null ? null : logs.read(log, index);
+        com.alipay.sofa.jraft.entity.LogEntry entry =
+            content == null ? null : LogEntryV2CodecFactory.getInstance().decoder().decode(content);
+        return entry == null || entry.isCorrupted() ? null : entry;
+      } catch (DamagedDataException e) {
+        return null;
       }
-      return entry;
     }
   }
 
   @Override
   public void close() {
-    logs.close();
+    stores.forEach(SharedRaftLogStore::close);
   }
 }

@@ -9,6 +9,7 @@ import io.curvefs.metaserver.raft.StoppedReplicas;
 import io.curvefs.metaserver.rebuild.RebuildReport.FileSystemRepairs;
 import io.curvefs.metaserver.rebuild.RebuildReport.GroupSource;
 import io.curvefs.metaserver.state.DataGroupStateMachine;
+import io.curvefs.metaserver.store.DamagedDataException;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
@@ -22,10 +23,13 @@ import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.LongConsumer;
 
@@ -46,17 +50,17 @@ public final class ClusterRebuild implements AutoCloseable {
   private final WallClock clock;
   private final Path staging;
   private final List<StoppedReplicas> logs = new ArrayList<>();
-  private final Map<Integer, Source> sources = new HashMap<>();
+  private final Map<Integer, List<Source>> sources = new HashMap<>();
+  private final Set<String> damage = new LinkedHashSet<>();
   private final Map<Integer, ReplicaRowStore> stores = new TreeMap<>();
   private final SharedRocksDbMemory memory = new SharedRocksDbMemory(MEMORY_BYTES, MEMORY_BYTES);
 
   private record Source(int server, StoppedReplicas.Replica replica, long term) {
     /** Compares logs as a Raft election does. */
-    boolean isAfter(Source other) {
-      return term != other.term
-          ? term > other.term
-          : replica.lastIndex() > other.replica.lastIndex();
-    }
+    static final Comparator<Source> LATEST_FIRST =
+        Comparator.comparingLong(Source::term)
+            .thenComparingLong(source -> source.replica.lastIndex())
+            .reversed();
   }
 
   /** Creates a rebuild into a directory, which the caller keeps open. */
@@ -125,7 +129,8 @@ public final class ClusterRebuild implements AutoCloseable {
     servers.keySet().removeAll(removed);
     setMembers(servers, removedEarlier, removed);
     stores.values().forEach(ReplicaRowStore::flush);
-    return new RebuildReport(used, repairs, behindBackups, dropped, rejoining, removed);
+    return new RebuildReport(
+        used, repairs, behindBackups, dropped, rejoining, removed, List.copyOf(damage));
   }
 
   private int self() {
@@ -147,15 +152,14 @@ public final class ClusterRebuild implements AutoCloseable {
           "%s and %s belong to different clusters, or one is from before an earlier rebuild"
               .formatted(directory.root(), target.root()));
     }
-    StoppedReplicas replicas = StoppedReplicas.open(directory.logs());
+    StoppedReplicas replicas = StoppedReplicas.open(directory.logs(), damage::add);
     logs.add(replicas);
     for (RaftGroupId group : directory.groups()) {
       StoppedReplicas.Replica replica = replicas.replica(group, directory.group(group));
-      if (replica.lastIndex() > 0) {
-        sources.merge(
-            group.value(),
-            new Source(directory.serverId().value(), replica, replica.lastTerm()),
-            (first, second) -> second.isAfter(first) ? second : first);
+      if (replica.hasEntries()) {
+        sources
+            .computeIfAbsent(group.value(), id -> new ArrayList<>())
+            .add(new Source(directory.serverId().value(), replica, replica.lastTerm()));
       }
     }
   }
@@ -172,10 +176,23 @@ public final class ClusterRebuild implements AutoCloseable {
   }
 
   private GroupSource copy(int group, LogEntryApplier<?> applier) throws IOException {
-    Source source = Objects.requireNonNull(sources.get(group));
-    stores.put(
-        group, source.replica.copyTo(staging.resolve(Integer.toString(group)), applier, memory));
-    return new GroupSource(group, source.server, source.replica.lastChange());
+    List<Source> candidates = new ArrayList<>(Objects.requireNonNull(sources.get(group)));
+    candidates.sort(Source.LATEST_FIRST);
+    Path path = staging.resolve(Integer.toString(group));
+    for (Source source : candidates) {
+      try {
+        ReplicaRowStore rows = source.replica.copyTo(path, applier, memory);
+        stores.put(group, rows);
+        return new GroupSource(group, source.server, source.replica.lastChange(rows));
+      } catch (DamagedDataException e) {
+        damage.add(String.valueOf(e.getMessage()));
+        LocalFiles.deleteTree(path);
+      }
+    }
+    throw new IOException(
+        ("group %d is too damaged to be rebuilt (%s): add the data directories of other metaservers"
+                + " with --from, or return to a backup with 'curvefs recover' or 'curvefs restore'")
+            .formatted(group, String.join("; ", damage)));
   }
 
   /** Makes this server the only member of every group. The balancer adds the others. */
@@ -206,7 +223,7 @@ public final class ClusterRebuild implements AutoCloseable {
         staging,
         target.root(),
         target.clusterUuid(),
-        sources.values().stream().mapToLong(Source::term).max().orElseThrow(),
+        sources.values().stream().flatMap(List::stream).mapToLong(Source::term).max().orElseThrow(),
         RaftTags.afterRebuild(target.raftTag(), clock.now().getSeconds()));
   }
 

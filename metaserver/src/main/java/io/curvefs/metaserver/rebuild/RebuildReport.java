@@ -12,6 +12,7 @@ import org.jspecify.annotations.Nullable;
  *     coordinator's replica does not know them
  * @param rejoiningServers the servers that keep their ids, and rejoin with an empty directory
  * @param removedServers the servers that need a new id
+ * @param damage the defects that were found in the survivors' files
  */
 public record RebuildReport(
     List<GroupSource> groups,
@@ -19,7 +20,8 @@ public record RebuildReport(
     List<String> behindBackups,
     int droppedFileSystems,
     List<Integer> rejoiningServers,
-    List<Integer> removedServers) {
+    List<Integer> removedServers,
+    List<String> damage) {
 
   /**
    * The replica from which a group was rebuilt.

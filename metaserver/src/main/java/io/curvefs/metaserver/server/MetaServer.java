@@ -13,6 +13,9 @@ import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.metaserver.gc.HoldReader;
 import io.curvefs.metaserver.gc.InlineBlockUploader;
 import io.curvefs.metaserver.gc.MaintenanceScheduler;
+import io.curvefs.metaserver.integrity.CheckCoordinator;
+import io.curvefs.metaserver.integrity.DamagedReplicas;
+import io.curvefs.metaserver.integrity.ReplicaHealth;
 import io.curvefs.metaserver.membership.ClusterJoiner;
 import io.curvefs.metaserver.membership.ClusterMap;
 import io.curvefs.metaserver.membership.CoordinatorReplicaStarter;
@@ -31,6 +34,7 @@ import io.curvefs.metaserver.raft.RaftAddresses;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.service.NamespaceService;
+import io.curvefs.metaserver.store.DamagedDataException;
 import io.curvefs.metaserver.supply.BlockGroupAcquirer;
 import io.curvefs.metaserver.supply.BlockGroupReconciler;
 import io.curvefs.metaserver.supply.SpaceBorrower;
@@ -188,22 +192,32 @@ public final class MetaServer implements AutoCloseable {
       checkTwoServerCluster(handshake.isFormed());
     }
 
+    DamagedReplicas damaged = new DamagedReplicas(directory, scheduler);
+    damaged.load();
     RaftHost host =
         resources.add(
-            environment
-                .raftHosts()
-                .open(
-                    new RaftHost.Config(
-                        directory.raftName(),
-                        MetaServerConfig.raftAddress(config.listen()),
-                        raftAddresses,
-                        keys.peerAuthenticator(),
-                        directory.raftTag(),
-                        directory.logs(),
-                        config.blockCacheBytes(),
-                        config.writeBufferBytes(),
-                        config.raft(),
-                        fatal)));
+            openRaft(
+                new RaftHost.Config(
+                    directory.raftName(),
+                    MetaServerConfig.raftAddress(config.listen()),
+                    raftAddresses,
+                    keys.peerAuthenticator(),
+                    directory.raftTag(),
+                    directory.logs(),
+                    config.blockCacheBytes(),
+                    config.writeBufferBytes(),
+                    config.raft(),
+                    fatal),
+                damaged));
+    ReplicaHealth health =
+        new ReplicaHealth(
+            directory,
+            host,
+            damaged,
+            scheduler,
+            resources.newPool("replica-check", 1),
+            handshake.replicas());
+    metrics.registerHealth(health);
     metrics.gauge("curvefs.store.block.cache.bytes", host::blockCacheBytes);
     metrics.gauge("curvefs.server.format.version", host::formatVersion);
     Coordinator coordinator = new Coordinator(config.periods().session(), scheduler);
@@ -220,7 +234,9 @@ public final class MetaServer implements AutoCloseable {
                 coordinator,
                 config.periods(),
                 map::mayHaveLeases,
-                map::mayHaveEarlierHistory));
+                map::mayHaveEarlierHistory,
+                health));
+    stopOnDamage(health, hosted, fatal);
     List<HostPort> raftPeers =
         config.peers().entrySet().stream()
             .map(peer -> servers.raftName(peer.getKey(), peer.getValue()))
@@ -351,6 +367,19 @@ public final class MetaServer implements AutoCloseable {
             server -> rpc.call(server, RpcMethod.HELLO, whoIs, HelloReply.class, HELLO_TIMEOUT));
     diskThread.scheduleWithFixedDelay(
         () -> reserve.refresh(leadershipTransfer::transferAllFromFullDisk), 1, 1, TimeUnit.SECONDS);
+    CheckCoordinator checks =
+        new CheckCoordinator(
+            self.getId(),
+            health,
+            group -> map.allMembers(group, directory.founders()),
+            server ->
+                rpc.call(
+                    LeaderClient.address(server),
+                    RpcMethod.HELLO,
+                    whoIs,
+                    HelloReply.class,
+                    HELLO_TIMEOUT),
+            leaders);
     RpcHandler dispatcher =
         new RequestDispatcher(
             hosted::find,
@@ -358,7 +387,11 @@ public final class MetaServer implements AutoCloseable {
             uploader,
             coordinatorJobs.service(),
             backups,
-            leadershipTransfer,
+            steer ->
+                steer.hasCheck()
+                    ? checks.start(hosted.raft(new RaftGroupId(steer.getGroup())), steer.getCheck())
+                    : leadershipTransfer.handle(steer),
+            health,
             group -> leader(hosted.raft(group), servers, leaders.cachedLeader(group)),
             reserve,
             request -> {
@@ -374,6 +407,7 @@ public final class MetaServer implements AutoCloseable {
                       hosted.rafts().stream()
                           .map(one -> HostedGroups.replica(one).build())
                           .toList())
+                  .addAllIntegrity(health.all())
                   .setShuttingDown(leadershipTransfer.isShuttingDown())
                   .setDiskFull(reserve.isFull())
                   .build();
@@ -414,7 +448,12 @@ public final class MetaServer implements AutoCloseable {
     ScheduledExecutorService beat = resources.add(scheduler.newScheduledPool("beat", 1));
     Runnable startHeartbeats =
         () -> {
-          heartbeats.start(beat);
+          heartbeats.start(
+              beat,
+              () -> {
+                checks.runRound();
+                damaged.expire(reserve.free());
+              });
           settings.start();
         };
     if (mustWait) { // heartbeats join the cluster, and start the data groups
@@ -427,6 +466,31 @@ public final class MetaServer implements AutoCloseable {
     CrashPoint.armed()
         .ifPresent(where -> log.warn("fault injection: this metaserver will crash at {}", where));
     log.info("metaserver {} listens on {}", config.id(), config.listen());
+  }
+
+  /** Opens the Raft logs, and replaces them with empty ones if they are damaged. */
+  private RaftHost openRaft(RaftHost.Config raft, DamagedReplicas damaged) throws IOException {
+    try {
+      return environment.raftHosts().open(raft);
+    } catch (DamagedDataException e) {
+      damaged.onLogsDamaged(e);
+      return environment.raftHosts().open(raft);
+    }
+  }
+
+  /** Stops damaged replicas on another thread, because the one that finds damage holds locks. */
+  private void stopOnDamage(ReplicaHealth health, HostedGroups hosted, Consumer<String> fatal) {
+    ExecutorService thread = resources.newPool("replica-stop", 1);
+    health.setDamageListener(
+        (replica, problem) ->
+            thread.execute(
+                () -> {
+                  try {
+                    hosted.stopDamaged(replica, problem);
+                  } catch (IOException e) {
+                    fatal.accept(String.valueOf(e.getMessage()));
+                  }
+                }));
   }
 
   /**

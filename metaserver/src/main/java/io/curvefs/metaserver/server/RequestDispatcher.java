@@ -8,12 +8,13 @@ import io.curvefs.metaserver.backup.BackupService;
 import io.curvefs.metaserver.coordinator.CoordinatorService;
 import io.curvefs.metaserver.gc.InlineBlockUploader;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
-import io.curvefs.metaserver.membership.LeadershipTransfer;
+import io.curvefs.metaserver.integrity.ReplicaHealth;
 import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.metaserver.service.NamespaceService;
 import io.curvefs.metaserver.service.PendingWriteService;
 import io.curvefs.metaserver.service.ViewReader;
 import io.curvefs.metaserver.store.RowStoreClosedException;
+import io.curvefs.metaserver.store.RowStoreFailedException;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
 import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.CoordinateRequest;
@@ -23,6 +24,7 @@ import io.curvefs.proto.KeepOpenRequest;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.ReadRequest;
+import io.curvefs.proto.ReconfigureGroupReply;
 import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.ServerStatsReply;
@@ -61,7 +63,8 @@ record RequestDispatcher(
     InlineBlockUploader uploader,
     CoordinatorService coordinator,
     BackupService backups,
-    LeadershipTransfer handOver,
+    Function<ReconfigureGroupRequest, CompletableFuture<ReconfigureGroupReply>> reconfigure,
+    ReplicaHealth health,
     Function<RaftGroupId, Optional<ServerInfo>> leaders,
     DiskReserve reserve,
     Function<HelloRequest, HelloReply> hello,
@@ -134,7 +137,7 @@ record RequestDispatcher(
       case RECONFIGURE_GROUP -> {
         ReconfigureGroupRequest steer = (ReconfigureGroupRequest) request;
         yield withLeaderHint(
-            new RaftGroupId(steer.getGroup()), leaders, () -> handOver.handle(steer));
+            new RaftGroupId(steer.getGroup()), leaders, () -> reconfigure.apply(steer));
       }
       case AUTHENTICATE, KEY ->
           RpcErrors.failedWith(
@@ -147,6 +150,8 @@ record RequestDispatcher(
                       ServerStatsReply.newBuilder()
                           .addAllValues(MeterValues.toMessages(metrics.values()))
                           .addAllUnreachableServers(servers)
+                          .addAllIntegrity(health.all())
+                          .addAllRepairs(health.damaged().repairs())
                           .setVersion(BuildVersion.text())
                           .build(),
                   control);
@@ -196,7 +201,10 @@ record RequestDispatcher(
     }
   }
 
-  /** Redirects the caller to the leader, if this server does not lead or has closed its replica. */
+  /**
+   * Redirects the caller to the leader, if this server does not lead or has closed its replica or
+   * found it damaged.
+   */
   static <T extends MessageLite> CompletableFuture<T> withLeaderHint(
       RaftGroupId group,
       Function<RaftGroupId, Optional<ServerInfo>> leaders,
@@ -204,14 +212,16 @@ record RequestDispatcher(
     CompletableFuture<T> answer;
     try {
       answer = work.get();
-    } catch (RowStoreClosedException e) {
+    } catch (RowStoreClosedException | RowStoreFailedException e) {
       answer = CompletableFuture.failedFuture(e);
     }
     return answer.exceptionallyCompose(
         failure -> {
           Throwable cause = RpcErrors.unwrap(failure);
           return RpcErrors.failed(
-              cause instanceof NotLeaderException || cause instanceof RowStoreClosedException
+              cause instanceof NotLeaderException
+                      || cause instanceof RowStoreClosedException
+                      || (cause instanceof RowStoreFailedException failed && failed.isDamage())
                   ? new NotLeaderException(leaders.apply(group).orElse(null))
                   : cause);
         });

@@ -85,7 +85,8 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
    * restore.
    *
    * @param compactions runs the tasks of {@link TombstoneCompactor}; must not block or reject
-   * @param onDamage called with the reason each time a read fails; must not block on the store
+   * @param onDamage called with the reason each time a call finds damage; must not block on the
+   *     store
    * @throws IOException if another process has the store open, or it is damaged
    */
   public static ReplicaRowStore open(
@@ -107,7 +108,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     try {
       return RocksDB.open(options, directory.toString());
     } catch (RocksDBException e) {
-      throw new IOException("cannot open the store in " + directory + ": " + e.getMessage(), e);
+      throw RocksDbFiles.failure("cannot open the store in " + directory, e);
     }
   }
 
@@ -119,9 +120,12 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     return current;
   }
 
-  private RowStoreFailedException unreadable(RocksDBException e) {
-    onDamage.accept(String.valueOf(e.getMessage()));
-    return new RowStoreFailedException(directory, e);
+  private RowStoreFailedException failed(RocksDBException e) {
+    RowStoreFailedException failure = new RowStoreFailedException(directory, e);
+    if (failure.isDamage()) {
+      onDamage.accept(String.valueOf(failure.getMessage()));
+    }
+    return failure;
   }
 
   @Override
@@ -138,7 +142,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     try {
       return db().get(key);
     } catch (RocksDBException e) {
-      throw unreadable(e);
+      throw failed(e);
     } finally {
       handleLock.readLock().unlock();
     }
@@ -183,7 +187,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     try (RowPrefixScanner rows = new RowPrefixScanner(db(), readOptions, prefix, compactor)) {
       return rows.scan(after, limit, Long.MAX_VALUE);
     } catch (RocksDBException e) {
-      throw unreadable(e);
+      throw failed(e);
     } finally {
       handleLock.readLock().unlock();
     }
@@ -195,7 +199,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     try (RowPrefixScanner rows = new RowPrefixScanner(db(), readOptions, prefix, compactor)) {
       return rows.lower(key);
     } catch (RocksDBException e) {
-      throw unreadable(e);
+      throw failed(e);
     } finally {
       handleLock.readLock().unlock();
     }
@@ -257,7 +261,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
       try {
         return requireSameDb().get(options, key);
       } catch (RocksDBException e) {
-        throw new RowStoreFailedException(directory, e);
+        throw failed(e);
       } finally {
         handleLock.readLock().unlock();
       }
@@ -270,7 +274,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
           new RowPrefixScanner(requireSameDb(), options, prefix, compactor)) {
         return rows.scan(after, limit, bytesMax);
       } catch (RocksDBException e) {
-        throw new RowStoreFailedException(directory, e);
+        throw failed(e);
       } finally {
         handleLock.readLock().unlock();
       }
@@ -283,7 +287,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
           new RowPrefixScanner(requireSameDb(), options, prefix, compactor)) {
         return rows.lower(key);
       } catch (RocksDBException e) {
-        throw new RowStoreFailedException(directory, e);
+        throw failed(e);
       } finally {
         handleLock.readLock().unlock();
       }
@@ -322,7 +326,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
           current.getLongProperty("rocksdb.cur-size-all-mem-tables"),
           current.getLongProperty("rocksdb.estimate-num-keys"));
     } catch (RocksDBException e) {
-      throw new RowStoreFailedException(directory, e);
+      throw failed(e);
     } finally {
       handleLock.readLock().unlock();
     }
@@ -357,7 +361,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
       }
       bytes = writeBatch(batch);
     } catch (RocksDBException e) {
-      throw new RowStoreFailedException(directory, e);
+      throw failed(e);
     } finally {
       handleLock.readLock().unlock();
     }
@@ -383,7 +387,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
       changes.forEach(batch::put, batch::delete);
       return writeBatch(batch);
     } catch (RocksDBException e) {
-      throw new RowStoreFailedException(directory, e);
+      throw failed(e);
     } finally {
       handleLock.readLock().unlock();
     }
@@ -424,7 +428,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     try (FlushOptions how = new FlushOptions().setWaitForFlush(wait)) {
       db().flush(how);
     } catch (RocksDBException e) {
-      throw new RowStoreFailedException(directory, e);
+      throw failed(e);
     } finally {
       handleLock.readLock().unlock();
     }
@@ -441,7 +445,7 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
     try (Checkpoint checkpoint = Checkpoint.create(db())) {
       checkpoint.createCheckpoint(target.toString());
     } catch (RocksDBException e) {
-      throw new IOException("cannot write the checkpoint " + target, e);
+      throw RocksDbFiles.failure("cannot write the checkpoint " + target, e);
     } finally {
       handleLock.readLock().unlock();
     }

@@ -34,7 +34,8 @@ public final class LoneGroup implements AutoCloseable {
             directory,
             List.of(address),
             new CoordinatorStateMachine(),
-            kind -> {});
+            kind -> {},
+            problem -> {});
     coordinator.attachReplica(raft);
   }
 

@@ -71,7 +71,8 @@ class LeadershipTransferTest {
                 directory.resolve("1"),
                 List.of(RaftNames.of(first)),
                 (entry, index, rows) -> index,
-                kind -> {});
+                kind -> {},
+                problem -> {});
         RaftGroupReplica<Long> follower =
             two.startGroup(
                 GROUP,
@@ -81,7 +82,8 @@ class LeadershipTransferTest {
                   awaitUninterruptibly(slow);
                   return index;
                 },
-                kind -> {})) {
+                kind -> {},
+                problem -> {})) {
       while (leader.leaderTerm() < 0) {
         LockSupport.parkNanos(100_000);
       }

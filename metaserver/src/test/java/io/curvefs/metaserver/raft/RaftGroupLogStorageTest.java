@@ -57,11 +57,11 @@ class RaftGroupLogStorageTest {
   @CsvSource({"false, 3", "true, 4"})
   void logs_that_earlier_versions_are_to_refuse_have_another_version_and_open(
       boolean isClosed, int version) throws Exception {
-    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
+    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory, problem -> {})) {
       store.preventDowngrade(isClosed);
       store.preventDowngrade(false);
     }
-    SharedRaftLogStore.open(directory).close();
+    SharedRaftLogStore.open(directory, problem -> {}).close();
 
     try (Options options = new Options();
         RocksDB db = RocksDB.openReadOnly(options, directory.toString())) {
@@ -71,11 +71,11 @@ class RaftGroupLogStorageTest {
 
   @Test
   void import_sources_raise_the_version_to_five_for_good() throws Exception {
-    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
+    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory, problem -> {})) {
       store.recordImports();
       store.preventDowngrade(true);
     }
-    SharedRaftLogStore.open(directory).close();
+    SharedRaftLogStore.open(directory, problem -> {}).close();
 
     try (Options options = new Options();
         RocksDB db = RocksDB.openReadOnly(options, directory.toString())) {
@@ -85,13 +85,13 @@ class RaftGroupLogStorageTest {
 
   @Test
   void the_format_version_is_never_lowered() throws Exception {
-    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
+    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory, problem -> {})) {
       store.recordFormat(9);
       store.recordFormat(6);
       store.recordImports();
       assertThat(store.formatVersion()).isEqualTo(9);
     }
-    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
+    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory, problem -> {})) {
       assertThat(store.formatVersion()).isEqualTo(9);
     }
 
@@ -104,7 +104,7 @@ class RaftGroupLogStorageTest {
   @Test
   void the_last_entry_is_read_from_memory() throws Exception {
     RaftGroupLogStorage log;
-    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
+    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory, problem -> {})) {
       log = log(store, store.create(new RaftLogHeader(new RaftGroupId(1), 1)));
       log.appendEntry(LogEntries.data(1, 1, new byte[1]));
       log.truncateSuffix(0);
@@ -117,7 +117,7 @@ class RaftGroupLogStorageTest {
 
   @Test
   void a_log_tells_whether_its_group_has_several_members() throws Exception {
-    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
+    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory, problem -> {})) {
       int number = store.create(new RaftLogHeader(new RaftGroupId(1), 1));
       List<Boolean> told = new ArrayList<>();
       RaftGroupLogStorage log = log(store, number, told::add);
@@ -205,7 +205,7 @@ class RaftGroupLogStorageTest {
   @Test
   @Tag("extended")
   void logs_in_one_store_hold_what_a_list_holds_also_when_it_is_opened_again() throws Exception {
-    SharedRaftLogStore store = SharedRaftLogStore.open(directory);
+    SharedRaftLogStore store = SharedRaftLogStore.open(directory, problem -> {});
     try {
       List<Modelled> logs = new ArrayList<>();
       for (int group = 0; group < GROUPS; group++) {
@@ -216,7 +216,7 @@ class RaftGroupLogStorageTest {
         one.change();
         if (random.nextInt(50) == 0) {
           store.close();
-          store = SharedRaftLogStore.open(directory);
+          store = SharedRaftLogStore.open(directory, problem -> {});
           for (Modelled each : logs) {
             each.log = log(store, each.number);
             each.check();
@@ -234,7 +234,7 @@ class RaftGroupLogStorageTest {
   /** Version 2 of the raft logs. What it says opens in every later version. */
   @Test
   void the_layout_is_frozen() throws Exception {
-    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory)) {
+    try (SharedRaftLogStore store = SharedRaftLogStore.open(directory, problem -> {})) {
       store.create(new RaftLogHeader(new RaftGroupId(0), 1));
       RaftGroupLogStorage log = log(store, store.create(new RaftLogHeader(new RaftGroupId(7), 1)));
       log.appendEntries(

@@ -36,7 +36,7 @@ class RaftLogLinkFileTest {
   @BeforeEach
   void open() throws IOException {
     directory = root.resolve("3/log");
-    store = SharedRaftLogStore.open(root.resolve("logs"));
+    store = SharedRaftLogStore.open(root.resolve("logs"), problem -> {});
   }
 
   @AfterEach
@@ -167,8 +167,8 @@ class RaftLogLinkFileTest {
         .hasMessageContaining("is missing");
     link().resolve(false);
     store.close();
-    store = SharedRaftLogStore.open(root.resolve("others"));
+    store = SharedRaftLogStore.open(root.resolve("others"), problem -> {});
     assertThatThrownBy(() -> link().resolve(true))
-        .hasMessageContaining("restore both from the same backup");
+        .hasMessageContaining("which is not in");
   }
 }

@@ -110,7 +110,8 @@ public abstract class ReplicatedLogContract {
                 toggle(rows, entry.getAdmitSession().getSession());
                 return ADDER.apply(entry, index, rows);
               },
-              kind -> {});
+              kind -> {},
+              problem -> {});
       group.listen(
           new LeadershipListener() {
             @Override

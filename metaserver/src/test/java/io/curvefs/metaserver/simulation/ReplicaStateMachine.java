@@ -2,6 +2,7 @@ package io.curvefs.metaserver.simulation;
 
 import io.curvefs.metaserver.raft.LeadershipListener;
 import io.curvefs.metaserver.raft.RaftGroupMetrics;
+import io.curvefs.metaserver.raft.ReplicaWatcher;
 import io.curvefs.metaserver.simulation.EntryHook.Step;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.RowKeys;
@@ -32,6 +33,7 @@ final class ReplicaStateMachine<O> {
   private final SimulatedRowStore store;
   private final LogEntryApplier<O> applier;
   private final RaftGroupMetrics metrics;
+  private final ReplicaWatcher watcher;
   private final Queue<Runnable> queue = new ArrayDeque<>();
 
   /** This replica's committed proposals that are not applied yet, by index. */
@@ -47,7 +49,9 @@ final class ReplicaStateMachine<O> {
       SimulatedProcess process,
       SimulatedRowStore store,
       LogEntryApplier<O> applier,
-      RaftGroupMetrics metrics) {
+      RaftGroupMetrics metrics,
+      ReplicaWatcher watcher) {
+    this.watcher = watcher;
     this.group = group;
     this.process = process;
     this.store = store;
@@ -125,6 +129,11 @@ final class ReplicaStateMachine<O> {
         continue;
       }
       O result = apply(entry, index, rows);
+      if (entry.hasCheck()) {
+        store.write(index, rows);
+        rows = new WriteSet(store);
+        watcher.onCheck(index, entry.getCheck(), store.snapshot());
+      }
       CompletableFuture<O> outcome = outcomes.remove(index);
       if (outcome != null) {
         metrics.applied(entry.getBodyCase());

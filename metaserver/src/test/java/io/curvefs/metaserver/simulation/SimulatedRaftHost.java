@@ -4,6 +4,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.raft.RaftGroupMetrics;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.RaftHost;
+import io.curvefs.metaserver.raft.ReplicaWatcher;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.simulation.SimulatedProcess;
@@ -13,6 +14,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.LongConsumer;
 
 /**
  * The host of one simulated process. A replica's simulated disk lasts as long as its real
@@ -29,7 +31,8 @@ record SimulatedRaftHost(
       Path directory,
       List<HostPort> initialMembers,
       LogEntryApplier<O> applier,
-      RaftGroupMetrics metrics)
+      RaftGroupMetrics metrics,
+      ReplicaWatcher watcher)
       throws IOException {
     SimulatedGroup group = raft.group(id, config.settings());
     Path state = directory.resolve("state");
@@ -48,7 +51,8 @@ record SimulatedRaftHost(
       Files.createDirectories(state);
     }
     SimulatedReplica<O> replica =
-        new SimulatedReplica<>(raft, group, config.name(), process, disk, applier, metrics);
+        new SimulatedReplica<>(
+            raft, group, config.name(), process, disk, applier, metrics, watcher);
     group.add(replica);
     return replica;
   }
@@ -72,6 +76,9 @@ record SimulatedRaftHost(
 
   @Override
   public void deleteLog(RaftGroupId group) {}
+
+  @Override
+  public void verifyLogs(LongConsumer onRead) {} // a simulated disk has no files
 
   @Override
   public long blockCacheBytes() {

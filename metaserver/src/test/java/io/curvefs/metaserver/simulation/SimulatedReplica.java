@@ -9,6 +9,7 @@ import io.curvefs.metaserver.raft.RaftGroupMetrics;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.ReadBarrierBatcher;
 import io.curvefs.metaserver.raft.ReplicaRaftProgress;
+import io.curvefs.metaserver.raft.ReplicaWatcher;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore.SizeStats;
 import io.curvefs.metaserver.store.RowSnapshot;
@@ -24,6 +25,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -64,14 +66,15 @@ final class SimulatedReplica<O> implements RaftGroupReplica<O> {
       SimulatedProcess process,
       ReplicaDisk disk,
       LogEntryApplier<O> applier,
-      RaftGroupMetrics metrics) {
+      RaftGroupMetrics metrics,
+      ReplicaWatcher watcher) {
     this.raft = raft;
     this.group = group;
     this.name = name;
     this.process = process;
     this.disk = disk;
     this.store = new SimulatedRowStore(disk.flushed);
-    this.machine = new ReplicaStateMachine<>(group, process, store, applier, metrics);
+    this.machine = new ReplicaStateMachine<>(group, process, store, applier, metrics, watcher);
     this.barriers = new ReadBarrierBatcher(this::readIndex, process.after(Duration.ZERO));
     this.commitIndex = disk.flushed.index();
   }
@@ -413,6 +416,9 @@ final class SimulatedReplica<O> implements RaftGroupReplica<O> {
     ImmutableRows rows = store.checkpoint().rows();
     return new SizeStats(0, rows.bytes(), rows.count());
   }
+
+  @Override
+  public void verifyFiles(LongConsumer onRead) {} // a simulated disk has no files
 
   @Override
   public CompletableFuture<Boolean> snapshot() {

@@ -103,7 +103,7 @@ public final class LocalGroup implements AutoCloseable {
   private static <O> RaftGroupReplica<O> startGroup(
       RaftGroupId id, RaftHost host, HostPort address, Path directory, LogEntryApplier<O> replica)
       throws Exception {
-    return host.startGroup(id, directory, List.of(address), replica, kind -> {});
+    return host.startGroup(id, directory, List.of(address), replica, kind -> {}, problem -> {});
   }
 
   public MetadataRaftGroup group() {

@@ -23,7 +23,11 @@ public record RebuildReportFormatter(RebuildReport report) {
           last == null ? "unknown" : TimeFormat.LOCAL.format(TimeFormat.instant(last)));
     }
     List<String> lines = new ArrayList<>(List.of(groups.toString()));
-    lines.add("Later changes that only the lost metaservers had will be lost.");
+    report.damage().forEach(problem -> lines.add("Damaged: " + problem));
+    lines.add(
+        report.damage().isEmpty()
+            ? "Later changes that only the lost metaservers had will be lost."
+            : "Later changes will be lost, if only the damaged files or lost metaservers had them.");
     lines.add("Group 0 has the file systems' settings, the tokens and their revocations.");
     report.fileSystems().forEach(repairs -> describe(repairs, lines));
     for (String name : report.behindBackups()) {
@@ -93,7 +97,8 @@ public record RebuildReportFormatter(RebuildReport report) {
         .with("behind_backups", report.behindBackups())
         .with("dropped_file_systems", report.droppedFileSystems())
         .with("rejoining_servers", report.rejoiningServers())
-        .with("removed_servers", report.removedServers());
+        .with("removed_servers", report.removedServers())
+        .with("damage", report.damage());
   }
 
   private static JsonObject json(GroupSource group) {

@@ -100,7 +100,8 @@ class BalanceStepExecutorTest {
             directory,
             List.of(address),
             new CoordinatorStateMachine(),
-            kind -> {});
+            kind -> {},
+            problem -> {});
     coordinator =
         new Coordinator(
             LeasePeriods.DEFAULT.session(), Scheduler.SYSTEM, WallClock.SYSTEM, nanoTime::get);

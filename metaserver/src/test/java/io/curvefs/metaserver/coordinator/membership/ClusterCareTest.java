@@ -104,7 +104,8 @@ class ClusterCareTest {
             directory,
             List.of(address),
             new CoordinatorStateMachine(),
-            kind -> {});
+            kind -> {},
+            problem -> {});
     coordinator =
         new Coordinator(
             LeasePeriods.DEFAULT.session(), Scheduler.SYSTEM, WallClock.SYSTEM, nanoTime::get);

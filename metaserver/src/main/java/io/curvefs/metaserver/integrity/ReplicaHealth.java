@@ -1,0 +1,146 @@
+package io.curvefs.metaserver.integrity;
+
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.node.DataDirectory;
+import io.curvefs.metaserver.raft.RaftHost;
+import io.curvefs.proto.GroupLoad;
+import io.curvefs.proto.ReplicaIntegrity;
+import io.curvefs.proto.ReplicaIntegrity.State;
+import io.curvefs.runtime.time.Scheduler;
+import java.io.IOException;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.concurrent.Executor;
+import java.util.function.BiConsumer;
+import java.util.function.LongConsumer;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/** What this server knows about the soundness of all its replicas. Thread-safe. */
+public final class ReplicaHealth {
+  private final DataDirectory directory;
+  private final RaftHost host;
+  private final DamagedReplicas damaged;
+  private final Scheduler scheduler;
+  private final Executor checks;
+  private final Map<Integer, Long> committed;
+  private final long startedMillis;
+  private final NavigableMap<Integer, WatchedReplica> running = new ConcurrentSkipListMap<>();
+  private volatile BiConsumer<WatchedReplica, String> onDamage = (replica, problem) -> {};
+
+  /** When the last complete verification of the logs began. Only the checks' thread uses it. */
+  private long logsVerifiedNanos;
+
+  /**
+   * @param checks runs one check at a time
+   * @param others the replicas that the other servers reported when this one started
+   */
+  public ReplicaHealth(
+      DataDirectory directory,
+      RaftHost host,
+      DamagedReplicas damaged,
+      Scheduler scheduler,
+      Executor checks,
+      List<GroupLoad> others) {
+    this.directory = directory;
+    this.host = host;
+    this.damaged = damaged;
+    this.scheduler = scheduler;
+    this.checks = checks;
+    this.committed =
+        others.stream()
+            .collect(Collectors.toMap(GroupLoad::getGroup, GroupLoad::getAppliedIndex, Math::max));
+    this.startedMillis = scheduler.millis();
+    this.logsVerifiedNanos = scheduler.nanoTime();
+  }
+
+  /** Sets what stops a running replica that is damaged. It must not block. */
+  public void setDamageListener(BiConsumer<WatchedReplica, String> listener) {
+    onDamage = listener;
+  }
+
+  public DamagedReplicas damaged() {
+    return damaged;
+  }
+
+  /** Returns the watcher for a replica that is about to start. */
+  public WatchedReplica watch(RaftGroupId group) {
+    WatchedReplica replica = new WatchedReplica(this, group, directory.group(group), scheduler);
+    running.put(group.value(), replica);
+    return replica;
+  }
+
+  /** Stops watching a replica that is about to be closed. */
+  public void unwatch(RaftGroupId group) {
+    WatchedReplica replica = running.get(group.value());
+    if (replica != null) {
+      replica.stop();
+    }
+  }
+
+  /** Describes the running and the damaged replicas. */
+  public List<ReplicaIntegrity> all() {
+    List<ReplicaIntegrity> stopped = damaged.all();
+    return Stream.concat(
+            running.values().stream()
+                .map(WatchedReplica::status)
+                .filter(
+                    one -> stopped.stream().noneMatch(other -> other.getGroup() == one.getGroup())),
+            stopped.stream())
+        .toList();
+  }
+
+  public long count(State state) {
+    return all().stream().filter(replica -> replica.getState() == state).count();
+  }
+
+  /**
+   * Returns the age of the oldest last check. A replica without one counts from the server's start.
+   */
+  public long checkAgeSeconds() {
+    long oldest =
+        running.values().stream()
+            .mapToLong(replica -> replica.status().getCheckedMillis())
+            .map(millis -> millis == 0 ? startedMillis : millis)
+            .reduce(scheduler.millis(), Math::min);
+    return (scheduler.millis() - oldest) / 1000;
+  }
+
+  /** Returns the log index of a replica's running or last check. */
+  long checkIndex(RaftGroupId group) {
+    WatchedReplica replica = running.get(group.value());
+    return replica == null ? 0 : replica.checkIndex();
+  }
+
+  Collection<WatchedReplica> running() {
+    return running.values();
+  }
+
+  void remove(WatchedReplica replica) {
+    running.remove(replica.group().value(), replica);
+  }
+
+  void onDamage(WatchedReplica replica, String problem) {
+    onDamage.accept(replica, problem);
+  }
+
+  Executor checks() {
+    return checks;
+  }
+
+  long committedElsewhere(RaftGroupId group) {
+    return committed.getOrDefault(group.value(), 0L);
+  }
+
+  /** All groups share the logs, so the checks that were requested together verify them once. */
+  void verifyLogsUnlessDoneSince(long nanos, LongConsumer onRead) throws IOException {
+    if (logsVerifiedNanos - nanos <= 0) {
+      long begun = scheduler.nanoTime();
+      host.verifyLogs(onRead);
+      logsVerifiedNanos = begun;
+    }
+  }
+}

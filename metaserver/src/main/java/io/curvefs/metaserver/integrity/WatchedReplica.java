@@ -1,0 +1,272 @@
+package io.curvefs.metaserver.integrity;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.raft.RaftGroupReplica;
+import io.curvefs.metaserver.raft.ReplicaWatcher;
+import io.curvefs.metaserver.store.DamagedDataException;
+import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.metaserver.store.RowSnapshot;
+import io.curvefs.metaserver.store.RowStoreClosedException;
+import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.proto.CheckReplicas;
+import io.curvefs.proto.ReplicaIntegrity;
+import io.curvefs.proto.ReplicaIntegrity.State;
+import io.curvefs.runtime.io.Checksums;
+import io.curvefs.runtime.time.Scheduler;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.function.LongConsumer;
+import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Checks one running replica, and records the result in the file {@code checked} of its directory.
+ * A check computes the digest of the rows at its log entry, and then verifies the files. Nothing is
+ * reported once the replica has stopped, because a repair then moves its files. Thread-safe.
+ */
+public final class WatchedReplica implements ReplicaWatcher {
+  private static final Logger log = LoggerFactory.getLogger(WatchedReplica.class);
+  private static final String FILE = "checked";
+
+  /** Reads 100 GB in under four hours, and takes a few percent of a core. */
+  private static final long WEEKLY_BYTES_PER_SECOND = 8 << 20;
+
+  private static final int BATCH_ROWS = 1000;
+  private static final int BATCH_BYTES = 256 << 10;
+  private static final byte[] ALL_ROWS = {};
+
+  private final ReplicaHealth server;
+  private final RaftGroupId group;
+  private final Path file;
+  private final Scheduler scheduler;
+  private final CompletableFuture<RaftGroupReplica<?>> started = new CompletableFuture<>();
+
+  /** The result of the last check that has ended. */
+  @GuardedBy("this")
+  private ReplicaIntegrity result;
+
+  /** Null unless a check is queued or running. */
+  @GuardedBy("this")
+  private @Nullable ReplicaIntegrity running;
+
+  @GuardedBy("this")
+  private long requestedIndex;
+
+  private volatile boolean isStopped;
+
+  WatchedReplica(ReplicaHealth server, RaftGroupId group, Path directory, Scheduler scheduler) {
+    this.server = server;
+    this.group = group;
+    this.file = directory.resolve(FILE);
+    this.scheduler = scheduler;
+    this.result = read(file).toBuilder().setGroup(group.value()).build();
+  }
+
+  /** The file is the message after its CRC32C. Losing it only makes the next check come sooner. */
+  private static ReplicaIntegrity read(Path file) {
+    try {
+      ByteBuffer bytes = ByteBuffer.wrap(Files.readAllBytes(file));
+      if (bytes.remaining() >= Integer.BYTES
+          && bytes.getInt() == Checksums.crc32c(bytes.duplicate())) {
+        return ReplicaIntegrity.parseFrom(bytes);
+      }
+    } catch (IOException e) {
+      log.trace("{} has no result of a check", file);
+    }
+    return ReplicaIntegrity.getDefaultInstance();
+  }
+
+  @GuardedBy("this")
+  private void record(ReplicaIntegrity next) {
+    result = next;
+    byte[] message = next.toByteArray();
+    ByteBuffer bytes = ByteBuffer.allocate(Integer.BYTES + message.length);
+    try {
+      Files.write(
+          file, bytes.putInt(Checksums.crc32c(ByteBuffer.wrap(message))).put(message).array());
+    } catch (IOException e) {
+      log.warn("cannot store the result of the check of group {}: {}", group, e.getMessage());
+    }
+  }
+
+  public RaftGroupId group() {
+    return group;
+  }
+
+  synchronized ReplicaIntegrity status() {
+    return running != null ? running : result;
+  }
+
+  /** Returns the index of the last check that was requested, even if that check has failed. */
+  synchronized long checkIndex() {
+    return requestedIndex;
+  }
+
+  /** Supplies the replica, which may have applied a check's entry already while it was starting. */
+  public void onStarted(RaftGroupReplica<?> replica) {
+    started.complete(replica);
+  }
+
+  /**
+   * Ends all checks and reports. Call it before the replica is closed, or if it has not started.
+   */
+  public synchronized void stop() {
+    isStopped = true;
+    started.cancel(false);
+    server.remove(this);
+  }
+
+  public boolean isStopped() {
+    return isStopped;
+  }
+
+  @Override
+  public long committedElsewhere() {
+    return server.committedElsewhere(group);
+  }
+
+  @Override
+  public void onDamage(String problem) {
+    if (!isStopped) {
+      server.onDamage(this, problem);
+    }
+  }
+
+  @Override
+  public synchronized void onCheck(long index, CheckReplicas check, RowSnapshot rows) {
+    requestedIndex = index;
+    if (index <= result.getCheckIndex()) { // the log is being replayed after a restart
+      rows.close();
+      return;
+    }
+    running =
+        ReplicaIntegrity.newBuilder()
+            .setGroup(group.value())
+            .setState(State.CHECKING)
+            .setCheckIndex(index)
+            .setCheckedMillis(result.getCheckedMillis())
+            .build();
+    long queued = scheduler.nanoTime();
+    try {
+      server.checks().execute(() -> run(index, check, rows, queued));
+    } catch (RejectedExecutionException e) {
+      running = null;
+      rows.close();
+    }
+  }
+
+  private void run(long index, CheckReplicas check, RowSnapshot rows, long queued) {
+    long rate = check.getBytesPerSecond() > 0 ? check.getBytesPerSecond() : WEEKLY_BYTES_PER_SECOND;
+    try {
+      Pace pace = new Pace(index, rate);
+      RaftGroupReplica<?> replica;
+      try (rows) {
+        replica = scheduler.join(started);
+        ReplicaRowStore.SizeStats size = replica.storeStats();
+        // The rows are read once for the digest, once as files, and once in the snapshot.
+        long total = 3 * (size.fileBytes() + size.memoryBytes()) + replica.logBytes();
+        update(index, status -> status.setTotalBytes(total));
+        RowDigest digest = digest(rows, pace);
+        update(index, status -> status.setDigest(digest.value()).setRows(digest.rows()));
+      }
+      replica.verifyFiles(pace);
+      server.verifyLogsUnlessDoneSince(queued, pace);
+      finish(index);
+    } catch (DamagedDataException e) {
+      onDamage(String.valueOf(e.getMessage()));
+    } catch (CancellationException | RowStoreClosedException e) {
+      log.debug("the check of group {} at entry {} is replaced or cancelled", group, index);
+    } catch (IOException | RuntimeException e) {
+      if (!isStopped) {
+        log.warn("the check of group {} has failed, and will be repeated: {}", group, e.toString());
+      }
+    } finally {
+      abandon(index);
+    }
+  }
+
+  private static RowDigest digest(RowSnapshot rows, Pace pace) {
+    RowDigest digest = new RowDigest();
+    List<Row> batch = rows.scan(ALL_ROWS, null, BATCH_ROWS, BATCH_BYTES);
+    while (!batch.isEmpty()) {
+      batch.forEach(digest::add);
+      pace.accept(
+          batch.stream().mapToLong(row -> (long) row.key().length + row.value().length).sum());
+      batch = rows.scan(ALL_ROWS, batch.get(batch.size() - 1).key(), BATCH_ROWS, BATCH_BYTES);
+    }
+    return digest;
+  }
+
+  /**
+   * Counts the bytes that a check has read, limits its rate, and cancels it once it is replaced.
+   */
+  private final class Pace implements LongConsumer {
+    private static final long PAUSE_NANOS_MAX = 1_000_000_000;
+
+    private final long index;
+    private final long bytesPerSecond;
+    private long due = scheduler.nanoTime();
+
+    Pace(long index, long bytesPerSecond) {
+      this.index = index;
+      this.bytesPerSecond = bytesPerSecond;
+    }
+
+    @Override
+    public void accept(long bytes) {
+      // A check that was delayed does not catch up in a burst.
+      due =
+          Math.max(due, scheduler.nanoTime() - PAUSE_NANOS_MAX)
+              + (long) (bytes * 1e9 / bytesPerSecond);
+      update(index, status -> status.setDoneBytes(status.getDoneBytes() + bytes));
+      for (long left; (left = due - scheduler.nanoTime()) > 0; ) {
+        scheduler.pause(Duration.ofNanos(Math.min(left, PAUSE_NANOS_MAX)));
+        update(index, status -> status);
+      }
+    }
+  }
+
+  /** Changes the status of a check, or throws {@link CancellationException} if it must end. */
+  private synchronized void update(long index, UnaryOperator<ReplicaIntegrity.Builder> change) {
+    if (isStopped || running == null || running.getCheckIndex() != index) {
+      throw new CancellationException();
+    }
+    running = change.apply(running.toBuilder()).build();
+  }
+
+  private synchronized void finish(long index) {
+    // Only a comparison ends the report of a difference.
+    State state = result.getState() == State.DIFFERS ? State.DIFFERS : State.VERIFIED;
+    update(index, status -> status.setState(state).setCheckedMillis(scheduler.millis()));
+    record(status());
+  }
+
+  private synchronized void abandon(long index) {
+    if (running != null && running.getCheckIndex() == index) {
+      running = null;
+    }
+  }
+
+  /** Records the outcome of comparing the digest of a check with those of the other members. */
+  synchronized void onCompared(long index, State outcome) {
+    if (!isStopped && result.getCheckIndex() == index && result.getState() != outcome) {
+      record(result.toBuilder().setState(outcome).build());
+      if (outcome == State.DIFFERS) {
+        log.error(
+            "the replicas of group {} differ at entry {}, and no majority agrees, so nothing is repaired; see 'Damaged data' in docs/operating/recover.md",
+            group,
+            index);
+      }
+    }
+  }
+}

@@ -1,0 +1,32 @@
+package io.curvefs.metaserver.raft;
+
+import io.curvefs.metaserver.store.RowSnapshot;
+import io.curvefs.proto.CheckReplicas;
+
+/**
+ * Watches the soundness of one running replica. Its methods are called on any thread, possibly with
+ * locks held, so they must not wait for the replica.
+ */
+@FunctionalInterface
+public interface ReplicaWatcher {
+  /** Reports that the replica's files are damaged. The watcher must have the replica closed. */
+  void onDamage(String problem);
+
+  /**
+   * Reports that the replica has applied an entry with {@code LogEntry.check}.
+   *
+   * @param rows the rows at that entry, which the watcher must close
+   */
+  default void onCheck(long index, CheckReplicas check, RowSnapshot rows) {
+    rows.close();
+  }
+
+  /**
+   * Returns an index that another member has reported as committed, or 0. A leader needs all
+   * committed entries, so the replica helps no candidate without it, not even itself. This matters
+   * if a member has silently lost entries, as when its disk was rolled back to an old copy.
+   */
+  default long committedElsewhere() {
+    return 0;
+  }
+}
