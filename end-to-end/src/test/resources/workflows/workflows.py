@@ -1,10 +1,11 @@
-"""The workflows of WorkflowTest: what users run, and how they check the result. Each is a row of WORKFLOWS.
+"""The workflows of WorkflowTest: what users run, and how they check the result. Each is a row of a table.
 
-    workflows.py                                      lists the rows with their traits
+    workflows.py two-hosts | one-host                 lists the rows of a table with their traits
     workflows.py NAME ROLE DIRECTORY [CONDITION...]   runs one method of a row on a directory in a mount
 
 The working directory is on a local disk, and holds the notes that the roles of one row share. Standard input announces the
-phases of Phase.java. The conditions tell a verdict what its user may expect; see Scenario.java.
+phases of Phase.java. The conditions tell a verdict what its user may expect; see FailoverScenario.java and
+SingleHostScenario.java.
 """
 
 import contextlib
@@ -19,6 +20,8 @@ MIB = 1024 * KIB
 DIRECTORY = sys.argv[3] if len(sys.argv) > 3 else ""
 MAY_LOSE_CLOSED = "may-lose-closed" in sys.argv[4:]
 MAY_LOSE_UNFLUSHED = "may-lose-unflushed" in sys.argv[4:]
+IS_ON_ONE_HOST = "one-host" in sys.argv[4:]
+MAY_LOSE_APPENDS = "may-lose-appends" in sys.argv[4:]
 HAS_SHARED_CACHE = "shared-cache" in sys.argv[4:]
 
 phases = []
@@ -49,6 +52,18 @@ def note(name, value=""):
 
 def await_note(name):
     await_condition(name, lambda: os.path.exists(name))
+
+
+def noted_count(name):
+    return int(read(name)) if os.path.exists(name) else 0
+
+
+def require_accepted(what, kept, accepted, are_appends=True):
+    """On one host, a file has all that write(2) accepted. A loss that the manual allows is only reported."""
+    if IS_ON_ONE_HOST and kept < accepted:
+        report = f"lost {accepted - kept} of {accepted} {what} that write(2) had accepted"
+        assert MAY_LOSE_APPENDS and are_appends, report
+        print(report, flush=True)
 
 
 def path(name):
@@ -97,13 +112,14 @@ class Workflow:
 
     resumes = False  # the job script runs 'curvefs writeback resume' before a restart
     needs_bucket = False
+    holds_lock = False  # the job writes under a file lock
 
     def victim(self):
         """Runs the job on the host that fails."""
         raise NotImplementedError
 
     def survivor(self):
-        """Runs on the other host at the same time."""
+        """Runs on the other host at the same time. On one host, this and the next roles run there too."""
 
     def restart(self):
         """Continues the job on the other host, if it has died."""
@@ -144,12 +160,15 @@ class Download(Workflow):
             asked = re.search(rb"Range: bytes=(\d+)-", connection.recv(4096))
             first = sent = int(asked[1]) if asked else 0
             print("the download continues at", first, flush=True)
+            assert not IS_ON_ONE_HOST or first >= noted_count("closed"), "data that the program had closed is lost"
+            require_accepted("bytes", first, noted_count("accepted"))
             status = f"206 Partial Content\r\nContent-Range: bytes {first}-{len(origin) - 1}/{len(origin)}" if asked else "200 OK"
             connection.sendall(f"HTTP/1.1 {status}\r\nContent-Length: {len(origin) - first}\r\n\r\n".encode())
             for offset, phase in stops:
                 connection.sendall(origin[sent:offset])
                 sent = offset
                 self.await_written(program, sent - first)
+                note("accepted", sent - 33 * KIB)  # the count of its writes may include its request
                 await_phase(phase)
             connection.sendall(origin[sent:end])
         return program.wait()
@@ -164,6 +183,7 @@ class Download(Workflow):
 
     def victim(self):
         self.fetch(end=300_000)
+        note("closed", 300_000)
         await_phase("BACKLOG")
         if self.reconnects:
             self.fetch(end=600_000)
@@ -202,6 +222,7 @@ class Rows(Workflow):
         for number in range(first, end):
             file.write(self.row(number))
             file.flush()
+        note("accepted", end)
 
     def victim(self):
         with open(path("results.jsonl"), "ab") as file:
@@ -220,6 +241,7 @@ class Rows(Workflow):
         done = read(path("results.jsonl")).count(b"\n")
         synced = self.count - 40 if self.syncs and not MAY_LOSE_CLOSED else 20
         assert done >= synced, f"{done} of {synced} durable rows are left"
+        require_accepted("rows", done, noted_count("accepted"))
         with open(path("results.jsonl"), "ab") as file:
             self.append(file, done, self.count)
 
@@ -296,7 +318,7 @@ class SharedLog(Workflow):
             assert match, f"nobody wrote the line {line[:60]}"
             logged[match[1].decode()].append(int(match[2]))
         for rank, numbers in logged.items():
-            count = int(read(rank)) if os.path.exists(rank) else 0
+            count = noted_count(rank)
             required = self.BATCH if rank == "victim" and MAY_LOSE_UNFLUSHED else count
             assert numbers == sorted(set(numbers)), f"lines of the {rank} are repeated or out of order: {numbers}"
             assert numbers[:required] == list(range(required)), f"the {rank} wrote {count} lines, and the log has {numbers}"
@@ -328,6 +350,136 @@ class FollowedLog(SharedLog):
         followed, log = read("followed"), read(path("train.log"))
         missed = set(log[: len(followed)].splitlines()) - set(followed.splitlines())
         assert log.startswith(followed), f"the follower printed other lines than the log has, and missed {len(missed)}"
+
+
+class Blocks(Workflow):
+    """A job continues a file at offsets, faster than the store takes it. Its next run trusts the progress that it has noted."""
+
+    COUNT = 12
+
+    @staticmethod
+    def block(number):
+        return bytes([number + 1]) * MIB
+
+    def write(self, *steps):
+        """Each step is a phase to await, and the number of blocks that are written by its end."""
+        descriptor = os.open(path("blocks"), os.O_WRONLY | os.O_CREAT)
+        for phase, end in steps:
+            if phase:
+                await_phase(phase)
+            for number in range(noted_count("done"), end):
+                assert os.pwrite(descriptor, self.block(number), number * MIB) == MIB
+                note("done", number + 1)
+        os.close(descriptor)
+
+    def victim(self):
+        self.write((None, 1))
+        await_phase("BACKLOG")
+        self.write(("OUTAGE", self.COUNT - 2), ("FAILURE", self.COUNT - 1), ("DETECTED", self.COUNT))
+
+    def restart(self):
+        self.write((None, self.COUNT))
+
+    def verify(self):
+        data = read(path("blocks"))
+        wrong = [number for number in range(self.COUNT) if data[number * MIB : (number + 1) * MIB] != self.block(number)]
+        assert not wrong and len(data) == self.COUNT * MIB, f"the file has {len(data)} bytes, and the blocks {wrong} are wrong"
+
+
+class BusyLog(Workflow):
+    """A program logs without a pause, so that its calls are in progress during an event."""
+
+    SYNCED = 20
+
+    def __init__(self, mode):
+        self.mode = mode
+
+    def open_log(self):
+        return open(path("job.log"), self.mode, buffering=0)
+
+    @staticmethod
+    def line(writer, number):
+        """No line crosses a page boundary, at which a kill can cut a write."""
+        return f"{writer} {number}".ljust(63).encode() + b"\n"
+
+    def log(self, file, writer, count=1):
+        for number in range(noted_count(writer), noted_count(writer) + count):
+            assert file.write(self.line(writer, number)) == 64, "a write was short"
+            note(writer, number + 1)
+
+    def step(self, file):
+        import threading
+
+        self.log(file, "step", self.SYNCED)
+        os.fsync(file.fileno())
+        await_phase("BACKLOG")
+        self.log(file, "step", 20)
+        waiter = threading.Thread(target=await_phase, args=["DETECTED"], daemon=True)
+        waiter.start()
+        while waiter.is_alive():
+            self.log(file, "step")
+            waiter.join(0.2)
+
+    def victim(self):
+        with self.open_log() as file:
+            self.step(file)
+
+    def check(self):
+        """Each writer's lines must be complete and in order. Returns their numbers."""
+        lines, counts = read(path("job.log")).splitlines(keepends=True), {}
+        for writer in "start", "step", "end", "restart":
+            counts[writer] = 0
+            while lines and lines[0] == self.line(writer, counts[writer]):
+                counts[writer] += 1
+                lines.pop(0)
+        assert not lines, f"after {counts}, the log has the wrong line {lines[0][:20]}"
+        assert counts["step"] >= self.SYNCED, f"{counts['step']} of {self.SYNCED} durable lines are left"
+        return counts
+
+    def restart(self):
+        with open(path("job.log"), "ab", buffering=0) as file:
+            for writer, count in self.check().items():
+                require_accepted(f"lines of '{writer}'", count, noted_count(writer), are_appends="a" in self.mode)
+                note(writer, count)
+            self.log(file, "restart", 5)
+
+    def verify(self):
+        for writer, count in self.check().items():
+            assert count >= noted_count(writer), f"the log has {count} of the {noted_count(writer)} lines of '{writer}'"
+
+
+class Script(BusyLog):
+    """A job script runs a step that inherits its log, as in '{ echo start; timeout 1h step; echo end; } >> job.log'."""
+
+    def victim(self):
+        with self.open_log() as file:
+            self.log(file, "start", 5)
+            if not (child := os.fork()):
+                self.step(file)
+                file.close()
+                sys.exit()
+            status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+            assert status <= 0, "the step failed, although it was not killed"
+            self.log(file, "end", 5)
+            if status:  # otherwise the step has read the announcement
+                await_phase("DETECTED")
+            self.log(file, "end", 5)
+
+
+class DetachedScript(Script):
+    """The process that has opened the log exits, as a launcher does."""
+
+    def open_log(self):
+        import socket
+
+        ours, launchers = socket.socketpair()
+        if not (launcher := os.fork()):
+            file = super().open_log()
+            socket.send_fds(launchers, [b"log"], [file.fileno()])
+            os._exit(0)
+        launchers.close()
+        os.waitpid(launcher, 0)
+        return open(socket.recv_fds(ours, 3, 1)[1][0], self.mode, buffering=0)
 
 
 class Publication(Workflow):
@@ -362,6 +514,7 @@ class Publication(Workflow):
 class Database(Workflow):
     """A job commits rows to SQLite, and is in a transaction at the failure."""
 
+    holds_lock = True
     COUNT = 8
 
     def __init__(self, row_size):
@@ -620,7 +773,7 @@ class LazyReader(Workflow):
 CURL = ("curl", "-qsS", "--noproxy", "*", "-C", "-", "-o")
 WGET = ("wget", "--no-config", "--no-proxy", "--no-hsts", "-nv", "--tries=1", "-c", "-O")
 
-WORKFLOWS = {
+TWO_HOSTS = {
     "download-curl": Download(*CURL),
     "download-wget": Download(*WGET),
     "download-reconnected": Download(*CURL, reconnects=True),
@@ -648,8 +801,32 @@ WORKFLOWS = {
     "checkpoint-export-beside": Export("step{step}.pt", "predictions-step200.npy"),
 }
 
-if len(sys.argv) > 1:
-    getattr(WORKFLOWS[sys.argv[1]], sys.argv[2])()
+# Each row names the constants of Fate.java with which it runs.
+ONE_HOST = {
+    "download-wget": (TWO_HOSTS["download-wget"], "ALIVE KILLED RETRIED"),
+    "jsonl": (TWO_HOSTS["jsonl"], "ALIVE KILLED RETRIED"),
+    "log-shared": (TWO_HOSTS["log-shared"], "KILLED"),
+    "rename": (TWO_HOSTS["rename"], "ALIVE KILLED"),
+    "sqlite": (TWO_HOSTS["sqlite"], "ALIVE KILLED"),
+    "checkpoint-latest": (TWO_HOSTS["checkpoint-latest"], "ALIVE KILLED"),
+    "blocks": (Blocks(), "ALIVE KILLED RETRIED"),
+    "log-busy": (BusyLog("ab"), "ALIVE KILLED"),
+    "script-appending": (Script("ab"), "KILLED CHILD_KILLED"),
+    "script-overwriting": (Script("wb"), "KILLED CHILD_KILLED"),
+    "script-detached": (DetachedScript("ab"), "CHILD_KILLED"),
+}
+
+
+def traits(workflow):
+    names = [name for name in ("resumes", "needs_bucket", "holds_lock") if getattr(workflow, name)]
+    return names if type(workflow).survivor is Workflow.survivor else [*names, "has_survivor"]
+
+
+if len(sys.argv) > 2:
+    getattr(ONE_HOST[sys.argv[1]][0] if IS_ON_ONE_HOST else TWO_HOSTS[sys.argv[1]], sys.argv[2])()
+elif sys.argv[1] == "one-host":
+    for row, (workflow, fates) in ONE_HOST.items():
+        print(row, fates, *traits(workflow))
 else:
-    for row, workflow in WORKFLOWS.items():
-        print(row, workflow.resumes, workflow.needs_bucket)
+    for row, workflow in TWO_HOSTS.items():
+        print(row, *traits(workflow))

@@ -1,7 +1,5 @@
 package io.curvefs.e2e.workflows;
 
-import static org.assertj.core.api.Assertions.assertThat;
-
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Shell;
 import java.time.Duration;
@@ -9,6 +7,7 @@ import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /** One workflow in one scenario: its jobs, and the problems that its user has seen. */
 final class Cell {
@@ -16,14 +15,17 @@ final class Cell {
 
   final Workflow workflow;
   final Job victim;
-  final Job survivor;
+
+  /** Empty if the workflow has no such role. */
+  private final List<Job> survivors;
 
   private final Function<String, Job> launcher;
   private final List<String> problems = new CopyOnWriteArrayList<>();
   private volatile String resumeOutput = "";
+  private volatile @Nullable Job restarted;
 
   /**
-   * Starts the workflow on both hosts.
+   * Starts the roles "victim" and "survivor".
    *
    * @param launcher starts a role
    */
@@ -31,7 +33,7 @@ final class Cell {
     this.workflow = workflow;
     this.launcher = launcher;
     victim = launcher.apply("victim");
-    survivor = launcher.apply("survivor");
+    survivors = workflow.hasSurvivor() ? List.of(launcher.apply("survivor")) : List.of();
   }
 
   /** Runs a step, and records its failure instead of throwing it. */
@@ -45,7 +47,7 @@ final class Cell {
 
   void announce(Phase phase) {
     victim.announce(phase);
-    survivor.announce(phase);
+    survivors.forEach(job -> job.announce(phase));
   }
 
   /** Waits for both hosts' work in a phase before the failure, unless one is stuck already. */
@@ -54,9 +56,13 @@ final class Cell {
       Await.until(
           "the jobs' work in the phase " + phase,
           timeout,
-          () -> victim.hasFinished(phase) && survivor.hasFinished(phase));
+          () -> victim.hasFinished(phase) && haveSurvivorsFinished(phase));
       requireNoError("before the failure, the job", victim);
     }
+  }
+
+  private boolean haveSurvivorsFinished(Phase phase) {
+    return survivors.stream().allMatch(job -> job.hasFinished(phase));
   }
 
   void awaitVictimExit() {
@@ -69,7 +75,7 @@ final class Cell {
    * @param mayFail whether a job that was not killed may get an error
    */
   void finish(boolean isKilled, boolean mayFail, Supplier<Shell.Result> resume) {
-    Await.until("the surviving host's job", JOB_MAX, () -> survivor.hasFinished(Phase.DETECTED));
+    Await.until("the surviving host's job", JOB_MAX, () -> haveSurvivorsFinished(Phase.DETECTED));
     if (!isKilled) {
       awaitVictimExit();
       if (!mayFail) {
@@ -79,8 +85,10 @@ final class Cell {
     if (isKilled || victim.hasFailed()) {
       attempt(() -> restart(resume));
     }
-    survivor.announce(Phase.RESTARTED);
-    awaitSuccess("the surviving host's job", survivor);
+    for (Job survivor : survivors) {
+      survivor.announce(Phase.RESTARTED);
+      awaitSuccess("the surviving host's job", survivor);
+    }
     verify("the check");
   }
 
@@ -93,6 +101,44 @@ final class Cell {
       }
     }
     awaitSuccess("the restarted job", launcher.apply("restart"));
+  }
+
+  /** Starts the job's next run, without waiting for it. */
+  void beginRestart() {
+    restarted = launcher.apply("restart");
+  }
+
+  void awaitJobs() {
+    awaitVictimExit();
+    survivors.forEach(job -> Await.until("the second job's exit", JOB_MAX, job::hasEnded));
+  }
+
+  /**
+   * Restarts the job if it has died, and checks its result. The first jobs must have ended.
+   *
+   * @param mayFail whether a job that was not killed may get an error
+   */
+  void finishOnSameHost(boolean isKilled, boolean mayFail) {
+    if (!mayFail) {
+      survivors.forEach(job -> requireNoError("the second job", job));
+      if (!isKilled) {
+        requireNoError("the job that stayed alive", victim);
+      }
+    }
+    if (restarted == null && victim.hasFailed()) {
+      beginRestart();
+    }
+    if (restarted != null) {
+      awaitSuccess("the restarted job", restarted);
+    }
+    verify("the check");
+  }
+
+  /** Returns the restarted job's reports of data that was lost as the manual allows. */
+  List<String> permittedLosses() {
+    return restarted == null
+        ? List.of()
+        : restarted.lines().filter(line -> line.startsWith("lost ")).toList();
   }
 
   /** Checks the result, unless there is none to expect. */
@@ -114,13 +160,14 @@ final class Cell {
   }
 
   /**
+   * Describes the problems. Returns an empty string if the cell has passed.
+   *
    * @param logs where the mounts' logs are
    */
-  void assertPassed(String name, String logs) {
-    assertThat(problems)
-        .withFailMessage(
-            "%s: %s%nThe first job printed: %s%nresume printed: %s%n%s",
-            name, String.join("\n", problems), victim.output(), resumeOutput.strip(), logs)
-        .isEmpty();
+  String report(String logs) {
+    return problems.isEmpty()
+        ? ""
+        : "%s%nThe first job printed: %s%nresume printed: %s%n%s"
+            .formatted(String.join("\n", problems), victim.output(), resumeOutput.strip(), logs);
   }
 }

@@ -3,6 +3,7 @@ package io.curvefs.e2e.workflows;
 import static io.curvefs.localcluster.LocalClusterArguments.line;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static java.util.stream.Collectors.joining;
+import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.client.process.ProcessExitWaiter;
 import io.curvefs.e2e.fixture.Shell;
@@ -84,6 +85,13 @@ final class Job {
     Shell.run(line("kill", "-KILL", "--", groups).toArray()); // some may have ended since
   }
 
+  /** Does not wait either. */
+  void killChildren() {
+    List<ProcessHandle> children = process.children().toList();
+    assertThat(children).as("the children of the job, which printed: %s", output()).isNotEmpty();
+    children.forEach(ProcessHandle::destroyForcibly);
+  }
+
   /** Returns what the job has printed, without the source lines of a traceback. */
   String output() {
     return lines()
@@ -91,7 +99,7 @@ final class Job {
         .collect(joining("; "));
   }
 
-  private Stream<String> lines() {
+  Stream<String> lines() {
     try {
       return Files.readAllLines(log, ISO_8859_1).stream();
     } catch (IOException e) {

@@ -2,9 +2,12 @@ package io.curvefs.e2e.workflows;
 
 import static io.curvefs.localcluster.LocalClusterArguments.line;
 
+import io.curvefs.client.process.ProcessExitWaiter;
+import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.objectstore.testing.HttpFaultProxy;
+import java.time.Duration;
 import java.util.List;
 
 /** The host that fails: a mount, and its own link to the object store. Not thread-safe. */
@@ -40,6 +43,14 @@ final class Victim {
       Shell.run(line("kill", "-CONT", stopped).toArray()).ok();
       stopped = List.of();
     }
+  }
+
+  /** Stops the mount as a service manager does, and returns when it has exited. */
+  void terminate() {
+    ProcessHandle supervisor = mount.supervisor();
+    supervisor.destroy();
+    Await.until(
+        "the mount's exit", Duration.ofMinutes(2), () -> ProcessExitWaiter.hasExited(supervisor));
   }
 
   void killWorker() {
