@@ -34,10 +34,11 @@ public interface FileIoProvider extends AutoCloseable {
   Map<InodeId, String> flushAll();
 
   /**
-   * Like {@link #flushAll}, when the mount ends. It also acknowledges journaled appends as a close
-   * would, because the next mount drops unacknowledged appends as {@linkplain FileWriters late
-   * data}. Writes at offsets stay unacknowledged: the next mount keeps them unless another host has
-   * changed the file, and half of a save must not overwrite a newer one.
+   * Like {@link #flushAll}, when the mount ends. The next mount would drop the unacknowledged
+   * appends of open files as {@linkplain FileWriters late data}, so this records in the journal
+   * that they are to be kept. If the metaservers respond, it also marks them as a close would, so
+   * that no other host resumes from a length without them. A file with writes at offsets stays
+   * unmarked, because half of a save must not overwrite a newer one.
    */
   default Map<InodeId, String> flushForUnmount() {
     return flushAll();

@@ -25,6 +25,7 @@ public record FileHandleRecord(StateRecord record) {
   private static final int STALE_LENGTH = 6;
   private static final int BYPASSES_JOURNAL = 7;
   private static final int OPENER = 8;
+  private static final int FIRST_WRITER = 9;
 
   public static FileHandleRecord add(
       MountState state, InodeId inode, long handle, int generation, boolean writable) {
@@ -118,13 +119,22 @@ public record FileHandleRecord(StateRecord record) {
     record.set(BYPASSES_JOURNAL, 1);
   }
 
-  /** Returns a thread of the process that has opened the file; 0 if it is unknown. */
+  /** Returns the thread that has opened the file; 0 if it is unknown. */
   public int opener() {
     return (int) record.get(OPENER);
   }
 
   public void setOpener(int thread) {
     record.set(OPENER, thread);
+  }
+
+  /** Returns the thread that has first written through the handle; 0 if it is unknown. */
+  public int firstWriter() {
+    return (int) record.get(FIRST_WRITER);
+  }
+
+  public void setFirstWriter(int thread) {
+    record.set(FIRST_WRITER, thread);
   }
 
   public void remove() {

@@ -33,8 +33,8 @@ public enum RecordKind {
   /**
    * An open file: inode, handle, the inode's generation, and 1 or 0 each for whether it is open for
    * writing, has written, and has lost data. Then the length that the kernel may have because of
-   * lost data, or 0; 1 if its writes bypass the write-back journal; and a thread of the process
-   * that opened it for writing, or 0.
+   * lost data, or 0; 1 if its writes bypass the write-back journal; and the threads that opened it
+   * for writing and that first wrote to it, or 0.
    */
   FILE_HANDLE(10),
 

@@ -6,8 +6,8 @@ public interface CallerThreads {
   /** Whether a fatal signal has reached a thread. It is false for one that no longer exists. */
   boolean isKilled(int thread);
 
-  /** Returns the main thread of a thread's process, or the thread itself if that is unknown. */
-  default int mainThreadOf(int thread) {
-    return thread;
+  /** Whether a thread exists, and is neither exiting nor being killed. The id 0 means unknown. */
+  default boolean isRunning(int thread) {
+    return thread != 0 && !isKilled(thread);
   }
 }

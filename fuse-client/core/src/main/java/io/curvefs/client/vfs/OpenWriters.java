@@ -13,10 +13,11 @@ import org.jspecify.annotations.Nullable;
  * The writable handles of one file that a program still has. The kernel's release is the evidence
  * that none has a handle any more, because descriptors are inherited and duplicated.
  *
- * <p>After the loss of a session, a handle also counts as given up while both the process that
- * opened it and the thread that last wrote through it are being killed. For example, a killed
- * {@code wget -c} is both. In <code>{ timeout 60 step; } >> job.log</code>, the kill of the step
- * leaves the shell that opened the log, so the log continues. Thread-safe.
+ * <p>After the loss of a session, a handle also counts as given up while the thread that last wrote
+ * through it is being killed, as with a killed {@code wget -c}. That does not apply while the
+ * thread that opened the handle, or the one that first wrote through it, is still running. For
+ * example, when {@code timeout} kills a step of a script, the script's log continues, even if the
+ * launcher that opened the log has exited. Thread-safe.
  */
 final class OpenWriters implements FileWriters {
   private final Map<Long, Handle> handles = new ConcurrentHashMap<>();
@@ -28,9 +29,6 @@ final class OpenWriters implements FileWriters {
 
     /** The thread that has last written through the handle; 0 if it is unknown. */
     volatile int writer;
-
-    /** Whether the recorded opener is already the main thread of its process. */
-    volatile boolean isOpenerResolved;
 
     Handle(FileHandleRecord saved) {
       this.saved = saved;
@@ -50,21 +48,15 @@ final class OpenWriters implements FileWriters {
     handles.remove(handle);
   }
 
-  /**
-   * Records the thread that writes through a handle. The opening thread may end before its process,
-   * so the process takes its place. That lookup is needed only once a second thread uses the
-   * handle, and most programs never pay for it.
-   */
+  /** Records the thread that writes through a handle. */
   void onWrite(long id, int thread) {
     Handle handle = handles.get(id);
-    if (handle == null) {
-      return;
+    if (handle != null) {
+      if (handle.writer == 0 && handle.saved.firstWriter() == 0) {
+        handle.saved.setFirstWriter(thread);
+      }
+      handle.writer = thread;
     }
-    if (!handle.isOpenerResolved && thread != handle.saved.opener()) {
-      handle.isOpenerResolved = true;
-      handle.saved.setOpener(threads.get().mainThreadOf(handle.saved.opener()));
-    }
-    handle.writer = thread;
   }
 
   @Override
@@ -74,7 +66,10 @@ final class OpenWriters implements FileWriters {
   }
 
   private boolean isKilled(Handle handle) {
-    return threads.get().isKilled(handle.writer) && threads.get().isKilled(handle.saved.opener());
+    CallerThreads callers = threads.get();
+    return callers.isKilled(handle.writer)
+        && !callers.isRunning(handle.saved.opener())
+        && !callers.isRunning(handle.saved.firstWriter());
   }
 
   @Override

@@ -415,7 +415,11 @@ class LateDataTest extends WritebackFixture {
     long handle = startDownload(usesJournal, SHELL);
     if (restartsWorker) {
       crashWorker();
-      mount.vfs.handles().onWrite(handle, THREAD);
+      objects.hold(Operation.PUT);
+    }
+    append(mount, handle, THEIRS);
+    if (usesJournal) {
+      mount.data.find(file).makeDurable();
     }
     mount.vfs.handles().setKillDetector(thread -> thread == THREAD);
     expireSession();
@@ -425,14 +429,14 @@ class LateDataTest extends WritebackFixture {
     mount.vfs.writes().flushOnClose(handle);
     awaitUploaded();
 
-    assertEndsAs(FIRST, LATE, THEIRS);
+    assertEndsAs(FIRST, LATE, THEIRS, THEIRS);
   }
 
-  @Test
-  void a_killed_program_is_dead_although_the_thread_that_opened_its_file_has_ended()
-      throws Exception {
-    int endedThread = THREAD + 1;
-    int mainThread = THREAD - 1;
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void after_its_launcher_has_exited_a_log_continues_only_if_its_first_writer_runs(
+      boolean hasScript) throws Exception {
+    int launcher = SHELL - 1;
     mount
         .vfs
         .handles()
@@ -440,29 +444,53 @@ class LateDataTest extends WritebackFixture {
             new CallerThreads() {
               @Override
               public boolean isKilled(int thread) {
-                return thread == THREAD || thread == mainThread;
+                return thread == THREAD;
               }
 
               @Override
-              public int mainThreadOf(int thread) {
-                return mainThread;
+              public boolean isRunning(int thread) {
+                return thread == SHELL;
               }
             });
-    long handle = startDownload(false, endedThread);
+    long handle = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
+    mount.vfs.handles().onOpened(handle, launcher);
+    mount.vfs.handles().onWrite(handle, hasScript ? SHELL : THREAD);
+    append(mount, handle, LATE);
     expireSession();
     finishElsewhere();
-    objects.heal();
+    Throwable failure = catchThrowable(() -> mount.vfs.writes().flushOnClose(handle));
+    awaitUploaded();
 
-    assertThatThrownBy(() -> mount.vfs.writes().flushOnClose(handle))
-        .isInstanceOf(IOException.class);
-    assertEndsAs(FIRST, THEIRS);
+    assertThat(failure == null).isEqualTo(hasScript);
+    assertEndsAs(THEIRS, hasScript ? LATE : new byte[0]);
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void an_orderly_stop_that_sets_no_mark_keeps_appends_only_in_an_unchanged_file(boolean isChanged)
+      throws Exception {
+    objects.hold(Operation.PUT);
+    long handle = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
+    mount.vfs.writes().writeFully(handle, 0, ByteBuffer.wrap(FIRST));
+    append(mount, handle, LATE);
+    assertThat(mount.data.flushForUnmount()).isEmpty();
+    assertThat(other.namespace.freshAttributes(file).pending()).isEmpty();
+    if (isChanged) {
+      finishElsewhere();
+    }
+    crash(false);
+    awaitUploaded();
+
+    assertEndsAs(isChanged ? THEIRS : Bytes.concat(FIRST, LATE));
   }
 
   @Test
   void an_orderly_stop_keeps_the_appends_of_an_open_file() throws Exception {
     long handle = startDownload(true);
     append(mount, handle, THEIRS);
-    stopAndMountAgain();
+    assertThat(mount.data.flushForUnmount()).isEmpty();
+    assertThat(other.namespace.freshAttributes(file).pending()).hasSize(1);
+    crash(false);
     awaitUploaded();
 
     assertEndsAs(FIRST, LATE, THEIRS);

@@ -3,7 +3,6 @@ package io.curvefs.client.fuse.jnr;
 import io.curvefs.client.text.ProcFiles;
 import io.curvefs.client.vfs.CallerThreads;
 import java.nio.file.Path;
-import java.util.List;
 
 /**
  * Detects from /proc whether a signal is killing a thread. FUSE's own interrupt request does not
@@ -20,10 +19,9 @@ final class FatalSignalDetector implements CallerThreads {
   private static final long TERMINATING_SIGNAL = 0x7f;
 
   @Override
-  public int mainThreadOf(int thread) {
-    List<String> process =
-        ProcFiles.field(ProcFiles.read(directory(thread).resolve("status")), "Tgid");
-    return process.isEmpty() ? thread : Integer.parseInt(process.get(0));
+  public boolean isRunning(int thread) {
+    String status = ProcFiles.read(directory(thread).resolve("status"));
+    return hasMemory(status) && !hasPendingKill(status);
   }
 
   @Override
@@ -46,9 +44,8 @@ final class FatalSignalDetector implements CallerThreads {
    */
   static boolean isKilled(Path thread) {
     String status = ProcFiles.read(thread.resolve("status"));
-    if (!ProcFiles.field(status, "VmSize").isEmpty()) {
-      return ProcFiles.field(status, "SigPnd").stream()
-          .anyMatch(pending -> (Long.parseUnsignedLong(pending, 16) & SIGKILL) != 0);
+    if (hasMemory(status)) {
+      return hasPendingKill(status);
     }
     String stat = status.isEmpty() ? "" : ProcFiles.read(thread.resolve("stat"));
     String[] fields = stat.substring(stat.lastIndexOf(')') + 1).strip().split(" ");
@@ -57,6 +54,15 @@ final class FatalSignalDetector implements CallerThreads {
     }
     return (field(fields, FLAGS) & PF_EXITING) != 0
         && (field(fields, EXIT_CODE) & TERMINATING_SIGNAL) != 0;
+  }
+
+  private static boolean hasMemory(String status) {
+    return !ProcFiles.field(status, "VmSize").isEmpty();
+  }
+
+  private static boolean hasPendingKill(String status) {
+    return ProcFiles.field(status, "SigPnd").stream()
+        .anyMatch(pending -> (Long.parseUnsignedLong(pending, 16) & SIGKILL) != 0);
   }
 
   private static long field(String[] fields, int number) {

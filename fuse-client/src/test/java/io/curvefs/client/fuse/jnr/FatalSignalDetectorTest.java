@@ -25,13 +25,15 @@ class FatalSignalDetectorTest {
   }
 
   @Test
-  void a_thread_leads_to_the_main_thread_of_its_process() throws IOException {
-    Path self = Files.readSymbolicLink(Path.of("/proc/thread-self"));
-    int own = Integer.parseInt(self.getFileName().toString());
+  void a_process_is_running_until_it_has_exited() throws Exception {
+    Process process = new ProcessBuilder("cat").start();
+    FatalSignalDetector detector = new FatalSignalDetector();
+    assertThat(detector.isRunning((int) process.pid())).isTrue();
 
-    assertThat(new FatalSignalDetector().mainThreadOf(own))
-        .isNotEqualTo(own)
-        .isEqualTo(ProcessHandle.current().pid());
+    process.getOutputStream().close();
+    process.waitFor();
+    assertThat(detector.isRunning((int) process.pid())).isFalse();
+    assertThat(detector.isRunning(0)).isFalse();
   }
 
   @Test

@@ -30,8 +30,14 @@ public interface BlockSink {
   /** Like {@link #announce}, but does nothing if it would have to wait for an upload. */
   default void tryAnnounce() throws IOException {}
 
-  /** Like {@link #announce}, but only if the next mount would otherwise drop appends. */
-  default void announceAppends() throws IOException {}
+  /**
+   * Makes the next mount keep the durable appends that are not acknowledged. Needs no metaserver.
+   *
+   * @return whether there are such appends, and no writes at offsets
+   */
+  default boolean keepAppends() throws IOException {
+    return false;
+  }
 
   /** Drops the blocks that these attributes show to be obsolete; returns whether there were any. */
   @CanIgnoreReturnValue

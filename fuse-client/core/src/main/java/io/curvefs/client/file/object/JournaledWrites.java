@@ -170,10 +170,24 @@ public final class JournaledWrites {
     }
   }
 
-  public boolean hasUnmarkedAppends() {
+  /**
+   * Returns the last journaled block if the file has unmarked appends. Returns null if it has none,
+   * or if they are late and expired, and so are about to be dropped.
+   */
+  public @Nullable PendingBlock lastIfAppendsAreUnmarked(boolean isLate) {
     synchronized (lock) {
-      return pending.journaledPrefix().stream()
-          .anyMatch(block -> block.isAppend() && file.isUnacknowledged(block));
+      List<PendingBlock> blocks = pending.journaledPrefix();
+      boolean hasAppends =
+          blocks.stream().anyMatch(block -> block.isAppend() && file.isUnacknowledged(block));
+      return hasAppends && !(isLate && blocks.stream().anyMatch(file::hasExpired))
+          ? blocks.get(blocks.size() - 1)
+          : null;
+    }
+  }
+
+  public boolean hasOnlyAppends() {
+    synchronized (lock) {
+      return pending.hasOnlyAppends();
     }
   }
 

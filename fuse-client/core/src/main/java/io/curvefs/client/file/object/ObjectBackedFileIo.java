@@ -269,10 +269,10 @@ public final class ObjectBackedFileIo implements FileIo {
     writer.makeDurable();
   }
 
-  /** See {@link io.curvefs.client.file.FileIoProvider#flushForUnmount}. */
-  void flushForUnmount() throws IOException {
+  /** Makes all writes durable, and returns {@link BlockSink#keepAppends}. */
+  boolean flushForUnmount() throws IOException {
     writer.makeDurable();
-    uploader.announceAppends();
+    return uploader.keepAppends();
   }
 
   @Override

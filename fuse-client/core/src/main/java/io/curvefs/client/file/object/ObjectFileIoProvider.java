@@ -25,13 +25,23 @@ import io.curvefs.slice.SmallWritesStates;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Map;
+import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** The data path of a mount whose files are stored as objects. Thread-safe. */
 public final class ObjectFileIoProvider implements FileIoProvider {
+  private static final Logger log = LoggerFactory.getLogger(ObjectFileIoProvider.class);
+
+  /** How long an unmount waits for marks, as when the metaservers are shutting down too. */
+  private static final Duration FINAL_MARKS_TIMEOUT = Duration.ofSeconds(5);
+
   private static final int COMMIT_THREADS_MAX = 128;
   private static final int MERGE_READ_THREADS_MAX = 128;
 
@@ -154,7 +164,28 @@ public final class ObjectFileIoProvider implements FileIoProvider {
 
   @Override
   public Map<InodeId, String> flushForUnmount() {
-    return files.flushAll(store.scheduler(), ObjectBackedFileIo::flushForUnmount);
+    Queue<CompletableFuture<?>> marks = new ConcurrentLinkedQueue<>();
+    Map<InodeId, String> failures =
+        files.flushAll(
+            store.scheduler(),
+            file -> {
+              if (file.flushForUnmount()) {
+                marks.add(CompletableFuture.runAsync(() -> mark(file), store.background()));
+              }
+            });
+    CompletableFuture<@Nullable Void> marked =
+        CompletableFuture.allOf(marks.toArray(CompletableFuture<?>[]::new));
+    store.scheduler().join(store.scheduler().completeOnTimeout(marked, null, FINAL_MARKS_TIMEOUT));
+    return failures;
+  }
+
+  private static void mark(FileIo file) {
+    try {
+      file.markJournaled();
+    } catch (IOException e) {
+      log.info(
+          "inode {}: other hosts will not wait for its appends: {}", file.inode(), e.getMessage());
+    }
   }
 
   @Override

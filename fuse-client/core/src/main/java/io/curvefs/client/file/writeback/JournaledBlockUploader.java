@@ -35,6 +35,8 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -189,11 +191,28 @@ final class JournaledBlockUploader
   }
 
   @Override
-  public void announceAppends() throws IOException {
-    // Before format version 10, the next mount keeps appends that have no mark.
-    if (store.meta().pendingWrites().hasFormat10() && journaled.hasUnmarkedAppends()) {
-      announce();
+  public boolean keepAppends() throws IOException {
+    // Before format version 10, the next mount keeps appends anyway.
+    PendingBlock last =
+        store.meta().pendingWrites().hasFormat10()
+            ? journaled.lastIfAppendsAreUnmarked(state.isLate())
+            : null;
+    if (last == null) {
+      return false;
     }
+    try {
+      store
+          .scheduler()
+          .await(
+              journal().keepAppends(inode, last.position().sequence(), last.mtime()),
+              store.buffer().stallTimeout());
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new ErrorCodeException(ErrorCode.EINTR);
+    } catch (ExecutionException | TimeoutException e) {
+      announce(); // the journal is full or failing
+    }
+    return journaled.hasOnlyAppends();
   }
 
   private boolean tryMark() throws ErrorCodeException {

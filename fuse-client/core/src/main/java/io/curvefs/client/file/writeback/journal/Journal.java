@@ -378,8 +378,20 @@ public final class Journal implements Closeable {
    * @return a future that fails if the record cannot be made durable or the journal is full
    */
   public CompletableFuture<Void> appendMtime(InodeId inode, long upTo, Timestamp mtime) {
-    JournalTimes times =
-        JournalTimes.newBuilder().setInode(inode.value()).setUpTo(upTo).setMtime(mtime).build();
+    return append(JournalTimes.newBuilder().setInode(inode.value()).setUpTo(upTo).setMtime(mtime));
+  }
+
+  /** Like {@link #appendMtime}, and also lets the next mount keep those blocks without a mark. */
+  public CompletableFuture<Void> keepAppends(InodeId inode, long upTo, Timestamp mtime) {
+    return append(
+        JournalTimes.newBuilder()
+            .setInode(inode.value())
+            .setUpTo(upTo)
+            .setMtime(mtime)
+            .setKeepsAppends(true));
+  }
+
+  private CompletableFuture<Void> append(JournalTimes.Builder times) {
     synchronized (state) {
       if (!appender.admits(0)) {
         return CompletableFuture.failedFuture(

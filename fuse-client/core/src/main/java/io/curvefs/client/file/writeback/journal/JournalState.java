@@ -83,12 +83,12 @@ final class JournalState {
     }
   }
 
-  /** Sets the modification time of the inode's blocks up to the given sequence number. */
+  /** Applies the record to the inode's blocks up to its sequence number. */
   void applyMtime(JournalTimes times) {
     NavigableMap<Long, StoredBlock> blocks = byInode.get(new InodeId(times.getInode()));
     if (blocks != null) {
       for (StoredBlock stored : List.copyOf(blocks.headMap(times.getUpTo(), true).values())) {
-        put(stored.with(stored.block().withMtime(times.getMtime())));
+        put(stored.with(stored.block().with(times)));
       }
     }
   }

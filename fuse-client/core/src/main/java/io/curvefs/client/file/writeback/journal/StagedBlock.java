@@ -5,6 +5,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.proto.BlockPlacement;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.JournalBlock;
+import io.curvefs.proto.JournalTimes;
 import io.curvefs.proto.Timestamp;
 import java.util.List;
 
@@ -66,7 +67,7 @@ public record StagedBlock(
         message.hasRestoredMillis() ? message.getRestoredMillis() : -1);
   }
 
-  StagedBlock withMtime(Timestamp changed) {
+  StagedBlock with(JournalTimes times) {
     return new StagedBlock(
         writerId,
         sequence,
@@ -76,12 +77,12 @@ public record StagedBlock(
         chunk,
         extents,
         fileEnd,
-        changed,
+        times.getMtime(),
         staged,
         generation,
         knownVersion,
         placement,
-        needsMark,
+        needsMark && !times.getKeepsAppends(),
         restoredMillis);
   }
 
