@@ -34,6 +34,7 @@ import picocli.CommandLine.Option;
           + " full (below 2 GiB)."
     },
     subcommands = {
+      ClusterCheckCommand.class,
       TokenCommand.class,
       ClusterEnableAuthCommand.class,
       ClusterRotateKeyCommand.class,

@@ -128,7 +128,7 @@ final class PathCommands {
           volume list, volume add, volume expand, volume set, volume usage, volume defrag,
           volume fence,
           trash empty, quota set, quota list, quota remove, quota check, source list, source set, source remove,
-          cluster, cluster enable-auth, cluster rebuild, cluster replace, cluster remove, cluster rotate-key,
+          cluster, cluster check, cluster enable-auth, cluster rebuild, cluster replace, cluster remove, cluster rotate-key,
           cluster token create, cluster token list, cluster token revoke, cluster format-version,
           balance status, balance plan, balance run, balance history, balance pause, balance resume,
           balance lead, balance move, balance config,

@@ -287,6 +287,14 @@ class BadInputTest {
   }
 
   @Test
+  void checking_replicas_at_a_rate_that_is_none_or_too_low() {
+    assertThat(inCluster("cluster", "check", "--rate", "fast").oneLineError())
+        .contains("--rate", "fast");
+    assertThat(inCluster("cluster", "check", "--rate", "0").oneLineError())
+        .contains("--rate must be at least 1M");
+  }
+
+  @Test
   void a_metaserver_with_bad_options() throws IOException {
     assertThat(metaserverError("--id", "1")).contains("--listen");
     assertThat(

@@ -83,6 +83,16 @@ class ReplicationSmokeTest {
 
   @Test
   @Order(2)
+  @Covers("cluster check")
+  void a_check_finds_that_all_replicas_agree() {
+    assertThat(cluster.members("check").ok().out())
+        .containsPattern("0 +3 +[1-9][0-9]* +ok")
+        .contains("no damage found in 9 replicas");
+    assertThat(cluster.members().ok().out()).containsPattern("oldest replica check: \\w+ ago\n");
+  }
+
+  @Test
+  @Order(3)
   @Covers({"metaserver", "balance move", "cluster remove", "cluster"})
   void a_new_server_takes_the_replicas_of_one_that_is_removed() {
     cluster.balance("pause").ok(); // from here on, only the tests move leaders and replicas
@@ -100,7 +110,7 @@ class ReplicationSmokeTest {
   }
 
   @Test
-  @Order(3)
+  @Order(4)
   void an_open_file_survives_the_kill_of_its_leader() throws IOException {
     leadAllGroupsOn(2);
     try (FileOutputStream file = new FileOutputStream(mount.path("open").toFile())) {
@@ -115,7 +125,7 @@ class ReplicationSmokeTest {
   }
 
   @Test
-  @Order(4)
+  @Order(5)
   @Covers("cluster replace")
   void a_dead_server_is_replaced() {
     cluster.join();
@@ -128,7 +138,7 @@ class ReplicationSmokeTest {
   }
 
   @Test
-  @Order(5)
+  @Order(6)
   @Covers("cluster rebuild")
   void the_cluster_is_rebuilt_from_its_last_server() {
     leadAllGroupsOn(3); // a leader has every committed change

@@ -211,6 +211,8 @@ public final class ClusterStatusCollector {
       boolean whole = groups.stream().allMatch(group -> applied.getOrDefault(group, 0.0) > 0);
       Map<Integer, Double> leads = metricByGroup(answer, LEADER);
       leads.values().removeIf(is -> is <= 0);
+      Set<Integer> hosted = new HashSet<>(applied.keySet());
+      integrity.damaged().forEach(replica -> hosted.add(replica.getGroup()));
       boolean isUp = answers.containsKey(address);
       Set<Integer> leaderless = leaderless(address, ids, answers, routing);
       leaderless.removeIf(integrity::isDamaged);
@@ -223,7 +225,7 @@ public final class ClusterStatusCollector {
               address,
               isUp,
               Set.copyOf(leads.keySet()),
-              isUp ? applied.size() : groups(id, routing),
+              isUp ? hosted.size() : groups(id, routing),
               whole,
               behind,
               answer.get(RaftStatsClient.DISK_FREE),

@@ -22,10 +22,6 @@ public final class ReplicaIntegrityReport {
   static final String REPAIR_ADVICE =
       "the server repairs it automatically once the other members have a leader";
 
-  static final String NEEDS_ADMIN_ADVICE =
-      "this disk has failed too often, so replace it as in docs/operating/recover.md, or empty the"
-          + " folder 'damaged' of the data directory to allow more repairs";
-
   static final String DIFFERS_ADVICE =
       "run 'curvefs cluster check' again with all servers up; if they still differ, take a backup"
           + " and see "
@@ -42,7 +38,7 @@ public final class ReplicaIntegrityReport {
         lines.add(
             damage(server.id(), replica.getGroup(), replica.getProblem())
                 + ": "
-                + (replica.getNeedsAdmin() ? NEEDS_ADMIN_ADVICE : REPAIR_ADVICE)
+                + (replica.getNeedsAdmin() ? needsAdminAdvice(replica.getGroup()) : REPAIR_ADVICE)
                 + (hasLeader.test(replica.getGroup())
                     ? ""
                     : "; if the group cannot elect a leader, see " + MANUAL));
@@ -53,6 +49,12 @@ public final class ReplicaIntegrityReport {
     }
     differing.forEach((group, ids) -> lines.add(difference(group, ids)));
     return lines;
+  }
+
+  static String needsAdminAdvice(int group) {
+    return "this disk has failed too often, so replace it as in docs/operating/recover.md, or"
+        + " delete groups/%d/damaged-* in the data directory to allow more repairs"
+            .formatted(group);
   }
 
   static String damage(int server, int group, String problem) {
@@ -86,10 +88,10 @@ public final class ReplicaIntegrityReport {
     return lines;
   }
 
-  /** Returns the line about the oldest last check, unless no server reports its checks. */
+  /** Returns the line about the oldest last check, unless no running replica reports its checks. */
   public static Optional<String> lastCheck(ReportedClusterStatus view, Instant now) {
     List<ReportedIntegrity> all = view.servers().stream().map(MetaserverStatus::integrity).toList();
-    int replicas = all.stream().mapToInt(one -> one.replicas().size()).sum();
+    int replicas = all.stream().mapToInt(one -> one.replicas().size() - one.damaged().size()).sum();
     if (replicas == 0) {
       return Optional.empty();
     }

@@ -40,9 +40,11 @@ record ReportedIntegrity(List<ReplicaIntegrity> replicas, List<ReplicaRepair> re
         .toList();
   }
 
-  /** Returns the number of replicas on which no check has ended yet. */
+  /** Returns the number of replicas on which no check has ended yet, apart from damaged ones. */
   long unchecked() {
-    return replicas.stream().filter(replica -> replica.getCheckedMillis() == 0).count();
+    return replicas.stream()
+        .filter(replica -> replica.getCheckedMillis() == 0 && !isDamaged(replica.getGroup()))
+        .count();
   }
 
   /** Returns the oldest of the last checks of the replicas that have had one. */

@@ -382,9 +382,10 @@ class ClusterHealthReportTest {
     assertThat(lines())
         .containsExactly(
             "the replica of group 2 on server 2 is damaged (bad checksum): the server repairs it automatically once the other members have a leader",
-            "the replica of group 1 on server 3 is damaged (bad checksum): this disk has failed too often, so replace it as in docs/operating/recover.md, or empty the folder 'damaged' of the data directory to allow more repairs");
+            "the replica of group 1 on server 3 is damaged (bad checksum): this disk has failed too often, so replace it as in docs/operating/recover.md, or delete groups/1/damaged-* in the data directory to allow more repairs");
     assertThat(json(2))
         .containsEntry("state", "damaged")
+        .containsEntry("unchecked_replicas", 1L)
         .containsEntry(
             "damaged_replicas",
             List.of(Map.of("group", 1, "problem", "bad checksum", "needs_admin", true)));
