@@ -168,7 +168,6 @@ class RaftLogLinkFileTest {
     link().resolve(false);
     store.close();
     store = SharedRaftLogStore.open(root.resolve("others"), problem -> {});
-    assertThatThrownBy(() -> link().resolve(true))
-        .hasMessageContaining("which is not in");
+    assertThatThrownBy(() -> link().resolve(true)).hasMessageContaining("which is not in");
   }
 }

@@ -39,7 +39,7 @@ class FileIoRegistryTest {
     for (int i = 0; i < FILES; i++) {
       contents.open(new InodeId(100 + i));
     }
-    assertThat(contents.flushAll(Scheduler.SYSTEM).values())
+    assertThat(contents.flushAll(Scheduler.SYSTEM, FileIo::makeDurable).values())
         .hasSize(FILES)
         .contains("inode 100", "inode 139");
   }

@@ -173,9 +173,9 @@ public final class ObjectFileIoProvider implements FileIoProvider {
                 marks.add(CompletableFuture.runAsync(() -> mark(file), store.background()));
               }
             });
-    CompletableFuture<@Nullable Void> marked =
-        CompletableFuture.allOf(marks.toArray(CompletableFuture<?>[]::new));
-    store.scheduler().join(store.scheduler().completeOnTimeout(marked, null, FINAL_MARKS_TIMEOUT));
+    CompletableFuture<Boolean> marked =
+        CompletableFuture.allOf(marks.toArray(CompletableFuture<?>[]::new)).thenApply(all -> true);
+    store.scheduler().join(store.scheduler().completeOnTimeout(marked, false, FINAL_MARKS_TIMEOUT));
     return failures;
   }
 
