@@ -240,6 +240,7 @@ public final class Scenario {
       workload.check();
     }
     new RowChecker(this).checkConsistent();
+    new ReplicaChecks(this).requireNoAlarm();
 
     enter(Phase.CLEAN_UP);
     for (Workload workload : workloads) {
@@ -289,6 +290,7 @@ public final class Scenario {
     }
     hosts.forEach(Machine::start);
     driver.spawn(journals::injectFaults);
+    driver.spawn(new ReplicaChecks(this)::runDuringFaults);
     new FaultInjector(cluster, hosts, admin)
         .run(simulation.between(Duration.ofSeconds(12), Duration.ofSeconds(60)));
   }

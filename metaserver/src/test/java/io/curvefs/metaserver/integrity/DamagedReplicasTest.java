@@ -1,0 +1,161 @@
+package io.curvefs.metaserver.integrity;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.id.ServerId;
+import io.curvefs.metaserver.node.ClusterKeyConfig;
+import io.curvefs.metaserver.node.DataDirectory;
+import io.curvefs.metaserver.node.MetaServerConfig;
+import io.curvefs.metaserver.raft.RaftSettings;
+import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.metaserver.store.DamagedDataException;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.time.WallClock;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+class DamagedReplicasTest {
+  private static final RaftGroupId GROUP = new RaftGroupId(1);
+  private static final long ROOM = 1L << 40;
+
+  @TempDir Path root;
+  private DataDirectory directory;
+  private Instant now = Instant.parse("2027-01-01T00:00:00Z");
+
+  private DamagedReplicas open(String peers) throws IOException {
+    Map<ServerId, HostPort> servers = MetaServerConfig.parsePeers(peers);
+    ServerId id = new ServerId(1);
+    directory =
+        DataDirectory.open(
+            new MetaServerConfig(
+                id,
+                servers.get(id),
+                root,
+                servers,
+                List.of(),
+                "",
+                1,
+                1 << 20,
+                1 << 20,
+                new RaftSettings(500, 3600, 0, 5_000),
+                ClusterKeyConfig.OPEN,
+                LeasePeriods.DEFAULT),
+            new Random(1));
+    Files.createDirectories(directory.logs());
+    Files.writeString(Files.createDirectories(directory.group(GROUP)).resolve("rows"), "first");
+    return restart();
+  }
+
+  private DamagedReplicas openOneOfThree() throws IOException {
+    return open("1=localhost:6700,2=localhost:6702,3=localhost:6704");
+  }
+
+  private DamagedReplicas restart() throws IOException {
+    DamagedReplicas damaged = new DamagedReplicas(directory, () -> WallClock.of(now));
+    damaged.load();
+    return damaged;
+  }
+
+  @AfterEach
+  void close() throws IOException {
+    directory.close();
+  }
+
+  private void damageAndRepair(DamagedReplicas damaged, String rows) throws IOException {
+    damaged.mark(GROUP, "a bad block");
+    assertThat(damaged.repairable()).containsExactly(GROUP);
+    damaged.setAside(GROUP);
+    Files.writeString(directory.group(GROUP).resolve("rows"), rows);
+    damaged.onReplaced(GROUP);
+  }
+
+  private List<String> allRows() throws IOException {
+    try (Stream<Path> files = Files.walk(root)) {
+      List<String> rows = new ArrayList<>();
+      for (Path file : files.filter(path -> path.endsWith("rows")).toList()) {
+        rows.add(Files.readString(file));
+      }
+      return rows;
+    }
+  }
+
+  @Test
+  void a_replica_stays_damaged_through_restarts_until_its_successor_has_started()
+      throws IOException {
+    openOneOfThree().mark(GROUP, "a bad block");
+    DamagedReplicas damaged = restart();
+    assertThat(damaged.all())
+        .singleElement()
+        .matches(one -> one.getProblem().equals("a bad block"));
+
+    damaged.setAside(GROUP);
+    assertThat(restart().contains(GROUP)).isTrue();
+    damaged.onReplaced(GROUP);
+    assertThat(restart().contains(GROUP)).isFalse();
+  }
+
+  @Test
+  void a_disk_that_keeps_failing_needs_an_admin_and_only_its_last_files_are_kept()
+      throws IOException {
+    DamagedReplicas damaged = openOneOfThree();
+    for (int repair = 1; repair <= DamagedReplicas.REPAIRS_MAX; repair++) {
+      damageAndRepair(damaged, "copy " + repair);
+    }
+    damaged.mark(GROUP, "a bad block");
+
+    assertThat(allRows()).containsExactlyInAnyOrder("copy 2", "copy 3");
+    assertThat(restart().repairable()).isEmpty();
+    assertThat(damaged.all().get(0).getNeedsAdmin()).isTrue();
+  }
+
+  @Test
+  void the_old_files_stay_for_a_week() throws IOException {
+    DamagedReplicas damaged = openOneOfThree();
+    damageAndRepair(damaged, "copy");
+    now = now.plus(Duration.ofDays(6));
+    damaged.expire(ROOM);
+    assertThat(allRows()).containsExactlyInAnyOrder("first", "copy");
+
+    now = now.plus(Duration.ofDays(1));
+    damaged.expire(ROOM);
+    assertThat(allRows()).containsExactly("copy");
+    assertThat(damaged.repairs()).isEmpty();
+  }
+
+  @Test
+  void a_nearly_full_disk_drops_the_old_files_but_still_counts_the_repair() throws IOException {
+    DamagedReplicas damaged = openOneOfThree();
+    damageAndRepair(damaged, "copy");
+    damaged.expire(1 << 30);
+
+    assertThat(allRows()).containsExactly("copy");
+    assertThat(damaged.repairs())
+        .singleElement()
+        .matches(one -> one.getProblem().equals("a bad block"));
+  }
+
+  @Test
+  void the_only_server_leaves_its_damaged_logs_in_place_and_says_how_to_continue()
+      throws IOException {
+    DamagedReplicas damaged = open("1=localhost:6700");
+    Path log = Files.writeString(directory.logs().resolve("000004.log"), "entries");
+
+    assertThatThrownBy(() -> damaged.onLogsDamaged(new DamagedDataException("checksum mismatch")))
+        .hasMessageContainingAll(
+            "checksum mismatch", "curvefs cluster rebuild --data-dir " + root, "curvefs recover");
+    assertThat(log).exists();
+  }
+}
