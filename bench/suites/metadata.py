@@ -8,23 +8,28 @@ The rows of new processes have their first 10,000 operations. The others follow 
 CurveFS uses the compilers of a large host, unless CURVEFS_JAVA_FLAGS is set, even if it is empty.
 Its clusters run one after the other, and peers run beside the first.
 
+With --check, this checkout's servers check their replicas during each of its turns.
+
 A bound is the rate at which the busiest thread would need a whole core. The state machines of one
 server count as one thread, as for a directory that many hosts share.
 """
 
 import contextlib
 import os
+import threading
 from collections import Counter
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-from harness.cluster import Directory, System
+from harness.cluster import Directory, Mount, System
 from harness.fixture import Fixture
-from harness.host import progress
+from harness.host import HOME, progress
 from harness.options import Parser, assignment, at_least
 from harness.workloads import Item, Load, make_parents
 
-SMOKE = "--files=64 --warmup-changes=0 --clusters 1"
+SMOKE = "--files=64 --warmup-changes=0 --clusters 1 --check=100M"
 FIRST_FILES = 2000  # five operations each
 PHASES = {"create": "create", "stat": "stat", "rename": "rename", "remove": "unlink"}
 SERIAL_DIVISOR = 8
@@ -79,6 +84,25 @@ class Tree:
                 run["bounds"] |= {"lock": {}, "window": {}}
 
 
+@contextlib.contextmanager
+def checking(directory: Directory, rate: str | None) -> Iterator[None]:
+    """Repeats 'cluster check' if the directory is a mount of this checkout. Fails if a check finds damage."""
+    done = threading.Event()
+
+    def repeat() -> None:
+        if rate and isinstance(directory, Mount) and directory.cluster.program == HOME / "bin/curvefs":
+            while not done.is_set():
+                directory.cluster.curvefs("cluster", "check", "--rate", rate)
+
+    with ThreadPoolExecutor(1) as pool:
+        checks = pool.submit(repeat)
+        try:
+            yield
+        finally:
+            done.set()
+        checks.result()
+
+
 def add_options(parser: Parser) -> None:
     parser.peers()
     server_help = "a peer's metadata server, for its CPU time"
@@ -88,6 +112,7 @@ def add_options(parser: Parser) -> None:
     parser.count("--callers", 64, "threads of the rows with many callers", 2)
     parser.count("--files", 4000, f"files of a row, divided by {SERIAL_DIVISOR} where callers take turns", SERIAL_DIVISOR)
     parser.count("--warmup-changes", 80_000, "changes before the warm rows", 0)
+    parser.add_argument("--check", metavar="RATE", help="repeat 'cluster check --rate RATE' during the warm rows")
     parser.parts("new", "private", "shared", "single")
 
 
@@ -108,8 +133,9 @@ def measure(bench: Fixture, targets: list[Target]) -> None:
             progress(f"warming up {target.name}: {done:,} of {options.warmup_changes:,} changes")
             private.churn(target.directory.root / f"warmup {done}")
     for target in bench.turns(targets):
-        for label, tree in chosen:
-            tree.measure(target, label)
+        with checking(target.directory, options.check):
+            for label, tree in chosen:
+                tree.measure(target, label)
 
 
 def run(bench: Fixture) -> None:
