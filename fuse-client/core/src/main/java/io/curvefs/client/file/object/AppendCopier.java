@@ -15,15 +15,20 @@ import java.util.Set;
 import java.util.concurrent.CompletionException;
 
 /**
- * Uploads copies of the appended blocks that would span two chunks; see {@link AppendPlacement}. A
- * copy serves wherever the boundary falls in its block, so other appenders cannot starve this one.
- * If they pass the boundary first, the copy stays unreferenced until {@code curvefs gc}.
+ * Uploads a second copy of each appended block that would span two chunks. A slice belongs to one
+ * chunk, so the part in the next chunk needs a slice of its own; see {@link AppendPlacement}.
+ *
+ * <p>The copy contains the whole block, so it stays usable wherever the chunk boundary falls in
+ * that block, and other appenders cannot starve this one. For example, if another host appends 100
+ * bytes before the commit is retried, the boundary moves by 100 bytes within the same copy. If
+ * other appenders pass the boundary first, the copy stays unreferenced until {@code curvefs gc}
+ * deletes it.
  */
 record AppendCopier(ObjectIoContext store, InodeId inode) {
-  /** The most rejections of one commit beyond one for each of its blocks. */
+  /** A commit may be rejected once for each of its blocks, and this many times more. */
   private static final int EXTRA_ATTEMPTS_MAX = 8;
 
-  /** The commit has not been applied, and may be tried again later. */
+  /** Thrown if a copy could not be made. The commit was not applied, and may be retried later. */
   static final class CopyFailedException extends Exception {
     @Serial private static final long serialVersionUID = 1;
 
@@ -33,9 +38,10 @@ record AppendCopier(ObjectIoContext store, InodeId inode) {
   }
 
   /**
-   * Adds to a rejected commit the copies that it needs at the file's current length.
+   * Uploads the copies that a rejected commit needs at the file's current length, and adds them to
+   * its request.
    *
-   * @param attempt how often it has been rejected
+   * @param attempt how often the commit has been rejected
    */
   void addCopies(PendingCommit commit, int attempt) throws CopyFailedException {
     try {

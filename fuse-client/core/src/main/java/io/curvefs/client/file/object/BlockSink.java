@@ -24,22 +24,30 @@ public interface BlockSink {
    */
   void awaitDurable() throws IOException;
 
-  /** Makes other mounts see the durable blocks, or wait for them. */
+  /**
+   * Ensures that other mounts either see the durable blocks or wait for them, by committing the
+   * blocks or by setting a pending mark.
+   */
   default void announce() throws IOException {}
 
   /** Like {@link #announce}, but does nothing if it would have to wait for an upload. */
   default void tryAnnounce() throws IOException {}
 
   /**
-   * Makes the next mount keep the durable appends that are not acknowledged. Needs no metaserver.
+   * Records that the next mount must keep the appends that are durable but not acknowledged,
+   * instead of dropping them as late data. That needs no metaserver, unless the journal is full or
+   * failing.
    *
-   * @return whether there are such appends, and no writes at offsets
+   * @return whether the file has such appends, and no pending writes at fixed offsets
    */
   default boolean keepAppends() throws IOException {
     return false;
   }
 
-  /** Drops the blocks that these attributes show to be obsolete; returns whether there were any. */
+  /**
+   * Drops the blocks that the given attributes show to be obsolete, for example because another
+   * mount has truncated the file. Returns whether any data was dropped.
+   */
   @CanIgnoreReturnValue
   boolean dropObsolete(Attributes file) throws ErrorCodeException;
 
@@ -64,6 +72,6 @@ public interface BlockSink {
     return Optional.empty();
   }
 
-  /** The file was removed: discards its pending data. */
+  /** Discards the pending data of a file that has been removed. */
   void onFileDeleted();
 }

@@ -18,6 +18,8 @@ public interface BlockSinkProvider extends UploadBacklog, AutoCloseable {
   @FunctionalInterface
   interface SinkProviderFactory {
     /**
+     * Opens the provider.
+     *
      * @param timer schedules delays; its tasks must not block
      * @param drained is notified of files that may have nothing left to commit
      */

@@ -21,24 +21,35 @@ package io.curvefs.client.file.object;
  * and only releases what it holds.
  */
 enum BlockState {
-  /** In memory, with no I/O in flight. */
+  /** The block is in memory, and no I/O for it is in flight. */
   SEALED,
-  /** Being uploaded from memory. An inline block is only copied to the shared cache. */
+  /**
+   * The block is being uploaded from memory. An inline block is only copied to the shared cache.
+   */
   UPLOADING,
-  /** In memory. The next flush starts its upload. */
+  /**
+   * The block is in memory after a failed upload or a declined inline commit. The next flush starts
+   * its upload.
+   */
   AWAITING_RETRY,
-  /** In memory, and being written to the journal. */
+  /** The block is in memory, and is being written to the journal. */
   APPENDING,
-  /** Durable in the journal, and queued for its upload or being uploaded. */
+  /** The block is durable in the journal, and is queued for its upload or being uploaded. */
   JOURNALED,
   /** Like {@link #JOURNALED}, after a failed upload. */
   RETRYING_FROM_JOURNAL,
-  /** In the bucket, inline or superseded, so that a commit may take it or has taken it. */
+  /**
+   * The block can be committed, or its commit is in flight. It is either in the bucket or needs no
+   * upload, because it is inline or superseded.
+   */
   READY,
   COMMITTED,
-  /** Lost after a failure, or replaced by the same data under a new id. Its object stays. */
+  /**
+   * The block was lost after a failure, or was replaced by the same data under a new id. Its
+   * object, if it has one, is not deleted.
+   */
   DROPPED,
-  /** Its file was removed or truncated to zero. */
+  /** The block is no longer needed, because its file was removed or truncated to zero. */
   OBSOLETE;
 
   boolean isPending() {

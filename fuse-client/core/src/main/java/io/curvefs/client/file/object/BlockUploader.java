@@ -22,15 +22,22 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The bucket as the place of one file's blocks. They are sent as objects, in any order, and brought
- * to the metaserver once they are uploaded: in the order of freezing, because newer extents hide
- * older ones, and one request at a time. An inline block travels in its commit instead, and is
- * uploaded only if the metaserver declines it. What is committed is durable. A block whose upload
- * or commit fails stays dirty and is retried by the next flush. This class does the I/O, and
- * reports each outcome to {@link CommitPlanner}. Thread-safe.
+ * Uploads one file's sealed blocks to the bucket, and commits them to the metaserver. A committed
+ * block is durable. This class does the I/O, and reports each outcome to {@link CommitPlanner},
+ * which decides what happens next. Thread-safe.
  *
- * <p>Pages of a mapping are committed whole only on condition that no other mount has changed the
- * file. Otherwise the same objects are committed with extents for the changed bytes alone.
+ * <p>Uploads may finish in any order. Blocks are committed in the order in which they were sealed,
+ * one request at a time, because newer extents hide older ones. For example, if block 2 overwrites
+ * part of block 1 and is uploaded first, its commit still waits for block 1. If an upload or a
+ * commit fails, the block stays pending and the next flush retries it.
+ *
+ * <p>The data of an inline block is sent in its commit. The mount uploads such a block only if the
+ * metaserver declines the data.
+ *
+ * <p>The kernel writes back whole pages of a mapped file, even if a program has changed only a few
+ * bytes. Whole pages are committed only on condition that no other mount has changed the file,
+ * because their unchanged bytes could overwrite that change. If the condition fails, the same
+ * objects are committed with extents that cover only the changed bytes.
  */
 public final class BlockUploader implements BlockSink {
   private static final Logger log = LoggerFactory.getLogger(BlockUploader.class);
@@ -99,7 +106,8 @@ public final class BlockUploader implements BlockSink {
   }
 
   /**
-   * Moves a block that densely fills its pages into the cache, and frees the pages of any other.
+   * Disposes of a block's pages. They move into the block cache if the data is good and is
+   * contiguous from the start of the first page. Otherwise they are freed.
    */
   public void cacheOrRelease(PendingBlock block, DirtyBlock window, boolean good) {
     cacheOrRelease(block, window, good, null);
@@ -161,7 +169,8 @@ public final class BlockUploader implements BlockSink {
     try {
       commitAll();
     } finally {
-      scheduleCommitIfDue(); // uploads that completed during these commits have not scheduled one
+      // Uploads that completed during these commits have not scheduled a commit of their own.
+      scheduleCommitIfDue();
     }
   }
 
@@ -223,13 +232,16 @@ public final class BlockUploader implements BlockSink {
       toMerge.forEach(index -> store.tails().merge(store, inode, chunks, index, inlineBytes > 0));
     } finally {
       turn.close();
-      listener.onCommitted(
-          commit.blocks()); // last, so that a drain of the journal waits for the merge
+      // This comes last, so that a caller who waits for an empty journal also waits for the merge.
+      listener.onCommitted(commit.blocks());
     }
     return true;
   }
 
-  /** Waits briefly, so that another host's outage keeps no background thread. */
+  /**
+   * Waits for the other mounts' appends that must be committed before this file's next block. The
+   * wait is short, so that an outage of another host does not occupy a background thread.
+   */
   private void awaitPredecessors() throws ErrorCodeException {
     List<PendingWrite> marks = planner.awaitedPredecessors();
     try {
@@ -241,7 +253,7 @@ public final class BlockUploader implements BlockSink {
         planner.backOff();
         throw e;
       }
-      planner.predecessorsEnded(marks); // the commit finds that out too
+      planner.predecessorsEnded(marks); // The file is gone, which the commit will detect too.
     }
   }
 
@@ -263,19 +275,24 @@ public final class BlockUploader implements BlockSink {
         new AppendCopier(store, inode).addCopies(commit, attempt);
       } finally {
         if (commit.condition() != null) {
-          commit.request().setRepeated(false); // the flag only expressed the condition
+          // The flag was set only to make the commit conditional; see PendingCommit.of.
+          commit.request().setRepeated(false);
         }
       }
     }
   }
 
-  /** Returns whether another attempt has committed the blocks. */
+  /**
+   * Handles a commit that has failed with an error code. Returns true if the blocks were then
+   * committed by an immediate second attempt.
+   */
   private boolean handleRefusal(
       CommitOrder.Turn<PendingCommit> turn, @Nullable SessionId session, ErrorCodeException refused)
       throws ErrorCodeException {
     PendingCommit commit = turn.content();
     PageChanges.Origin condition = commit.condition();
-    // In another session, the refusal may be that of a retry whose first attempt was applied.
+    // CHANGED proves that the condition failed only if the session is still the same. In a new
+    // session, it may be the response to a retry whose first attempt was applied.
     if (condition != null && refused.errorCode() == ErrorCode.CHANGED && isCurrent(session)) {
       planner.commitOutdated(turn, condition);
       return commitUploaded();
@@ -297,8 +314,9 @@ public final class BlockUploader implements BlockSink {
   }
 
   /**
-   * Waits for a session first, so that a commit that cannot be sent without one does not end up in
-   * doubt. Returns null if the commit needs none.
+   * Waits until the mount has a session, and returns it. A write-through commit that failed for
+   * lack of a session would otherwise be treated as possibly applied. Returns null if the next
+   * commit is not write-through, and so does not need this precaution.
    */
   private @Nullable SessionId awaitSession() throws ErrorCodeException {
     if (!planner.isNextCommitWriteThrough()) {
@@ -325,7 +343,10 @@ public final class BlockUploader implements BlockSink {
     return state.isLate() && !state.hasOpenRequest() && dropLate(file.dataVersion());
   }
 
-  /** Drops the late data that is in memory, if the file has reached this version without it. */
+  /**
+   * Drops late data that exists only in memory, if the given data version may include another
+   * mount's change, or if the data includes expired appends. Returns whether it dropped any.
+   */
   @CanIgnoreReturnValue
   public boolean dropLate(long version) {
     boolean hasDropped = state.dropLate(version);

@@ -26,18 +26,22 @@ import java.util.concurrent.atomic.LongAdder;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Loads the blocks that the file system has written: from the bucket or, while a block is inline,
- * from the Raft group of its file.
+ * Loads the blocks that the file system has written. A block is read from the bucket or, while it
+ * is still inline, from the Raft group that stores its file. Thread-safe.
  *
- * <p>A group drops an inline block only after its upload, so a block is reported missing only by a
- * GET that follows the group's answer. The age of a file decides only which is asked first.
- * Thread-safe.
+ * <p>A block can move from the group to the bucket during a read: a GET misses it, the leader
+ * uploads and drops it, and then the group does not have it either. A group drops an inline block
+ * only after its upload, so a block is reported missing only if a GET fails <i>after</i> the group
+ * has responded. The age of the file decides only which of the two is tried first.
  */
 public final class BucketBlockLoader implements CacheMissBlockLoader, AutoCloseable {
   /** A file that changed this recently is likely to have inline blocks. */
   private static final Duration RECENT = Duration.ofSeconds(10);
 
-  /** Reads of older files are not worth a second thread: they ask the group if the GET fails. */
+  /**
+   * For a file that is older than this, the GET runs on the caller's thread and the group is
+   * queried only if the GET fails. Inline blocks are then too unlikely to justify a second thread.
+   */
   private static final Duration SETTLED = Duration.ofDays(1);
 
   /** How long a read waits for the store or the group before it tries the other. */
@@ -106,7 +110,10 @@ public final class BucketBlockLoader implements CacheMissBlockLoader, AutoClosea
     private final int length;
     private final List<ByteBuffer> into;
 
-    /** Whether the group has answered that it lacks the block, which is final. */
+    /**
+     * Whether the group has responded that it lacks the block. The block cannot become inline
+     * later.
+     */
     private boolean notInline;
 
     Read(SliceBlockId id, int offset, int length, List<ByteBuffer> into) {
@@ -121,7 +128,10 @@ public final class BucketBlockLoader implements CacheMissBlockLoader, AutoClosea
       objects.get(key, id.length(), offset, length, into);
     }
 
-    /** Returns false only if the block is not inline. */
+    /**
+     * Loads a block that is small enough to be inline. Returns false if the block is not inline and
+     * has not been loaded yet, in which case the caller must send a GET.
+     */
     boolean tryLoadSmall(InodeId inode) throws IOException {
       if (SmallWritesStates.isDrained(meta.fileSystem())) {
         try {
@@ -160,8 +170,8 @@ public final class BucketBlockLoader implements CacheMissBlockLoader, AutoClosea
     }
 
     /**
-     * Also asks the group if the GET is slow. The GET may outlast the call, so it has its own
-     * buffer.
+     * Sends a GET, and also queries the group if the GET is slow. The GET may still be running when
+     * this method returns, so it reads into a buffer of its own.
      */
     private boolean hedgedGet(InodeId inode) throws IOException {
       CompletableFuture<@Nullable ByteBuffer> result = new CompletableFuture<>();
@@ -234,7 +244,10 @@ public final class BucketBlockLoader implements CacheMissBlockLoader, AutoClosea
     }
   }
 
-  /** Returns the time since a file last changed. An unknown age is neither recent nor settled. */
+  /**
+   * Returns the time since a file last changed. If that is unknown, the result counts as neither
+   * {@link #RECENT} nor {@link #SETTLED}.
+   */
   private long ageSeconds(InodeId inode) {
     Attributes known = namespace.lastCached(inode);
     return known == null
@@ -242,7 +255,10 @@ public final class BucketBlockLoader implements CacheMissBlockLoader, AutoClosea
         : Math.abs(clock.now().getSeconds() - known.ctimeSeconds());
   }
 
-  /** Lets the queued GETs run, because their callers wait for them; closing the store ends them. */
+  /**
+   * Stops accepting GETs. The queued ones still run, because their callers are waiting for them;
+   * closing the object store ends them.
+   */
   @Override
   public void close() {
     gets.shutdown();

@@ -5,10 +5,15 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Orders the requests that change one file's data. One is in flight at a time, and none starts
- * while a commit of journaled blocks is in doubt. Marks have an order of their own, because commits
- * may wait for the bucket: the metaserver ignores the mark of a committed block. Guarded by the
- * file's lock, which only {@link Ticket#close} takes itself.
+ * Orders the requests that change one file's data. Only one is in flight at a time. None starts
+ * while a commit of journaled blocks is <i>in doubt</i>, which means that the mount does not know
+ * whether it was applied.
+ *
+ * <p>Requests that set a pending mark are ordered separately, so one can be in flight together with
+ * a commit. Otherwise close would have to wait for a commit that is itself waiting for the bucket.
+ * The overlap is safe, because the metaserver ignores a mark for a block that is already committed.
+ *
+ * <p>The caller must hold the file's lock. Only {@link Ticket#close} takes the lock itself.
  */
 public final class CommitOrder {
   enum Request {
@@ -24,14 +29,18 @@ public final class CommitOrder {
     KNOWN,
     /** A write-through commit got no response, and is retried before any other. */
     UNANSWERED,
-    /** Journaled blocks may be committed already. */
+    /** A commit of journaled blocks has failed, but may have been applied. */
     IN_DOUBT,
-    /** So may those of an earlier mount, and truncated since. Nothing of the file is served. */
+    /**
+     * An earlier mount has left blocks in the journal. They may already be committed, and the file
+     * may have been truncated since. The file cannot be accessed until they are reconciled.
+     */
     RECOVERING
   }
 
   /**
-   * The right to send one request. Nothing else ends the request, and closing it again is harmless.
+   * The permission to send one request. The request counts as in flight until its ticket is closed.
+   * Closing a ticket twice is harmless.
    */
   public final class Ticket implements AutoCloseable {
     private Request request;
@@ -40,7 +49,7 @@ public final class CommitOrder {
       this.request = request;
     }
 
-    /** Ends a commit, but keeps its turn for a merge of the file's tail. */
+    /** Ends a commit, but keeps the ticket so that a merge of the file's tail is sent next. */
     void continueWithMerge() {
       check(inFlight == this && request == Request.COMMIT, Request.MERGE);
       request = Request.MERGE;
@@ -86,10 +95,13 @@ public final class CommitOrder {
   private @Nullable Ticket marking;
   private Outcome outcome = Outcome.KNOWN;
 
-  /** Null unless that is the outcome. */
+  /** The commit to retry. It is null unless the outcome is {@link Outcome#UNANSWERED}. */
   private @Nullable PendingCommit unanswered;
 
-  /** The marks that later appends must follow, and the last ones that are known to be over. */
+  /**
+   * The pending marks of other mounts that must end before this mount's later appends are
+   * committed. The next field has the last such marks that are known to have ended.
+   */
   private List<PendingWrite> predecessors = List.of();
 
   private List<PendingWrite> endedPredecessors = List.of();
@@ -139,7 +151,10 @@ public final class CommitOrder {
     }
   }
 
-  /** A commit whose retry was declined is repeated as a whole, after all its uploads. */
+  /**
+   * Returns whether a commit may start. If the metaserver has declined the inline data of a retried
+   * commit, all its blocks must be uploaded first, because it can only be retried as a whole.
+   */
   boolean mayCommit() {
     return inFlight == null && !isInDoubt() && (unanswered == null || !unanswered.awaitsUploads());
   }

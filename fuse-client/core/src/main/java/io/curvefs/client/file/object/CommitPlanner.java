@@ -48,7 +48,9 @@ final class CommitPlanner {
   @GuardedBy("lock")
   private boolean commitQueued;
 
-  /** One caller's wait for the commit of the blocks up to {@code last}. */
+  /**
+   * The state of one caller's wait for the commit of all blocks up to sequence number {@code last}.
+   */
   static final class Flush {
     private long last;
     private long failuresBefore;
@@ -96,7 +98,7 @@ final class CommitPlanner {
     }
   }
 
-  /** An inline block is in the shared cache, so a commit may take it. */
+  /** Records that an inline block has been offered to the shared cache, so it can be committed. */
   void shared(PendingBlock block) {
     synchronized (lock) {
       block.shared(store.buffer());
@@ -104,14 +106,14 @@ final class CommitPlanner {
     }
   }
 
-  /** Returns the block's data, whose pages the caller then owns. */
+  /** Records a successful upload, and returns the block's data. The caller then owns its pages. */
   DirtyBlock uploaded(PendingBlock block) {
     synchronized (lock) {
       return overlay.uploaded(block);
     }
   }
 
-  /** Keeps the block for the next flush. */
+  /** Records a failed upload. The block stays in memory, and the next flush retries it. */
   void uploadFailed(PendingBlock block, Throwable failure) {
     synchronized (lock) {
       if (!block.isPending()) {
@@ -128,7 +130,9 @@ final class CommitPlanner {
       boolean predatesFlush =
           block.uploadFailed(store.buffer(), DirtyDataRetryPolicy.errorCodeOf(failure));
       if (predatesFlush && DirtyDataRetryPolicy.isRejection(failure)) {
-        lock.notifyAll(); // space may have been freed before the flush, which retries the upload
+        // The flush retries the upload instead of failing, because the user may have freed space in
+        // the bucket after this upload started.
+        lock.notifyAll();
       } else {
         lock.attemptFailed(block, failure);
       }
@@ -145,8 +149,8 @@ final class CommitPlanner {
   }
 
   /**
-   * Returns whether the caller must queue a background commit. At most one is queued, because all
-   * threads may be waiting for a metaserver.
+   * Returns whether the caller must queue a background commit. A file queues at most one, so that
+   * tasks do not pile up while all background threads are waiting for a metaserver.
    */
   boolean tryQueueCommit(int blocksMin) {
     synchronized (lock) {
@@ -192,7 +196,10 @@ final class CommitPlanner {
     }
   }
 
-  /** Returns the commit that the caller must send and then report; null if there is none. */
+  /**
+   * Starts the next commit, which the caller must send and whose outcome it must report. Returns
+   * null if nothing can be committed now.
+   */
   @Nullable Turn<PendingCommit> beginCommit() {
     synchronized (lock) {
       if (!order.mayCommit() || !awaitedPredecessors().isEmpty()) {
@@ -219,9 +226,11 @@ final class CommitPlanner {
   }
 
   /**
-   * Returns the data of the commit's inline blocks that were in memory; the caller owns its pages.
+   * Records a successful commit. Returns the data of its inline blocks that were still in memory;
+   * the caller then owns their pages.
    *
-   * @param sendsMore whether the caller keeps its turn for a merge, and then closes it
+   * @param sendsMore whether the caller keeps its turn in order to send a merge, and closes the
+   *     turn afterwards
    */
   Map<PendingBlock, DirtyBlock> committed(
       Turn<PendingCommit> turn, Attributes after, boolean sendsMore) {
@@ -242,7 +251,8 @@ final class CommitPlanner {
       }
       file.onCommitted(after);
       if (commit.request().getRepeated()) {
-        chunks.invalidate(); // newer extents may hide those of the first attempt
+        // If the first attempt was applied, newer extents may already hide these ones.
+        chunks.invalidate();
       }
       Map<PendingBlock, DirtyBlock> carried = new LinkedHashMap<>();
       if (commit.isWriteThrough()) {
@@ -254,7 +264,10 @@ final class CommitPlanner {
     }
   }
 
-  /** Another mount has changed the file, so the next commit omits unchanged bytes. */
+  /**
+   * Records that a conditional commit of mapped pages was rejected because another mount has
+   * changed the file. The next commit covers only the bytes that were changed here.
+   */
   void commitOutdated(Turn<PendingCommit> turn, PageChanges.Origin condition) {
     synchronized (lock) {
       condition.markShared();
@@ -262,7 +275,10 @@ final class CommitPlanner {
     }
   }
 
-  /** Turns the commit's inline blocks into blocks to upload, and returns the journaled ones. */
+  /**
+   * Records that the metaserver has declined a commit's inline data, so those blocks must be
+   * uploaded. Returns the journaled ones, which the caller must queue for their upload.
+   */
   List<PendingBlock> commitDeclined(Turn<PendingCommit> turn) {
     PendingCommit commit = turn.content();
     synchronized (lock) {
@@ -279,7 +295,10 @@ final class CommitPlanner {
     }
   }
 
-  /** The metaserver has rejected an append for want of a copy, and none could be made. */
+  /**
+   * Records that an append cannot be committed for now: the metaserver requires a copy of a block
+   * that spans two chunks, and {@link AppendCopier} could not make it.
+   */
   void commitPostponed(Turn<PendingCommit> turn, Throwable cause) {
     PendingCommit commit = turn.content();
     synchronized (lock) {
@@ -293,10 +312,11 @@ final class CommitPlanner {
   }
 
   /**
-   * Returns whether the blocks are journaled, and so must be {@link JournaledWrites#reconciled}.
-   * Others are kept for a retry, or dropped.
+   * Records a failed commit. Returns true if its blocks are journaled; they are then in doubt until
+   * {@link JournaledWrites#reconciled} is called. Write-through blocks are kept for a retry, or are
+   * dropped if the error is permanent.
    *
-   * @param refused null after an internal error
+   * @param refused the error; null after an internal error
    */
   boolean commitFailed(Turn<PendingCommit> turn, @Nullable ErrorCodeException refused) {
     PendingCommit commit = turn.content();
@@ -304,7 +324,8 @@ final class CommitPlanner {
       if (!commit.isWriteThrough()) {
         turn.ticket().endInDoubt();
         if (refused != null && refused.errorCode() == ErrorCode.ENOENT) {
-          // Certain, because a retry of an applied commit gets the first reply.
+          // The commit was certainly not applied: the retry of an applied commit would have
+          // received the first reply instead of ENOENT.
           commit.blocks().forEach(PendingBlock::commitRejected);
         }
         return true;
@@ -327,7 +348,11 @@ final class CommitPlanner {
     }
   }
 
-  /** Makes a commit of late data fail if another mount has changed the file, or may be about to. */
+  /**
+   * Makes a commit of late data conditional on the data version, so that it fails if another mount
+   * has changed the file. A commit of expired appends is made to fail in any case, because another
+   * mount may be about to continue the file without them.
+   */
   void setCondition(CommitExtents.Builder request, PendingCommit commit, boolean isLate) {
     synchronized (lock) {
       request.clearIfVersion();

@@ -7,19 +7,24 @@ import io.curvefs.slice.WriteOrder;
 import java.util.List;
 
 /**
- * Tracks what one file's uncommitted blocks know of other mounts' changes, and cuts them
- * accordingly. Guarded by the file's lock.
+ * Tracks which changes by other mounts have been taken into account for one file's uncommitted
+ * blocks, and removes the data that those changes supersede. For example, if another host has
+ * overwritten the first half of a marked block, only the second half is committed. The caller must
+ * hold the file's lock.
  */
 final class ConflictState {
   private WriteBasis latest = WriteBasis.UNKNOWN;
 
-  /** That of the oldest dirty data. */
+  /** The session and data version at which the oldest dirty data was written. */
   private WriteBasis dirty = WriteBasis.UNKNOWN;
 
-  /** The data version up to which the blocks reflect all changes. */
+  /** The blocks have been compared with all changes up to this data version. */
   private long checkedVersion = -1;
 
-  /** The data version up to which no other mount has followed any unacknowledged write. */
+  /**
+   * Up to this data version, only this mount has changed the file since the oldest unacknowledged
+   * write. Commits and marks of late data are conditional on this version.
+   */
   private long ownVersion = -1;
 
   private boolean isContested;
@@ -42,8 +47,10 @@ final class ConflictState {
   }
 
   /**
+   * Records the session and data version on which a newly sealed block is based.
+   *
    * @param isOnly whether no other block is pending
-   * @param dirtyBlocks how many remain
+   * @param dirtyBlocks the number of dirty blocks that remain
    */
   void sealed(PendingBlock block, boolean isOnly, int dirtyBlocks) {
     block.setBasis(dirty);
@@ -51,14 +58,16 @@ final class ConflictState {
       checkedVersion = dirty.version();
       isContested = false;
     }
-    if (dirtyBlocks <= 1) { // a sequential writer may never be without dirty data
+    if (dirtyBlocks <= 1) {
+      // Advance even if one dirty block remains, because a sequential writer may always have one.
       dirty = latest;
     }
   }
 
   /**
-   * Records the reply to a commit or mark of this mount. If the request has replaced a version that
-   * this class knows, no other mount has changed the file in between.
+   * Records the reply to a commit or mark of this mount. If the request has replaced a tracked
+   * version, no other mount has changed the file in between, so that version advances. For example,
+   * a commit from version 7 to 8 advances a tracked 7, but not a tracked 6.
    */
   void changedLocally(Attributes after) {
     long previous = after.previousDataVersion();
@@ -70,7 +79,10 @@ final class ConflictState {
     return version <= checkedVersion;
   }
 
-  /** Cuts the marked blocks, and returns whether any has changed. */
+  /**
+   * Removes from the marked blocks the ranges that other mounts have overwritten since. Returns
+   * whether any block has lost data.
+   */
   boolean cut(LaterChanges changes, List<PendingBlock> journaled) {
     checkedVersion = Math.max(checkedVersion, changes.version());
     ownVersion = changes.isLate() ? changes.version() : ownVersion;
@@ -86,7 +98,10 @@ final class ConflictState {
     return hasCut;
   }
 
-  /** Gives up the abandoned blocks and all later ones. Returns false if none was left. */
+  /**
+   * Discards the data of the abandoned blocks and of all later journaled blocks. Returns false if
+   * the abandoned blocks were already discarded or are no longer pending.
+   */
   boolean abandon(LaterChanges changes, SealedBlockQueue pending) {
     List<PendingBlock> abandoned = changes.abandoned();
     if (abandoned.isEmpty()
@@ -105,16 +120,18 @@ final class ConflictState {
   }
 
   /**
-   * Adds the condition for a mark that newly covers the blocks from this one on. Returns false if
-   * it would cover abandoned or expired blocks, which the next mount would then take for
-   * acknowledged.
+   * Adds the condition under which the metaserver may accept a mark, given the first block that the
+   * mark newly covers. Returns false if the mark must not be sent, because it would cover abandoned
+   * or expired blocks, which the next mount would then treat as acknowledged.
    */
   boolean addCondition(
       MarkPending.Builder mark, PendingBlock first, boolean isLate, boolean hasExpired) {
     mark.setWrittenIn(isLate ? 0 : first.basis().session())
         .setCheckedVersion(isLate ? ownVersion : isContested ? -1 : checkedVersion);
     if (first.isAppend() && !isLate && !hasExpired) {
-      mark.setCheckedVersion(-1); // a retry in the next session must not make it acknowledged
+      // The append expires with its session, so a retry of this mark in the next session must not
+      // make it acknowledged.
+      mark.setCheckedVersion(-1);
     }
     return first.sequence() > abandonedUpTo && !(isLate && hasExpired);
   }

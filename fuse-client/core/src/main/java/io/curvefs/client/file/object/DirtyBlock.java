@@ -25,7 +25,10 @@ public final class DirtyBlock {
   private final @Nullable BufferPage[] pages = new BufferPage[BYTES / PagePool.PAGE_BYTES];
   private final DirtyRanges dirty = new DirtyRanges();
 
-  /** The changed part of the written ranges; null until pages of a mapping are written. */
+  /**
+   * The bytes that programs have actually changed within the written ranges. It is null until pages
+   * of a mapping are written, because only those contain unchanged bytes.
+   */
   private @Nullable PageChanges changes;
 
   private final BlockPlacement placement;
@@ -39,10 +42,11 @@ public final class DirtyBlock {
   }
 
   /**
-   * Call it before each {@link #put}.
+   * Records which bytes of a write are actual changes. It must be called before each {@link #put}.
    *
    * @param offset the file offset of the data
-   * @param ofPages null for an ordinary write, which changes all its bytes
+   * @param ofPages the changes within mapped pages; null for an ordinary write, which changes all
+   *     its bytes
    */
   void trackChanges(long offset, int length, @Nullable PageChanges ofPages) {
     int from = (int) (offset % BYTES);

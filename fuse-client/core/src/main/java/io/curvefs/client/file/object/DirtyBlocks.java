@@ -20,11 +20,14 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The unsealed write buffers of one file, by the offset at which they start. They hold either
- * appends or other writes. Guarded by the file's lock.
+ * The unsealed write buffers of one file, indexed by the file offset at which they start. At any
+ * time they contain either only appends or only writes at fixed offsets. The caller must hold the
+ * file's lock.
  *
- * <p>Other writes use aligned blocks. The offsets of appends are only a guess of where their commit
- * will put them, so their blocks start anywhere, and a small append is never split between two.
+ * <p>Writes at fixed offsets use blocks that are aligned to 4 MiB. The offset of an append is only
+ * provisional, because its commit puts it at the end of the file. Blocks of appends therefore start
+ * at any offset. A small append is never split between two blocks, so that another host's append
+ * cannot land in the middle of a log line, for example.
  */
 final class DirtyBlocks {
   private final TreeMap<Long, DirtyBlock> windows = new TreeMap<>();
@@ -58,7 +61,10 @@ final class DirtyBlocks {
     return !isEmpty() && windows.firstEntry().getValue().placement() != BlockPlacement.AT_OFFSET;
   }
 
-  /** Whether a write can be added before the dirty data is sealed. */
+  /**
+   * Returns whether a write of this kind can be added. If not, the dirty data is of the other kind
+   * and must be sealed first.
+   */
   boolean accepts(boolean isAppend) {
     return isEmpty() || isAppend == areAppends();
   }
@@ -102,7 +108,10 @@ final class DirtyBlocks {
     return List.copyOf(windows.headMap(windows.lastKey(), room() <= 0).keySet());
   }
 
-  /** A block of appends ends with its chunk, or its commit would need a copy of all of it. */
+  /**
+   * Returns how many more bytes the last block of appends can take. Such a block ends at the end of
+   * its chunk, because a block that spans two chunks must be uploaded twice.
+   */
   private int room() {
     Map.Entry<Long, DirtyBlock> last = windows.lastEntry();
     return last == null
@@ -118,8 +127,10 @@ final class DirtyBlocks {
   }
 
   /**
-   * Returns a block's start, preceded by those of the adjacent dirty blocks that a sequential
-   * writer left before it. Committing the block without them would leave a hole in the file.
+   * Returns the start of a block, preceded by the starts of the adjacent dirty blocks that a
+   * sequential writer has left before it. For example, a writer that starts at 1 MiB never fills
+   * the first block. That block is sealed when the second is full, because committing only the
+   * second would leave a hole in the file.
    */
   private List<Long> leadingUpTo(long start) {
     long first = start;
@@ -135,7 +146,8 @@ final class DirtyBlocks {
 
   /** Turns a dirty block into a sealed one. Returns null if it no longer exists. */
   @Nullable PendingBlock seal(long start, SliceId fresh, boolean inline, Timestamp changed) {
-    long windowStart = areAppends() ? Math.min(start, windows.firstKey()) : start; // in order
+    // Appends must be sealed in order.
+    long windowStart = areAppends() ? Math.min(start, windows.firstKey()) : start;
     DirtyBlock window = windows.remove(windowStart);
     if (window == null) {
       return null;
@@ -144,7 +156,8 @@ final class DirtyBlocks {
     int length = window.dirtyBytes();
     int span = ranges.get(ranges.size() - 1).to();
     long fileEnd = windowStart + span;
-    boolean hasOffset = window.placement() == BlockPlacement.AT_OFFSET; // so its chunk is known
+    // Only a block with a fixed offset can continue a slice, because only its chunk is known.
+    boolean hasOffset = window.placement() == BlockPlacement.AT_OFFSET;
     OpenSlice continued =
         hasOffset && window.isDense() && !inline ? sliceEndingAt(windowStart) : null;
     SliceId slice = continued != null ? continued.id() : fresh;
@@ -207,7 +220,10 @@ final class DirtyBlocks {
     return last.getKey() + ranges.get(ranges.size() - 1).to();
   }
 
-  /** Omits appends, which are sealed before they are read. */
+  /**
+   * Returns the dirty blocks that overlap a range. Appends are omitted, because they are sealed
+   * before they are read.
+   */
   private Map<Long, DirtyBlock> within(long offset, long end) {
     return areAppends() ? Map.of() : windows.subMap(offset - offset % DirtyBlock.BYTES, end);
   }

@@ -42,7 +42,7 @@ public final class FileExtentCache {
   @GuardedBy("this")
   private long dataVersion = -1;
 
-  /** When that version was learned, on the monotonic clock. */
+  /** The time at which this mount learned of {@link #dataVersion}, on the monotonic clock. */
   @GuardedBy("this")
   private long versionLearnedAt;
 
@@ -110,8 +110,8 @@ public final class FileExtentCache {
   }
 
   /**
-   * Advances the cache to at least this version, because the extents of an older one would show
-   * holes.
+   * Discards the cached extents if they are older than this data version. Otherwise a read with the
+   * length of the newer version would find no extents for the new data, and return zeros.
    */
   synchronized void requireVersion(long version) {
     if (version > dataVersion) {
@@ -168,9 +168,9 @@ public final class FileExtentCache {
   }
 
   /**
-   * Caches a response. One with an older version is stale and ignored, unless it was requested
-   * after the newer version was learned: the metadata was then restored from a backup, and the
-   * cache is cleared.
+   * Caches the chunks of a response. A response with an older data version is normally stale, and
+   * is ignored. But if its request was sent after the newer version was learned, the metadata must
+   * have been restored from a backup, so the cache is cleared and adopts the older version.
    */
   @GuardedBy("this")
   private void update(

@@ -6,8 +6,9 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * The write-back journal as one file sees it. {@link JournaledWrites} calls it under the file's
- * lock, so that the records have the order of the file's changes. No method may block or call back.
+ * The write-back journal, as one file uses it. {@link JournaledWrites} calls it under the file's
+ * lock, so that the journal's records are in the same order as the file's changes. No method may
+ * block or call back.
  */
 public interface FileJournal {
   /**
@@ -16,7 +17,7 @@ public interface FileJournal {
    */
   JournalPosition append(PendingBlock block, List<ByteBuffer> content);
 
-  /** Returns the position of a block that is not appended. */
+  /** Returns the position for a block that bypasses the journal. */
   JournalPosition bypass();
 
   /** Records the modification time of the file's blocks up to a sequence number. */
@@ -25,7 +26,7 @@ public interface FileJournal {
   /** Records that this block replaces the one with the same position. */
   void rename(PendingBlock block);
 
-  /** Whether its disk has failed, so that its blocks cannot be uploaded. */
+  /** Returns whether the journal's disk has failed, so that its blocks cannot be uploaded. */
   boolean isLost();
 
   /** Returns when a block of any file was last uploaded from the journal. */

@@ -8,8 +8,8 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 
 /**
- * The one lock of a file's {@link UncommittedFileWrites}, with its bounded waits and the failures
- * that end them.
+ * The lock that protects all parts of one file's {@link UncommittedFileWrites}. It also provides
+ * timed waits for a change of that state, and records the failures that end such waits.
  */
 public final class FileWriteLock {
   private final ObjectIoContext store;
@@ -58,7 +58,10 @@ public final class FileWriteLock {
     notifyAll();
   }
 
-  /** Fails if an attempt after the given one has failed for a block up to a sequence number. */
+  /**
+   * Throws if an upload or commit has failed, after the attempt with the given number, for a
+   * pending block up to the given sequence number.
+   */
   synchronized void requireNoFailedAttemptSince(
       long before, SealedBlockQueue pending, long sequence) throws ErrorCodeException {
     if (attemptsFailed > before

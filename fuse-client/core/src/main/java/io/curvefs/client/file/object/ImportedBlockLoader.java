@@ -29,7 +29,10 @@ public final class ImportedBlockLoader implements CacheMissBlockLoader {
   private final CacheMissBlockLoader ownBlocks;
 
   /**
-   * @param sources follows {@link MetaClient#fileSystem}; remains owned by the caller
+   * Creates a loader.
+   *
+   * @param sources must track the sources in {@link MetaClient#fileSystem}; remains owned by the
+   *     caller
    * @param ownBlocks loads the blocks that the file system has written
    */
   public ImportedBlockLoader(
@@ -57,7 +60,11 @@ public final class ImportedBlockLoader implements CacheMissBlockLoader {
     }
   }
 
-  /** Reads a range, also if the source was added, changed or moved since the last heartbeat. */
+  /**
+   * Reads a range of an imported object. If the failure may be due to outdated settings, the read
+   * is retried with the current ones, because the source may have been added, changed or moved
+   * since the last heartbeat.
+   */
   private void read(ImportedObject object, int sliceOffset, List<ByteBuffer> into)
       throws IOException {
     ImportSource used = sourceOf(object);
@@ -72,7 +79,11 @@ public final class ImportedBlockLoader implements CacheMissBlockLoader {
     }
   }
 
-  /** Synchronized, so that reads that fail together send one request. */
+  /**
+   * Refetches the file system's settings if necessary, and returns whether the source differs from
+   * the one that a failed read has used. The method is synchronized, so that reads that fail
+   * together share the request that finds the change.
+   */
   private synchronized boolean hasChanged(ImportedObject object, @Nullable ImportSource used)
       throws ErrorCodeException {
     if (Objects.equals(sourceOf(object), used)) {

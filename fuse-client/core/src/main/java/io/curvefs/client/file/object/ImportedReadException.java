@@ -20,7 +20,10 @@ public final class ImportedReadException extends IOException {
     this.isStale = isStale;
   }
 
-  /** Returns a failure's message for a user, to whom the source may be closed. */
+  /**
+   * Returns a failure's message without the details of the source, for a user who may not be
+   * allowed to access that source.
+   */
   public static @Nullable String messageWithoutSource(Throwable failure) {
     for (Throwable one = failure; one != null; one = one.getCause()) {
       if (one instanceof ImportedReadException read) {

@@ -4,7 +4,9 @@ import io.curvefs.error.ErrorCodeException;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** Tells write-back the outcomes of one file's commits. Called without the file's lock. */
+/**
+ * Notifies write-back of the outcomes of one file's commits. It is called without the file's lock.
+ */
 public interface JournalCommitListener {
   JournalCommitListener NONE = new JournalCommitListener() {};
 

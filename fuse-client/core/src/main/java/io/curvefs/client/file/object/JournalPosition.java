@@ -10,11 +10,13 @@ import java.util.Map;
 /**
  * The position of a block in a write-back journal.
  *
- * @param writer the id of the journal's opening; 0 if there is none
- * @param sequence the number of its record, durable or not; 0 if it bypasses the journal
+ * @param writer the id that the journal chose when it was opened; 0 if there is none
+ * @param sequence the number of the block's record, durable or not; 0 if the block bypasses the
+ *     journal
  * @param watermark once the block is committed, the file's records up to this number are committed
- *     or obsolete. A block that bypasses the journal has one too, because after a disk failure the
- *     next mount may find records that were never reported durable
+ *     or obsolete. A block that bypasses the journal has a watermark too. For example, if the disk
+ *     reports an error for record 7 and the block is uploaded from memory instead, the next mount
+ *     may still find record 7, and must not commit it again
  */
 public record JournalPosition(long writer, long sequence, long watermark) {
   static final JournalPosition NONE = new JournalPosition(0, 0, 0);

@@ -37,7 +37,7 @@ public final class JournaledWrites {
   /**
    * The result of an append to the journal.
    *
-   * @param data the caller owns its pages
+   * @param data the block's data, whose pages the caller now owns
    * @param isPending false if the block was dropped during the append
    * @param isOldest whether no earlier journaled block is pending
    */
@@ -61,7 +61,10 @@ public final class JournaledWrites {
 
   // ---- for the holder of the lock ----
 
-  /** Appends a sealed block to the journal, unless it must bypass that. */
+  /**
+   * Appends a sealed block to the journal. The block bypasses the journal if the caller requests
+   * that, or if an earlier pending block has bypassed it.
+   */
   void offer(PendingBlock block, boolean bypasses) {
     block.offeredToJournal(
         bypasses || pending.hasWriteThrough()
@@ -84,7 +87,7 @@ public final class JournaledWrites {
     }
   }
 
-  /** The caller must then upload the block from memory. */
+  /** Records that a block could not be journaled. The caller must then upload it from memory. */
   public void appendFailed(PendingBlock block) {
     synchronized (lock) {
       block.appendFailed(store.buffer());
@@ -116,7 +119,10 @@ public final class JournaledWrites {
     }
   }
 
-  /** Returns the blocks that are durable in the journal, oldest first; none while in doubt. */
+  /**
+   * Returns the blocks that are durable in the journal, oldest first. The list is empty while a
+   * commit is in doubt.
+   */
   public List<PendingBlock> journaledBlocks() {
     synchronized (lock) {
       return order.isInDoubt() ? List.of() : pending.journaledPrefix();
@@ -144,7 +150,10 @@ public final class JournaledWrites {
     }
   }
 
-  /** Fails the callers that wait for a block, and returns whether it is the oldest. */
+  /**
+   * Records a failed upload, which fails the callers that are waiting for the block. Returns
+   * whether it is the file's oldest pending block.
+   */
   public boolean uploadFailed(PendingBlock block, Throwable cause) {
     synchronized (lock) {
       lock.attemptFailed(block, cause);
@@ -192,8 +201,9 @@ public final class JournaledWrites {
   }
 
   /**
-   * Returns the blocks whose marks would cover all that is durable in the journal; null if there
-   * are none.
+   * Starts a request that sets pending marks, and returns the last durable block of each writer
+   * that needs one. Returns null if no mark is needed. If all pending blocks are inline, this
+   * method first waits briefly for their commit.
    */
   public @Nullable Turn<List<PendingBlock>> beginMarking() throws ErrorCodeException {
     synchronized (lock) {
@@ -218,8 +228,8 @@ public final class JournaledWrites {
   }
 
   /**
-   * Completes the mark for the blocks up to this one with their length and its condition. Returns
-   * false if they must be committed instead.
+   * Fills in the length and the condition of a mark that covers the blocks up to the given one.
+   * Returns false if the blocks cannot be marked, and must be committed instead.
    */
   public boolean prepareMark(
       MarkPending.Builder mark, PendingBlock last, boolean isLate, boolean hasAppendedMarks) {
@@ -231,7 +241,8 @@ public final class JournaledWrites {
       for (PendingBlock block : pending.journaledPrefix()) {
         if (!marks.cover(block)) {
           boolean hasExpired = file.hasExpired(block);
-          // The reconciliation may have judged it late before this writer opened the file.
+          // An expired append is not marked while it is in doubt, because the reconciliation may
+          // have classified it as late before the current writer opened the file.
           return !(hasExpired && order.isInDoubt())
               && conflicts.addCondition(mark, block, isLate, hasExpired);
         }
@@ -253,7 +264,10 @@ public final class JournaledWrites {
     }
   }
 
-  /** Returns whether the attributes lack a mark that was set for the oldest pending block. */
+  /**
+   * Returns whether the oldest pending block had a mark that these attributes show to have ended,
+   * for example because another mount has truncated the file to zero.
+   */
   public boolean hasEndedMark(Attributes file) {
     synchronized (lock) {
       PendingBlock first = pending.first();
@@ -262,8 +276,9 @@ public final class JournaledWrites {
   }
 
   /**
-   * Removes and returns the blocks that the file's watermarks cover. Those that are not committed
-   * were discarded, or truncated by another mount.
+   * Removes and returns the blocks that the file's watermarks cover. Such a block is either
+   * committed, or was discarded, or was truncated away by another mount. In each case it must not
+   * be committed again.
    */
   public List<PendingBlock> removeCovered(Inode file) {
     synchronized (lock) {
@@ -278,16 +293,18 @@ public final class JournaledWrites {
         chunks.invalidate();
         truncated(covered);
       } else if (hasEndedMark(Attributes.of(file))) { // false if the inode predates a newer mark
-        marks.reset(Attributes.of(file)); // the metadata was restored from a backup
+        // A mark has ended without raising the watermark, so the metadata was restored from a
+        // backup.
+        marks.reset(Attributes.of(file));
       }
       return covered;
     }
   }
 
   /**
-   * Adopts the marks that an earlier mount has set for the recovered blocks. The caller passes
-   * every version of the inode whose watermarks it relies on: a mark that ends later is then
-   * noticed.
+   * Adopts the marks that an earlier mount has set for the recovered blocks. The caller must pass
+   * every version of the inode whose watermarks it relies on. Otherwise a mark could end between
+   * two reads of the inode without being noticed.
    */
   public void adoptMarks(Attributes file) {
     synchronized (lock) {
@@ -299,7 +316,10 @@ public final class JournaledWrites {
 
   // ---- other mounts' changes ----
 
-  /** Makes the journaled blocks yield to other mounts' changes, as after the end of a session. */
+  /**
+   * Treats the journaled blocks as if their session had ended, so that other mounts' changes take
+   * precedence over them.
+   */
   public void detachFromSession() {
     synchronized (lock) {
       pending
@@ -308,7 +328,10 @@ public final class JournaledWrites {
     }
   }
 
-  /** Returns the journaled blocks, unless they reflect all changes up to a data version. */
+  /**
+   * Returns the journaled blocks that must be compared with other mounts' changes. The list is
+   * empty if that was already done for all changes up to the given data version.
+   */
   public List<PendingBlock> blocksToCheck(long version, boolean isLate) {
     synchronized (lock) {
       boolean isChecked = conflicts.isChecked(version) && !(isLate && file.isOutdatedAt(version));
@@ -317,8 +340,9 @@ public final class JournaledWrites {
   }
 
   /**
-   * Takes from the journaled blocks what other mounts have changed since, and returns whether there
-   * was anything. If unacknowledged data is given up, the open handles fail.
+   * Removes from the journaled blocks the data that other mounts' later changes supersede, and
+   * returns whether there was any. If unacknowledged data is discarded, the file's open handles
+   * fail from then on.
    */
   @CanIgnoreReturnValue
   public boolean yieldTo(LaterChanges changes) {
@@ -358,8 +382,9 @@ public final class JournaledWrites {
   }
 
   /**
-   * Sets the modification time that the pending blocks give the file. The result completes when
-   * that is durable, and is null if the caller must commit the blocks instead.
+   * Sets the modification time that the commit of the pending blocks will give the file, and
+   * records it in the journal. The future completes when that record is durable. Returns null if a
+   * block is write-through, in which case the caller must commit the blocks instead.
    */
   public @Nullable CompletableFuture<Void> setJournaledMtime(Timestamp time)
       throws ErrorCodeException {
@@ -413,7 +438,10 @@ public final class JournaledWrites {
 
   // ---- recovery ----
 
-  /** Adopts the blocks that an earlier mount left in the journal, until they are reconciled. */
+  /**
+   * Adopts the blocks that an earlier mount left in the journal. The file cannot be accessed until
+   * {@link #reconciled} is called.
+   */
   public void recover(List<PendingBlock> blocks) {
     synchronized (lock) {
       order.beginRecovery();
@@ -421,7 +449,7 @@ public final class JournaledWrites {
     }
   }
 
-  /** Returns the blocks that are durable in the journal; null unless they are in doubt. */
+  /** Returns the journaled blocks that must be reconciled, or null if no commit is in doubt. */
   public @Nullable List<PendingBlock> blocksInDoubt() {
     synchronized (lock) {
       return order.isInDoubt()
@@ -433,9 +461,10 @@ public final class JournaledWrites {
   }
 
   /**
-   * Ends the doubt, and returns the blocks that the caller must upload.
+   * Records which of the blocks in doubt are committed, so that commits can resume. Returns the
+   * blocks that the caller must upload.
    *
-   * @param replacements the same data under new ids, for blocks that must not keep theirs
+   * @param replacements maps each block that must not keep its id to the same data under a new id
    */
   public List<PendingBlock> reconciled(
       List<PendingBlock> committed, Map<PendingBlock, PendingBlock> replacements) {
@@ -448,7 +477,9 @@ public final class JournaledWrites {
           order.isRecovering() ? pending.inState(BlockState.JOURNALED) : renamed;
       order.endDoubt();
       if (committed.stream().anyMatch(PendingBlock::isAppend)) {
-        chunks.lost(); // their offsets are unknown
+        // The metaserver has chosen the offsets of those appends, and this mount does not know
+        // them.
+        chunks.lost();
       } else if (!committed.isEmpty()) {
         chunks.invalidate();
       }

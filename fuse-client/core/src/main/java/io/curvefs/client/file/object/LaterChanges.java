@@ -6,14 +6,16 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * How the changes of other mounts affect a file's journaled blocks.
+ * Describes how the changes of other mounts affect a file's journaled blocks.
  *
  * @param version the data version up to which all changes are included
  * @param mtime the file's modification time
- * @param overwritten the ranges that marked blocks lose, as holes
- * @param abandoned the unmarked blocks that are given up, oldest first, with all later writes
+ * @param overwritten for each marked block that loses data, the changed ranges, as hole extents
+ * @param abandoned the unmarked blocks that must be discarded, oldest first. All later writes are
+ *     discarded with them
  * @param isContested whether unmarked blocks overlap a change that their mount had not seen
- * @param isLate whether they were judged as late data, which yields to a change anywhere
+ * @param isLate whether the blocks were treated as late data, which conflicts with a change
+ *     anywhere in the file
  */
 public record LaterChanges(
     long version,

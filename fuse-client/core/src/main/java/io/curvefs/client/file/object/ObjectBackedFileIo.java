@@ -122,7 +122,10 @@ public final class ObjectBackedFileIo implements FileIo {
     return length;
   }
 
-  /** Reads the appends that precede the call, and omits those that have no offset yet. */
+  /**
+   * Serves a read of a file to which this mount has appended. The result includes the appends that
+   * were accepted before the call. It omits concurrent ones whose offsets are not known yet.
+   */
   private int readWithPlacedAppends(ReadPatternTracker stream, long offset, ByteBuffer dst)
       throws IOException {
     long end = offset + dst.remaining();
@@ -383,7 +386,9 @@ public final class ObjectBackedFileIo implements FileIo {
   }
 
   /**
-   * After a partition, a restarted job must not resume from appends that are about to be dropped.
+   * Settles the appends of dead writers from a lost session before the file's length is reported.
+   * For example, a job that is restarted after a network partition resumes from the length that it
+   * sees, so that length must not include appends that are about to be dropped.
    */
   private void awaitLateAppends() throws ErrorCodeException {
     if (!overlay.hasUncommittedAppends()
@@ -392,7 +397,8 @@ public final class ObjectBackedFileIo implements FileIo {
         || !written.writers().areDead(true)) {
       return;
     }
-    var unused = store.meta().session(); // shows whether theirs has ended
+    // Waiting for a session reveals whether the session of those appends has ended.
+    var unused = store.meta().session();
     if (written.hasLostSession() && written.isWriteThrough() && written.hasOpenRequest()) {
       try {
         uploader.awaitCommitted();
@@ -402,7 +408,10 @@ public final class ObjectBackedFileIo implements FileIo {
     }
   }
 
-  /** Whether the earlier end is gone, as when a concurrent caller has dropped obsolete blocks. */
+  /**
+   * Returns whether the uncommitted data now ends before the end that the caller saw earlier. That
+   * happens if a concurrent caller has dropped obsolete blocks, for example.
+   */
   private boolean hasShrunk(WriteOverlay.UncommittedChanges earlier, Attributes committed) {
     if (earlier.end() <= committed.length()) {
       return false;
@@ -412,8 +421,8 @@ public final class ObjectBackedFileIo implements FileIo {
   }
 
   /**
-   * Waits until the sealed blocks are committed. If they are dropped or lost instead, only their
-   * users get the error.
+   * Waits until the sealed blocks are committed. If they were dropped, or are on a failed journal
+   * disk, this method returns normally, because only the users of that file should get the error.
    */
   void awaitVisible() throws IOException {
     try {
@@ -446,7 +455,7 @@ public final class ObjectBackedFileIo implements FileIo {
 
   void flushOlderThan(Duration age) {
     writer.flushOlderThan(age);
-    uploader.scheduleCommitIfDue(); // a backoff may have prevented it
+    uploader.scheduleCommitIfDue(); // A commit that was due may have been skipped during a backoff.
   }
 
   @Override

@@ -39,7 +39,10 @@ import org.slf4j.LoggerFactory;
 public final class ObjectFileIoProvider implements FileIoProvider {
   private static final Logger log = LoggerFactory.getLogger(ObjectFileIoProvider.class);
 
-  /** How long an unmount waits for marks, as when the metaservers are shutting down too. */
+  /**
+   * The longest time that an unmount waits for pending marks to be set. The metaservers may not
+   * respond, for example because they are shutting down too.
+   */
   private static final Duration FINAL_MARKS_TIMEOUT = Duration.ofSeconds(5);
 
   private static final int COMMIT_THREADS_MAX = 128;
@@ -60,7 +63,9 @@ public final class ObjectFileIoProvider implements FileIoProvider {
   private final MountReadAhead readAhead;
 
   /**
-   * @param bucket like {@code cache}, remains owned by the caller
+   * Creates the data path and starts its timers.
+   *
+   * @param bucket remains owned by the caller, as does {@code cache}
    * @param commitAge the age at which the dirty data of an open file is committed
    * @param opener opens the sinks that make written data durable
    */
@@ -213,7 +218,10 @@ public final class ObjectFileIoProvider implements FileIoProvider {
     return sinks;
   }
 
-  /** Call {@link #flushForUnmount} first. */
+  /**
+   * Stops the data path, and drops any data that is not durable. The caller must call {@link
+   * #flushForUnmount} first.
+   */
   @Override
   public void close() {
     siblings.close();
@@ -222,7 +230,8 @@ public final class ObjectFileIoProvider implements FileIoProvider {
     store.tails().awaitIdle();
     timer.shutdownNow();
     background.shutdownNow();
-    mergeReads.shutdown(); // a merge waits for its queued reads
+    // Not shutdownNow, because a merge would wait for the reads that were discarded.
+    mergeReads.shutdown();
     wholeFileExecutor.shutdownNow();
   }
 }

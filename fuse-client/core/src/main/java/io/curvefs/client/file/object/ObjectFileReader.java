@@ -36,8 +36,8 @@ final class ObjectFileReader {
   private static final Logger log = LoggerFactory.getLogger(ObjectFileReader.class);
 
   /**
-   * A read refetches the extents and retries if an object is missing after a compaction or another
-   * mount's truncate.
+   * The maximum number of attempts of one read. An object may be missing after a compaction or
+   * another mount's truncate; the read then refetches the extents and retries.
    */
   private static final int ATTEMPTS = 4;
 
@@ -53,7 +53,10 @@ final class ObjectFileReader {
   private final CachedBlockReader blocks;
   private final @Nullable PendingContent remote;
 
-  /** The kernel repeats a failed read and splits a large one, so the cause is logged once. */
+  /**
+   * Whether an ESTALE error was logged. It is logged only once, because the kernel retries a failed
+   * read and splits a large one.
+   */
   private final AtomicBoolean hasLoggedStale = new AtomicBoolean();
 
   ObjectFileReader(
@@ -80,6 +83,8 @@ final class ObjectFileReader {
   }
 
   /**
+   * Reads up to the given file length, and returns the number of bytes read.
+   *
    * @param withAppends whether sealed appends are read at their provisional offsets
    */
   int read(
@@ -92,7 +97,8 @@ final class ObjectFileReader {
     CachedBlockReader.Read read =
         blocks.begin(stream, this::forEachBlock, offset, length, fileLength);
     int from = dst.position();
-    // copy before fetching the extents: dirty data may move into them concurrently
+    // Copy the dirty data before fetching the extents. Otherwise data that is sealed or committed
+    // between the two steps would be in neither.
     List<DirtyBlocks.DirtyDataCopy> dirty = overlay.copyDirty(offset, length);
     for (int attempt = 1; ; attempt++) {
       try {
@@ -106,7 +112,9 @@ final class ObjectFileReader {
         chunks.invalidate();
       } catch (ImportedReadException e) {
         TierTrace.current().served(ServiceTier.STORE, 0);
-        chunks.invalidate(); // the file may have been materialized, and its source given up
+        // The file may have been copied into the file system's own bucket since, and its source
+        // removed.
+        chunks.invalidate();
         if (attempt == ATTEMPTS || needsSlice(e.slice(), offset, length)) {
           throw reported(e);
         }
@@ -134,7 +142,10 @@ final class ObjectFileReader {
     return false;
   }
 
-  /** Converts a changed or deleted source object to ESTALE, which only this method logs. */
+  /**
+   * Returns the error for a failed read of imported data. If the source object was changed or
+   * deleted, that is ESTALE, whose cause is logged here because no caller logs it.
+   */
   private IOException reported(ImportedReadException failure) {
     if (!failure.isStale()) {
       return failure;

@@ -67,7 +67,9 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
       int length =
           src.remaining() <= DirtyBlock.BYTES ? src.remaining() : DirtyBlock.BYTES - within;
       Deque<BufferPage> pages =
-          isAppend // its blocks start anywhere, and it may reach a third at the end of a chunk
+          // Blocks of appends start at any offset, so assume the worst alignment. At the end of a
+          // chunk, the data may also reach a third block, which needs one more page.
+          isAppend
               ? store.buffer().acquireFor(PagePool.PAGE_BYTES - 1, length + PagePool.PAGE_BYTES)
               : store.buffer().acquireFor(within, length);
       List<Long> due;
@@ -125,7 +127,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
     return sent;
   }
 
-  /** Called when no further flush will be requested. Data that is not durable is dropped. */
+  /** Drops the data that is not durable. It is called when no further flush will be requested. */
   void abandon() {
     state.abandon(this);
   }
@@ -154,7 +156,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
 
   private void flushOld() {
     try {
-      // No caller waits, so the data does not need to pass through Raft.
+      // No caller is waiting, so the data is uploaded instead of being sent inline through Raft.
       makeDurable(false);
     } catch (IOException e) {
       log.error("inode {}: {}", inode, e.getMessage());

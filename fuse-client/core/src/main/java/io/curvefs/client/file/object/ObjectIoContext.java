@@ -38,9 +38,9 @@ public record ObjectIoContext(
   }
 
   /**
-   * Uploads a block and stores it in the shared cache at the same time. The future has the outcome
-   * of the upload, and completes when neither needs the content any more. A block is therefore in
-   * the shared cache before it is committed.
+   * Uploads a block, and stores it in the shared cache at the same time. The future reports the
+   * outcome of the upload alone, but completes only when both have finished with the content. The
+   * shared cache is therefore written before the block is committed.
    */
   public CompletableFuture<Void> upload(SliceBlockId id, List<ByteBuffer> content) {
     List<ByteBuffer> views = content.stream().map(ByteBuffer::duplicate).toList();

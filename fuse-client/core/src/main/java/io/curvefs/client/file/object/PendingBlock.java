@@ -22,10 +22,11 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A sealed block, and the extents that will reference it. Only {@link UncommittedFileWrites} and
- * its parts change it, under their lock; each event checks the {@link BlockState} that it starts
- * from. The public accessors need no lock while the caller is appending, uploading or reconciling
- * the block.
+ * A block that is sealed but not yet committed, with the extents that will reference it.
+ *
+ * <p>Only {@link UncommittedFileWrites} and its parts change a block, under the file's lock. Each
+ * event checks that it is legal in the current {@link BlockState}. The public accessors need no
+ * lock while the caller is appending, uploading or reconciling the block.
  */
 public final class PendingBlock {
   /** The protobuf tag and length that precede an extent. */
@@ -41,20 +42,32 @@ public final class PendingBlock {
   private Timestamp mtime;
   private BlockPlacement placement = BlockPlacement.AT_OFFSET;
 
-  /** For an append: the marks of other mounts' appends that its writer's open has seen. */
+  /**
+   * For an append, the pending marks of other mounts' appends that existed when its writer opened
+   * the file. The block is committed only after those marks have ended or are lost.
+   */
   private List<PendingWrite> predecessors = List.of();
 
-  /** In file order. Only {@link #omitUnchanged} changes them, and may leave none. */
+  /**
+   * The block's extents, in file order. Only {@link #omitUnchanged} changes them, and may leave
+   * none.
+   */
   private List<Extent> extents;
 
-  /** What later changes of other mounts have left of the extents; null if that is all. */
+  /**
+   * The parts of the extents that other mounts have not overwritten or truncated since. It is null
+   * if the block has lost nothing.
+   */
   private volatile @Nullable List<Extent> surviving;
 
   private volatile WriteBasis basis = WriteBasis.UNKNOWN;
   private volatile boolean outlivesSession;
   private volatile long restoredMillis = -1;
 
-  /** Null unless the extents include unchanged bytes of mapped pages, and may still be cut. */
+  /**
+   * The bytes that programs have changed in mapped pages. It is null unless the extents also
+   * include unchanged bytes, and those can still be removed.
+   */
   private @Nullable PageChanges pageChanges;
 
   /** The data; null once it is in the bucket or durable elsewhere. */
@@ -62,21 +75,27 @@ public final class PendingBlock {
 
   private @Nullable InlineBlock inline;
 
-  /** Its number in the commit order. A replacement block has the same number. */
+  /** The block's number in the commit order. A block that replaces it gets the same number. */
   private long sequence;
 
-  /** The number of the file's attempt that last failed for it; 0 if it has succeeded since. */
+  /**
+   * The number of the last failed upload or commit of this block, counted over the whole file. A
+   * successful upload resets it to 0.
+   */
   private long failedAttempt;
 
-  /** An upload from memory has failed at least once. */
+  /** Whether an upload from memory has failed at least once. */
   private boolean retried;
 
-  /** The upload in flight started before a flush that waits for it. */
+  /** Whether the upload in flight was started before a flush that is now waiting for it. */
   private boolean predatesFlush;
 
   private boolean hasObject;
 
-  /** The commits that were sent, possibly by an earlier mount, and not certainly rejected. */
+  /**
+   * The number of commits of this block that were sent, possibly by an earlier mount, and are not
+   * known to have been rejected.
+   */
   private int commitsSent;
 
   private PendingBlock(
@@ -138,7 +157,10 @@ public final class PendingBlock {
     return block;
   }
 
-  /** Takes the place of the block that was {@link #renamed} to this one. */
+  /**
+   * Takes over the sequence number and state of the block from which this one was created by {@link
+   * #renamed}.
+   */
   void replace(PendingBlock original) {
     sequence = original.sequence;
     basis = original.basis;
@@ -184,7 +206,10 @@ public final class PendingBlock {
     return left == null ? extents : left;
   }
 
-  /** Whether nothing of it survives. It needs no upload, and its commit only raises a watermark. */
+  /**
+   * Returns whether the block has lost all its data to later changes. Such a block needs no upload,
+   * and its commit only raises the watermark.
+   */
   public boolean isSuperseded() {
     List<Extent> left = surviving;
     return left != null && left.isEmpty();
@@ -207,18 +232,25 @@ public final class PendingBlock {
     return placement;
   }
 
-  /** Must precede the block's addition to its queue. */
+  /**
+   * Sets the placement that the journal has recorded. It must be called before the block is queued.
+   */
   public void setPlacement(BlockPlacement recorded) {
     placement = recorded;
   }
 
-  /** Whether its offset is provisional, because its commit puts it at the end of the file. */
+  /**
+   * Returns whether the block contains appends. Its offset is then provisional, because its commit
+   * puts it at the end of the file.
+   */
   public boolean isAppend() {
     return placement != BlockPlacement.AT_OFFSET;
   }
 
   /**
-   * Whether one commit can carry this block and then another. It orders appends by their chunks.
+   * Returns whether one commit can contain this block followed by the given one. Both must be of
+   * the same kind. Appends must also wait for the same marks and must not go back to an earlier
+   * chunk, because the metaserver places the appends of a commit in the order of their chunks.
    */
   boolean mayPrecede(PendingBlock next) {
     return isWriteThrough() == next.isWriteThrough()
@@ -243,27 +275,35 @@ public final class PendingBlock {
     return basis;
   }
 
-  /** Must precede the first commit of a journaled block. */
+  /**
+   * Sets the session and data version at which the block was written. For a journaled block, it
+   * must be called before the first commit.
+   */
   public void setBasis(WriteBasis known) {
     basis = known;
   }
 
   /**
-   * Whether it is an append of an earlier session, and so is dropped if it is late, even from an
-   * unchanged file. A successor may have resumed from the length without it, which no metadata
-   * shows until its first commit.
+   * Returns whether this block is an append from an earlier session. If such a block is late, it is
+   * dropped even if the file is unchanged. For example, a killed job may have been restarted on
+   * another host, and have resumed from the length without this block. The metadata does not show
+   * that until the new job's first commit.
    */
   public boolean isExpiredAppend(int session) {
     return isAppend() && !outlivesSession && (basis.session() == 0 || basis.session() != session);
   }
 
-  /** Exempts it from {@link #isExpiredAppend}: it may be acknowledged, or have a live writer. */
+  /**
+   * Exempts the block from {@link #isExpiredAppend}, because it may have been acknowledged or its
+   * writer may still be alive.
+   */
   public void outliveSession() {
     outlivesSession = true;
   }
 
   /**
-   * See {@code JournalBlock.restored_millis}. It is negative if the journal has not recorded it.
+   * Returns the file system's {@code restored_millis} from when the block was journaled, which
+   * reveals a later restore of the metadata. It is negative if the journal has not recorded it.
    */
   public long restoredMillis() {
     return restoredMillis;
@@ -332,7 +372,10 @@ public final class PendingBlock {
     return failedAttempt > attempt;
   }
 
-  /** Returns null unless the block is ready and has unchanged bytes. */
+  /**
+   * Returns the mapped file whose pages this block contains. Returns null unless the block is ready
+   * to be committed and its extents include unchanged bytes.
+   */
   PageChanges.@Nullable Origin origin() {
     return pageChanges != null && is(BlockState.READY) ? pageChanges.origin() : null;
   }
@@ -357,24 +400,31 @@ public final class PendingBlock {
     mtime = time;
   }
 
-  /** The journal has accepted the block, or has given it the position of one that bypasses it. */
+  /**
+   * Records the position that the journal has given the block. The position shows whether the
+   * journal has accepted the block or the block bypasses it.
+   */
   void offeredToJournal(JournalPosition given, DirtyMemoryLimiter buffer) {
     position = given;
     if (!isWriteThrough()) {
       state = state.to(BlockState.APPENDING);
-      pageChanges = null; // the journal has fixed the extents
+      // The journal's record contains the extents, so they can no longer change.
+      pageChanges = null;
       buffer.sending(pageCount());
     }
   }
 
-  /** Returns the data, whose pages the caller then owns. */
+  /**
+   * Records that the block is durable in the journal, and returns its data. The caller then owns
+   * the pages.
+   */
   DirtyBlock appended(DirtyMemoryLimiter buffer) {
     moveIfPending(BlockState.JOURNALED);
     skipUploadIfSuperseded();
     return endSending(buffer);
   }
 
-  /** Falls back to an upload from memory. */
+  /** Records that the journal could not store the block, which must now be uploaded from memory. */
   void appendFailed(DirtyMemoryLimiter buffer) {
     moveIfPending(BlockState.SEALED);
     position = new JournalPosition(position.writer(), 0, position.watermark());
@@ -392,13 +442,19 @@ public final class PendingBlock {
     return content();
   }
 
-  /** An inline block is in the shared cache. It keeps its pages until its commit. */
+  /**
+   * Records that an inline block has been offered to the shared cache. The block keeps its pages
+   * until its commit.
+   */
   void shared(DirtyMemoryLimiter buffer) {
     moveIfPending(BlockState.READY);
     releaseUnlessPending(buffer);
   }
 
-  /** The block is in the bucket, or is journaled, inline and in the shared cache. */
+  /**
+   * Records that the block is in the bucket. For a journaled inline block, it records instead that
+   * the block has been offered to the shared cache.
+   */
   void uploaded() {
     if (!isSuperseded() || !is(BlockState.READY)) {
       moveIfPending(BlockState.READY);
@@ -407,7 +463,9 @@ public final class PendingBlock {
     failedAttempt = 0;
   }
 
-  /** Returns whether the failed upload started before the latest flush. */
+  /**
+   * Records a failed upload, and returns whether that upload was started before the latest flush.
+   */
   boolean uploadFailed(DirtyMemoryLimiter buffer, ErrorCode error) {
     state = state.to(BlockState.AWAITING_RETRY);
     buffer.failed(retried ? 0 : pageCount(), error);
@@ -431,7 +489,7 @@ public final class PendingBlock {
     predatesFlush = !is(BlockState.AWAITING_RETRY);
   }
 
-  /** Gives up all but these parts of a journaled block. */
+  /** Reduces a journaled block to the given extents, and discards the rest of its data. */
   void cutTo(List<Extent> left) {
     surviving = left;
     skipUploadIfSuperseded();
@@ -452,7 +510,7 @@ public final class PendingBlock {
     commitsSent--;
   }
 
-  /** Turns an inline block into one to upload. */
+  /** Records that the metaserver has declined the block's inline data, so it must be uploaded. */
   void declined(DirtyMemoryLimiter buffer) {
     state = state.to(isWriteThrough() ? BlockState.AWAITING_RETRY : BlockState.JOURNALED);
     inline = null;
@@ -462,7 +520,10 @@ public final class PendingBlock {
     }
   }
 
-  /** Moves to a final state, and releases the pages unless I/O in flight uses them. */
+  /**
+   * Moves the block to a final state. Its pages are released now, unless an upload or a journal
+   * write in flight still uses them.
+   */
   void end(BlockState last, DirtyMemoryLimiter buffer) {
     BlockState before = state;
     state = state.to(last);

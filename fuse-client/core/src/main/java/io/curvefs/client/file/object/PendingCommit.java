@@ -14,8 +14,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * One attempt to commit blocks, which are all {@linkplain PendingBlock#mayPrecede of one kind}.
  *
- * @param attributes the attribute changes that are sent with it
- * @param condition not null for the first attempt of a commit that requires this origin's version
+ * @param attributes the attribute changes that are sent with the commit
+ * @param condition the mapped file whose data version the commit requires. It is set only for the
+ *     first attempt of a commit that includes unchanged bytes of mapped pages
  */
 record PendingCommit(
     List<PendingBlock> blocks,
@@ -64,13 +65,17 @@ record PendingCommit(
     byChunk.values().forEach(request::addChunks);
     request.setAppend(last.isAppend() && !byChunk.isEmpty());
     if (condition != null) {
-      // The metaserver applies a repeated commit only to the version that it names.
+      // The metaserver applies a repeated commit only if the file has the version that it names, so
+      // that flag also serves to make a first attempt conditional.
       request.setRepeated(true).setKnownVersion(condition.version());
     }
     return new PendingCommit(blocks, request, attributes, condition);
   }
 
-  /** Returns the next attempt, which is applied at most once, and never over newer data. */
+  /**
+   * Returns a retry of this commit. The metaserver applies it at most once, and never over newer
+   * data.
+   */
   PendingCommit repeated(SetAttributes newest) {
     return new PendingCommit(blocks, request.setRepeated(true), newest, null);
   }

@@ -17,11 +17,14 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One file's pending blocks, in sealing order. Journaled blocks come first, and none is appended
- * after a write-through block, so a failure loses only a suffix of the queue. Guarded by the file's
- * lock.
+ * The queue of one file's pending blocks, in the order in which they were sealed. The caller must
+ * hold the file's lock.
  *
- * <p>A journal can hold terabytes of one file, so writes, reads and commits use indexes.
+ * <p>Journaled blocks come first: while a write-through block is pending, later blocks bypass the
+ * journal too. A failure therefore loses only the end of the queue, never a block in the middle.
+ *
+ * <p>A journal can contain terabytes of one file, so writes, reads and commits use indexes instead
+ * of scanning the queue.
  */
 final class SealedBlockQueue {
   /**
@@ -36,8 +39,9 @@ final class SealedBlockQueue {
   private final Map<Integer, Map<Long, PendingBlock>> byChunk = new HashMap<>();
 
   /**
-   * Includes all blocks that are {@linkplain #isUndurable undurable}, in order. The write buffer
-   * bounds their number, and a block that is durable stays so.
+   * The blocks that are {@linkplain #isUndurable not durable}, in order, and possibly some that
+   * have become durable since. The write buffer limits their number. A durable block never has to
+   * be added again.
    */
   private final Deque<PendingBlock> undurable = new ArrayDeque<>(1);
 
@@ -212,8 +216,9 @@ final class SealedBlockQueue {
   }
 
   /**
-   * Returns whether the ready blocks are worth a commit that nobody waits for: there are enough of
-   * them, or they are journaled and no further upload will trigger one.
+   * Returns whether the ready blocks justify a background commit. They do if there are enough of
+   * them. They also do if they are journaled and make up the whole queue, because no further upload
+   * would trigger their commit.
    */
   boolean isCommitDue(int blocksMin) {
     int ready = readyPrefix();
@@ -251,8 +256,9 @@ final class SealedBlockQueue {
   }
 
   /**
-   * Returns whether the oldest unfinished upload up to a sequence number is from memory and has
-   * never failed.
+   * Returns whether another block is likely to become ready soon, so that a flush should delay its
+   * commit. That is the case if the oldest unfinished upload, up to the given sequence number, is
+   * from memory and has never failed.
    */
   boolean isPrefixAboutToGrow(long sequence) {
     for (PendingBlock block : queue) {
@@ -299,7 +305,8 @@ final class SealedBlockQueue {
   }
 
   /**
-   * Returns where the blocks end, if they are appends that continue a file of this length; or 0.
+   * Returns the offset at which the pending blocks end, if all of them are contiguous appends that
+   * start at the given file length. Otherwise it returns 0.
    */
   long endOfAppendsAt(long length) {
     boolean continues =

@@ -7,12 +7,18 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
-/** Which of a file's journaled blocks its pending marks cover. Guarded by the file's lock. */
+/**
+ * Tracks which of a file's journaled blocks are covered by the pending marks that were set. The
+ * caller must hold the file's lock.
+ */
 final class SentMarks {
   /** The last sequence number that each writer has marked. */
   private final Map<Long, Long> sequences = new HashMap<>();
 
-  /** The inode version from which all those marks are set. */
+  /**
+   * The inode version by which all these marks had been set. Older attributes may lack a mark that
+   * has not ended.
+   */
   private long version;
 
   void add(long writer, long sequence, Attributes after) {
@@ -20,13 +26,16 @@ final class SentMarks {
     version = Math.max(version, after.version());
   }
 
-  /** Forgets all marks, and adopts those that the file has. */
+  /** Replaces all recorded marks with those in the given attributes. */
   void reset(Attributes file) {
     sequences.clear();
     adopt(file);
   }
 
-  /** Adds the marks that the file has. Those that have ended stay, for {@link #haveEnded}. */
+  /**
+   * Adds the marks in the given attributes. Recorded marks that have ended are kept, so that {@link
+   * #haveEnded} can detect them.
+   */
   void adopt(Attributes file) {
     file.pending().forEach(mark -> add(mark.getWriter(), mark.getSequence(), file));
   }

@@ -8,20 +8,28 @@ import io.curvefs.id.SessionId;
 import io.curvefs.id.SliceId;
 
 /**
- * Generates slice IDs from the session ID and a counter, without contacting a metaserver. The
- * counter continues across sessions, because a thread may still use the previous session. It starts
- * at the current time, because a session ID can be reused after a restore from a backup if some
- * metaservers run an older version, or if more than one session per second was created. A worker
- * continues the counter of its predecessor, whose session it resumes. Each cycle through the
- * counter's values uses other sessions, so no ID repeats. Thread-safe.
+ * Generates unique slice IDs from the session ID and a 32-bit counter, without contacting a
+ * metaserver. Thread-safe.
  *
- * <p>From the second cycle on, {@code curvefs clients} therefore lists the mount twice.
+ * <p>The counter is not reset for a new session, because a thread may still be using the previous
+ * one. A restarted worker resumes its predecessor's session, and so continues its counter too.
+ *
+ * <p>The counter starts at the current time, because a session ID can be reused after a restore
+ * from a backup. That is possible if some metaservers run an older version, or if more than one
+ * session per second was created.
+ *
+ * <p>Once the counter has cycled through all its values, the next cycle uses other sessions, so
+ * that no ID repeats. From the second cycle on, {@code curvefs clients} therefore lists the mount
+ * twice.
  */
 public final class SliceIdGenerator {
   /** The number of counter values; 0 is not used. */
   private static final long COUNT = 0xFFFF_FFFFL;
 
-  /** The words of {@link RecordKind#SLICE_COUNTER}. */
+  /**
+   * The indexes of the two words in the {@link RecordKind#SLICE_COUNTER} record: the counter's
+   * first value, and the number of IDs issued.
+   */
   private static final int FIRST = 0;
 
   private static final int ISSUED = 1;
@@ -36,7 +44,10 @@ public final class SliceIdGenerator {
   }
 
   /**
-   * @param first the initial counter value, 0 or more, unless the state has one
+   * Creates a generator.
+   *
+   * @param first the initial counter value, 0 or more. It is ignored if the state has an inherited
+   *     counter
    */
   SliceIdGenerator(SessionSupplier sessions, long first, MountState state) {
     this.sessions = sessions;

@@ -12,8 +12,9 @@ import java.util.function.LongSupplier;
  */
 public final class SmallWritePolicy {
   /**
-   * With more small flushes at once, PUTs overlap well enough, and the data is probably a dataset.
-   * The flushes that upload count too, so a parallel writer keeps uploading.
+   * The maximum number of concurrent small flushes that send their data inline. With more, the PUTs
+   * overlap well enough to hide their latency, and the data is probably a dataset. Flushes that
+   * upload are counted too, so a program that writes many files in parallel keeps uploading.
    */
   static final int PARALLEL_FLUSHES_MAX = 8;
 
@@ -31,7 +32,9 @@ public final class SmallWritePolicy {
   private final LongAdder parallel = new LongAdder();
 
   /**
-   * @param active whether the file system allows inline blocks now
+   * Creates the policy.
+   *
+   * @param active whether the file system currently allows inline blocks
    */
   public SmallWritePolicy(BooleanSupplier active, LongSupplier nanoTime) {
     this.active = active;

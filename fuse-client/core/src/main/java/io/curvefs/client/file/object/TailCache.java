@@ -8,9 +8,9 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The small objects that a mount has recently appended, merged or committed inline, so that neither
- * a merge nor reading them back needs a request. They are on the heap, because the block cache
- * would use a whole page for each. Thread-safe.
+ * Caches the small objects that a mount has recently appended, merged or committed inline, so that
+ * merging them or reading them back needs no request. They are stored on the heap, because the
+ * block cache would use a whole page for each. Thread-safe.
  */
 final class TailCache {
   private static final int BYTES_MAX = 16 << 20;
@@ -19,7 +19,7 @@ final class TailCache {
   /** The approximate heap size of a key and its map entry. */
   private static final int ENTRY_BYTES = 256;
 
-  /** Oldest first. */
+  /** The cached objects by their keys, oldest first. */
   @GuardedBy("this")
   private final Map<String, ByteBuffer> objects = new LinkedHashMap<>();
 

@@ -39,14 +39,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Merges the small extents that a mount appends, so that compaction scales with the number of
- * writers. The metaserver applies a merge only if the chunk still starts with the extents that were
- * read, which makes it safe against any concurrent change. Nothing depends on a file staying open.
- * Thread-safe.
+ * Merges the small extents that a mount has appended into larger ones, for example those of a log
+ * that is fsynced after each line. Each mount merges its own appends, so the capacity for
+ * compaction grows with the number of writers. Thread-safe.
  *
- * <p>The file's next commit waits for a merge, so appends cannot outrun it. After an inline commit
- * the writer must not wait for the store, so a small merge is inline too, and any other runs in the
- * background. Chunks with imported data are left to the metaserver.
+ * <p>A merge is safe against any concurrent change, because the metaserver applies it only if the
+ * chunk still starts with the extents that were read. The file does not have to stay open.
+ *
+ * <p>The file's next commit waits for a merge, so appends cannot outrun it. However, a writer whose
+ * commit was inline must not wait for the object store. In that case a small merge is sent inline
+ * too, and any other merge runs in the background. Chunks with imported data are left to the
+ * metaserver.
  */
 public final class TailMerger {
   private static final Logger log = LoggerFactory.getLogger(TailMerger.class);
@@ -58,7 +61,10 @@ public final class TailMerger {
    */
   private static final int CHECK_INTERVAL = 7;
 
-  /** Low enough for a merge to come before the metaserver would compact the chunk. */
+  /**
+   * A chunk with fewer extents is not merged. The limit is low enough that the mount merges a chunk
+   * before the metaserver would compact it.
+   */
   private static final int EXTENTS_MIN = 20;
 
   /** From this many extents on, a chunk without overwrites is merged whatever their size. */
@@ -68,7 +74,10 @@ public final class TailMerger {
   private static final int MEMORY_WAIT_SECONDS = 1;
   private static final int CLOSE_WAIT_SECONDS = 2;
 
-  /** Leaves most background threads to commits while the store hangs. */
+  /**
+   * The maximum number of background merges. It leaves most background threads free for commits
+   * while the object store hangs.
+   */
   private static final int BACKGROUND_MERGES_MAX = 32;
 
   private final Scheduler scheduler;
@@ -81,10 +90,15 @@ public final class TailMerger {
 
   private final Semaphore memory;
 
-  /** The first extents of failed copies, so that an unreadable object does not slow a writer. */
+  /**
+   * The first extent of each merge whose copy has recently failed. Those merges are skipped, so
+   * that an unreadable object does not slow down a writer again and again.
+   */
   private final Cache<Extent, Boolean> failed;
 
   /**
+   * Creates a merger.
+   *
    * @param reads runs the GETs of merges
    */
   public TailMerger(BucketBlockLoader bucket, Scheduler scheduler, Executor reads) {
@@ -122,7 +136,8 @@ public final class TailMerger {
       return List.of(); // overwrites are left to the metaserver
     }
     int phase = Math.floorMod(after.dataVersion(), CHECK_INTERVAL);
-    // A pending mark may have taken the version before that of a write-back commit.
+    // With write-back, a pending mark may have advanced the version just before this commit, and so
+    // have skipped the version that triggers a check.
     int marks = commit.getStagedCount() > 0 ? 1 : 0;
     List<Integer> due = new ArrayList<>();
     for (ChunkExtents chunk : commit.getChunksList()) {
@@ -258,7 +273,8 @@ public final class TailMerger {
     }
     ByteBuffer merged = ByteBuffer.allocate(bytes);
     for (Extent piece : extents) {
-      // Only the last block of a slice is small enough to be found, so it has the whole extent.
+      // The cache has only small blocks, and only the last block of a slice can be small. A block
+      // that is found therefore contains the whole extent.
       ByteBuffer source =
           bucket.written().find(store.key(ExtentBlocks.at(inode, piece, piece.getSliceOffset())));
       if (source == null) {

@@ -26,19 +26,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The uncommitted writes of one file. This class accepts, seals and drops them. Its parts share one
- * {@link FileWriteLock}:
+ * Stores the writes to one file from the moment they are accepted until they are committed. This
+ * class accepts writes, seals them into blocks, and drops them after a failure. Thread-safe.
  *
- * <ul>
- *   <li>{@link WriteOverlay} has the data that readers see;
- *   <li>{@link CommitOrder} has the request in flight, and {@link CommitPlanner} chooses the next
- *       commit;
- *   <li>{@link JournaledWrites} has the marks, if there is a journal.
- * </ul>
+ * <p>The rest of the state is divided among parts that share one {@link FileWriteLock}. {@link
+ * WriteOverlay} stores the data that readers see. {@link CommitOrder} tracks the request in flight,
+ * and {@link CommitPlanner} chooses the next commit. If the file uses a journal, {@link
+ * JournaledWrites} tracks its pending marks.
  *
- * <p>Each method is atomic. Under the lock there is no I/O, and no call to a class that can call
- * back: the uploaders ask for work with a {@code begin} method, and report its outcome.
- * Thread-safe.
+ * <p>Each method is atomic. Code that holds the lock does no I/O, and calls no class that can call
+ * back. Instead, an uploader obtains work from a method such as {@link CommitPlanner#beginCommit},
+ * does the I/O without the lock, and then reports the outcome.
  */
 public final class UncommittedFileWrites {
   private static final Logger log = LoggerFactory.getLogger(UncommittedFileWrites.class);
@@ -57,7 +55,7 @@ public final class UncommittedFileWrites {
   final ConflictState conflicts = new ConflictState();
   final DirtyDataRetryPolicy retry;
 
-  /** Null unless the file uses write-back. */
+  /** The write-back state of the file. It is null unless the file uses write-back. */
   @GuardedBy("lock")
   private @Nullable JournaledWrites journaled;
 
@@ -76,7 +74,10 @@ public final class UncommittedFileWrites {
   @GuardedBy("lock")
   private boolean writtenSinceFlush;
 
-  /** Whether other mounts can tell from the data version that this one has been writing. */
+  /**
+   * Whether this mount has advanced the file's data version, from which other mounts can detect
+   * that it is writing.
+   */
   @GuardedBy("lock")
   private boolean hasChangedVersion;
 
@@ -157,7 +158,10 @@ public final class UncommittedFileWrites {
 
   // ---- writing ----
 
-  /** Precedes each write. */
+  /**
+   * Records the session and data version at which the next write is accepted. It must be called
+   * before each write.
+   */
   void setBasis(WriteBasis basis) {
     synchronized (lock) {
       // A commit of this mount may have ended since the caller looked up the version.
@@ -169,9 +173,10 @@ public final class UncommittedFileWrites {
 
   /**
    * Accepts a write, and returns the starts of the dirty blocks to seal now, in order. Returns null
-   * instead if the caller must seal all dirty data first.
+   * without accepting it if the caller must seal all dirty data first, as when an append follows a
+   * write at a fixed offset.
    *
-   * @param file what the write buffer flushes when it is full
+   * @param file the callback through which the write buffer flushes this file when it is full
    */
   @Nullable List<Long> write(
       long offset,
@@ -229,7 +234,9 @@ public final class UncommittedFileWrites {
     }
   }
 
-  /** Tells the write buffer if the file has no dirty block left. */
+  /**
+   * Removes the file from the write buffer's list of dirty files, if it has no dirty block left.
+   */
   void untrackIfClean(DirtyMemoryLimiter.DirtyFile file) {
     synchronized (lock) {
       if (active.isEmpty()) {
@@ -251,11 +258,13 @@ public final class UncommittedFileWrites {
     }
   }
 
-  // ---- what is acknowledged ----
+  // ---- acknowledged and unacknowledged data ----
 
   /**
-   * Returns where the journaled appends end if they may be read before their commit, and otherwise
-   * 0. They may if no other appender is known, because those that open the file later follow them.
+   * Returns the offset at which the journaled appends end if they may be read before their commit,
+   * and otherwise 0. They may be read if they are marked and no other appender is known. Their
+   * provisional offsets can then be trusted, because a mount that opens the file later commits its
+   * appends after them.
    */
   long readableAppendsEnd(Attributes committed) {
     synchronized (lock) {
@@ -286,7 +295,7 @@ public final class UncommittedFileWrites {
     }
   }
 
-  /** Gives the sealed blocks a moment to be committed. */
+  /** Waits up to {@link #INLINE_COMMIT_WAIT} for the sealed blocks to be committed. */
   void awaitCommitBriefly() throws ErrorCodeException {
     synchronized (lock) {
       long last = pending.lastSequence();
@@ -340,7 +349,10 @@ public final class UncommittedFileWrites {
     }
   }
 
-  /** Returns whether the caller must flush data that has this age or is due for a retry. */
+  /**
+   * Starts a background flush if data has reached the given age or is due for a retry. If it
+   * returns true, the caller must flush the file and then call {@link #endBackgroundFlush}.
+   */
   boolean tryBeginBackgroundFlush(Duration age) {
     synchronized (lock) {
       boolean young = store.scheduler().nanoTime() - firstWriteNanos < age.toNanos();
@@ -358,8 +370,10 @@ public final class UncommittedFileWrites {
   }
 
   /**
-   * Returns the deadline for waiting. Uploads share a queue with those of all files, so while this
-   * file is queued, the timeout counts from the last completed upload of any file.
+   * Returns the deadline of a wait for this file's blocks, extended if uploads are making progress.
+   * All files share one upload queue. While this file is queued, the timeout therefore counts from
+   * the last completed upload of any file. For example, the fsync of a small file does not time out
+   * just because a large file is ahead of it.
    */
   public long extendedDeadline(long before) {
     synchronized (lock) {
@@ -408,12 +422,15 @@ public final class UncommittedFileWrites {
     return writers;
   }
 
-  /** Whether the unacknowledged data is late. The caller must not hold the lock. */
+  /**
+   * Returns whether the unacknowledged data is late, which means that the programs that wrote it
+   * are dead. The caller must not hold the lock.
+   */
   public boolean isLate() {
     return writers.areDead(hasLostSession());
   }
 
-  /** Whether the oldest data predates the mount's session. */
+  /** Returns whether the oldest uncommitted data was written before the mount's current session. */
   boolean hasLostSession() {
     return oldestSession() != store.meta().pendingWrites().session();
   }
@@ -426,9 +443,10 @@ public final class UncommittedFileWrites {
   }
 
   /**
-   * Whether late data may have to be dropped: a data version may include another mount's change
-   * after it, or it has expired appends. Those must not count for the length from which a job
-   * resumes. The caller holds the lock.
+   * Returns whether the unacknowledged data may have to be dropped if it is late. That is the case
+   * if the given data version may include a later change by another mount. It is also the case if
+   * the data includes expired appends, which must not count toward the length from which a
+   * restarted job resumes. The caller holds the lock.
    */
   boolean isOutdatedAt(long version) {
     return hasUnacknowledged() && (version > conflicts.ownVersion() || hasExpiredAppends());
@@ -451,8 +469,10 @@ public final class UncommittedFileWrites {
   }
 
   /**
-   * Returns a ticket if the caller must send an empty commit. While the first appends wait for the
-   * store, a dead predecessor's late data would land before them.
+   * Returns a ticket if the caller must send an empty commit, which only advances the data version.
+   * That is needed while this mount's first appends are waiting for the object store. For example,
+   * if a job was killed on another host and continues here, its late data would otherwise find the
+   * file unchanged, and be committed before the new appends.
    */
   CommitOrder.@Nullable Ticket tryBeginEmptyCommit() {
     synchronized (lock) {

@@ -1,9 +1,10 @@
 package io.curvefs.client.file.object;
 
 /**
- * What a mount knew when it accepted a write; see {@link io.curvefs.slice.WriteOrder}.
+ * The session and the data version that a mount had when it accepted a write. They determine which
+ * changes of other mounts count as later; see {@link io.curvefs.slice.WriteOrder}.
  *
- * @param session 0 if there was none, or if an earlier process accepted the write
+ * @param session the session; 0 if there was none, or if an earlier process accepted the write
  * @param version the file's data version; negative if the journal has not recorded it
  */
 public record WriteBasis(int session, long version) {

@@ -17,9 +17,11 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What readers lay over one file's committed state: its dirty data, its sealed blocks, and their
- * effect on the attributes. Only this class adds or removes data, and so keeps the derived state.
- * The methods for readers take the file's lock, and the callers of the others hold it.
+ * Stores the uncommitted state that readers see on top of one file's committed state: the dirty
+ * data, the sealed blocks, and their effect on the attributes. Only this class adds or removes
+ * data, so it also keeps the derived state, such as the end offset, up to date.
+ *
+ * <p>The methods for readers take the file's lock. The callers of all other methods must hold it.
  */
 public final class WriteOverlay {
   private final ObjectIoContext store;
@@ -27,7 +29,10 @@ public final class WriteOverlay {
   final DirtyBlocks active = new DirtyBlocks();
   final SealedBlockQueue pending = new SealedBlockQueue();
 
-  /** Non-empty only while there are uncommitted writes. */
+  /**
+   * The attribute changes to send with the next commit. There are none unless the file has
+   * uncommitted writes.
+   */
   final AttributesToCommit attributes = new AttributesToCommit();
 
   /** The end offset of the data written since the last commit; 0 if there is none. */
@@ -47,10 +52,16 @@ public final class WriteOverlay {
   /** Set before any data is accepted or recovered. Until then, readers need not take the lock. */
   private volatile boolean hasHadData;
 
-  /** Whether appended data was ever accepted or recovered. Other files' reads skip its checks. */
+  /**
+   * Whether appended data was ever accepted or recovered. If not, reads skip the checks for
+   * appends.
+   */
   private volatile boolean hasAppended;
 
-  /** Whether a commit has moved an append, which shows that another mount writes the file too. */
+  /**
+   * Whether a commit has placed an append at another offset than this mount had assumed, which
+   * shows that another mount is writing to the file too.
+   */
   private boolean hasMovedAppends;
 
   /** Whether the last write ended with a newline. */
@@ -114,7 +125,10 @@ public final class WriteOverlay {
     hasHadData = true;
   }
 
-  /** Moves a dirty block to the queue, once it is prepared. Returns null if it no longer exists. */
+  /**
+   * Seals a dirty block, passes it to the callback, and adds it to the queue. Returns null if the
+   * dirty block no longer exists.
+   */
   @Nullable PendingBlock seal(
       long start, SliceId fresh, boolean mayInline, Consumer<PendingBlock> prepare) {
     PendingBlock block = active.seal(start, fresh, mayInline && fitsInCommit(), changed);
@@ -148,7 +162,7 @@ public final class WriteOverlay {
     mtime = time;
   }
 
-  /** Returns the block's data, whose pages the caller then owns. */
+  /** Records a successful upload, and returns the block's data. The caller then owns its pages. */
   DirtyBlock uploaded(PendingBlock block) {
     block.uploaded();
     publish(writtenEnd);
@@ -173,7 +187,10 @@ public final class WriteOverlay {
   }
 
   /**
-   * @param hasMoved whether the metaserver has put appends at another offset than assumed
+   * Removes the blocks of a successful commit.
+   *
+   * @param hasMoved whether the metaserver has put appends at another offset than this mount had
+   *     assumed
    */
   void committed(PendingCommit commit, long length, boolean hasMoved) {
     attributes.committed(commit.attributes());
@@ -185,7 +202,10 @@ public final class WriteOverlay {
             : writtenEnd);
   }
 
-  /** Removes blocks other than through the response to their commit. */
+  /**
+   * Removes blocks for any reason other than the response to their commit, such as a truncation or
+   * a reconciliation.
+   */
   void remove(List<PendingBlock> blocks, BlockState last) {
     pending.remove(blocks, last, store.buffer());
     onCut();
@@ -197,7 +217,10 @@ public final class WriteOverlay {
     return pending.replace(replacements, store.buffer());
   }
 
-  /** Sealed data has been given up, so later blocks must not continue its slice. */
+  /**
+   * Updates the state after sealed data was discarded. Later blocks start a new slice, because the
+   * current one may now lack a block.
+   */
   void onCut() {
     active.closeSlice();
     publish(Math.max(pending.end(), active.end()));
@@ -210,7 +233,10 @@ public final class WriteOverlay {
     publish(pending.end());
   }
 
-  /** Follows every change of the sealed blocks. */
+  /**
+   * Updates the end offset and the generation, and wakes up waiting threads. It must be called for
+   * every change of the sealed blocks.
+   */
   private void publish(long end) {
     writtenEnd = hasPending() ? end : 0;
     generation++;
@@ -255,7 +281,10 @@ public final class WriteOverlay {
     }
   }
 
-  /** Returns the committed length that the appends assume; 0 if there are other writes. */
+  /**
+   * Returns the file length that the uncommitted appends assume as their starting point. Returns 0
+   * if there are also uncommitted writes at fixed offsets.
+   */
   long appendsStart(long kernelLength) {
     synchronized (lock) {
       long bytes = pending.appendedBytes() + active.bytes();
