@@ -20,9 +20,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tracks journal ranges that are corrupt or unreadable, or whose file was lost in a recovery or
- * rewritten. The affected segment may hold the only copy, so it is preserved unchanged, with a note
- * for the operator, until the operator deletes it. Thread-safe.
+ * Preserves journal data that cannot be committed, so that the operator can recover it. That is
+ * data that is corrupt or unreadable, or whose file was lost in a recovery or rewritten by another
+ * host. The affected segment may contain the only copy, so it is kept unchanged, with a note, until
+ * the operator deletes it. Thread-safe.
  *
  * <p>The segment is kept as a hard link in {@code damaged/}, which needs no space on a full disk
  * and no reads from a failing one.

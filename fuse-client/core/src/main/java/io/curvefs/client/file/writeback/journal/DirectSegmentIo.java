@@ -15,10 +15,13 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Transfers large, aligned ranges of a segment with O_DIRECT. The page cache would cost a copy and
- * a new page for each page of data, and would displace the datasets. A transfer that is unsuitable
- * or fails is left to the caller, whose ordinary I/O then works or reports the disk's error. Reads
+ * Reads and writes large, aligned ranges of a segment with O_DIRECT. Going through the page cache
+ * would cost a copy and a new page for each page of data, and would evict cached datasets. Reads
  * are thread-safe.
+ *
+ * <p>If a transfer is too small, is not aligned or fails, this class reports that it has
+ * transferred nothing. The caller then uses buffered I/O, which either works or reports the disk's
+ * error.
  */
 final class DirectSegmentIo implements Closeable {
   private static final int ALIGNMENT = JournalFormat.ALIGNMENT;
@@ -86,8 +89,8 @@ final class DirectSegmentIo implements Closeable {
   }
 
   /**
-   * Returns aligned views of the leading buffers that fill whole sectors, or none if too few bytes
-   * do.
+   * Returns aligned views of the leading buffers whose sizes are multiples of the alignment. The
+   * result is empty if together they are too small for O_DIRECT to be worthwhile.
    *
    * @param scratch receives copies of the buffers that are not in aligned memory
    */

@@ -32,11 +32,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A write-back journal: stores written data in segments on a local disk until it is committed.
- * {@link JournalAppender} appends new records, {@link JournalRecovery} reads what an earlier mount
- * left, and {@link JournalSegmentLog} removes segments oldest first, so that no block outlives the
- * record that marks it done. Limited in bytes and blocks; a block that does not fit is rejected.
+ * A write-back journal, which stores written data in segment files on a local disk until it is
+ * committed. The journal is limited in bytes and in blocks, and rejects a block that does not fit.
  * Thread-safe.
+ *
+ * <p>{@link JournalAppender} appends new records, and {@link JournalRecovery} reads those that an
+ * earlier mount left. {@link JournalSegmentLog} removes segments oldest first, so that no block
+ * outlives the record that marks it as done. For example, if segment 2 records that a block in
+ * segment 1 is committed, removing segment 2 first would make that block reappear after a crash.
  */
 public final class Journal implements Closeable {
   private static final Logger log = LoggerFactory.getLogger(Journal.class);
@@ -55,7 +58,7 @@ public final class Journal implements Closeable {
   /** Whether new blocks are accepted. False if the mount does not use write-back. */
   private final boolean acceptsBlocks;
 
-  /** Its monitor is the journal's lock. */
+  /** The blocks that are not committed yet. The monitor of this object is the journal's lock. */
   private final JournalState state = new JournalState();
 
   /** Blocks left by an earlier mount, until the uploader takes them over. */
@@ -180,9 +183,10 @@ public final class Journal implements Closeable {
   }
 
   /**
-   * Returns the writers whose pending marks this journal can still end: the current one, and those
-   * of its blocks. A copy of a journal, or one that has lost blocks, thus never keeps readers
-   * waiting for data that it does not have.
+   * Returns the writers whose pending marks this journal can still end: the current writer, and the
+   * writers of the blocks that it contains. Other writers are not reported. A copy of a journal, or
+   * a journal that has lost blocks, therefore never keeps readers waiting for data that it does not
+   * have.
    */
   public HeldJournal held() {
     HeldJournal.Builder held = HeldJournal.newBuilder().setAcceptsWrites(acceptsBlocks);
@@ -207,9 +211,9 @@ public final class Journal implements Closeable {
   }
 
   /**
-   * Records whether the disk has stopped working. A lost journal accepts no blocks and holds no
-   * writers, so its marks count as lost on all hosts. It keeps its blocks, in case the disk
-   * returns.
+   * Records whether the disk has stopped working. A lost journal accepts no blocks and reports no
+   * writers, so its pending marks count as lost on all hosts. It keeps its blocks, in case the disk
+   * works again.
    */
   public void setLost(boolean isLost) {
     if (lost == isLost) {
@@ -228,7 +232,7 @@ public final class Journal implements Closeable {
     return lost;
   }
 
-  /** Returns how often it has become lost. */
+  /** Returns how many times the journal has been marked as lost. */
   public int losses() {
     return losses.get();
   }
@@ -241,7 +245,10 @@ public final class Journal implements Closeable {
 
   // ---- appending ----
 
-  /** Counts other journals against the limits of this one. Called without the journal's lock. */
+  /**
+   * Makes the load of the mount's other journals count against the limits of this one. The supplier
+   * is called without this journal's lock.
+   */
   void shareLimits(Supplier<JournalLoad> others) {
     otherJournals = others;
   }
@@ -258,7 +265,10 @@ public final class Journal implements Closeable {
     return limit.followsDisk();
   }
 
-  /** Returns the space left at the last measurement; 0 if all journals share a fixed limit. */
+  /**
+   * Returns the space that was left for this journal when its disk was last measured. Returns 0 if
+   * all journals share a fixed limit.
+   */
   long roomBytes() {
     return followsDisk() ? Math.max(0, limit.bytes() - segments.storedBytes() - queuedBytes()) : 0;
   }
@@ -284,7 +294,8 @@ public final class Journal implements Closeable {
     if (!accepts(block)) {
       return OptionalLong.empty();
     }
-    // Each writer computes its own, so that the journal's thread only waits for the disk.
+    // The calling thread computes the checksum, so that the journal's thread only waits for the
+    // disk.
     int checksum = JournalFormat.checksum(content);
     JournalLoad others = otherJournals.get();
     synchronized (state) {

@@ -63,7 +63,7 @@ final class JournalAppender {
   private final Scheduler scheduler;
   private final JournalThread thread;
 
-  /** Its monitor is the journal's lock. */
+  /** The blocks that are not committed yet. The monitor of this object is the journal's lock. */
   private final JournalState state;
 
   @GuardedBy("state")
@@ -110,7 +110,10 @@ final class JournalAppender {
   @GuardedBy("state")
   private boolean failedPermanently;
 
-  /** The thread starts with the first record, so that an unused disk costs none. */
+  /**
+   * Whether the writer thread has been started. It starts with the first record, so that an unused
+   * disk needs no thread.
+   */
   @GuardedBy("state")
   private boolean started;
 
@@ -120,7 +123,7 @@ final class JournalAppender {
   @GuardedBy("state")
   private boolean closed;
 
-  /** Accessed only by the writer thread. */
+  /** Whether the last batch has failed. Only the writer thread accesses this field. */
   private boolean failing;
 
   /**
@@ -237,7 +240,7 @@ final class JournalAppender {
     }
   }
 
-  /** Makes the thread run what follows a batch, even without records. */
+  /** Makes the writer thread run its after-batch task, even if no records are queued. */
   void requestBatch() {
     synchronized (state) {
       isEmptyBatchDue = true;

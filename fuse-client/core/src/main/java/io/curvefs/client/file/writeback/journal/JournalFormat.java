@@ -175,7 +175,7 @@ final class JournalFormat {
     return frame.put(encoded).flip();
   }
 
-  /** Returns the most padding that a frame can have. */
+  /** Returns the maximum number of padding bytes in the frame for this record and content. */
   static int paddingBytesMax(JournalRecord record, int contentBytes) {
     boolean fits = record.getSerializedSize() + PADDING_BYTES_MAX <= RECORD_BYTES_MAX;
     return contentBytes >= ALIGNED_BYTES_MIN && fits ? PADDING_BYTES_MAX : 0;
@@ -188,7 +188,8 @@ final class JournalFormat {
       return ByteBuffer.wrap(plain);
     }
     int zeros = Math.floorMod(-(at + FRAME_BYTES + plain.length + PADDING_BYTES_MIN), ALIGNMENT);
-    // Protobuf would choose the width of the length itself, and could not produce every size.
+    // The padding field is encoded by hand, with a two-byte length. Protobuf would use the shortest
+    // encoding of the length, which cannot produce every total size.
     return ByteBuffer.allocate(plain.length + PADDING_BYTES_MIN + zeros)
         .put(plain)
         .put(
@@ -258,7 +259,10 @@ final class JournalFormat {
     }
   }
 
-  /** A record that no build writes is damaged, whatever its checksum. */
+  /**
+   * Returns whether a record's values are plausible. A record that no build could have written is
+   * treated as damaged, even if its checksum matches.
+   */
   private static boolean isValid(JournalRecord record, int contentBytes) {
     return switch (record.getKindCase()) {
       case BLOCK -> isValid(record.getBlock(), contentBytes);

@@ -16,13 +16,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Replays the journal left by an earlier mount, from the oldest segment to the newest. In the
+ * Replays the journal that an earlier mount left, from the oldest segment to the newest. In the
  * fsynced part it reads only the records; block data is verified when it is needed. Damaged ranges
  * are set aside, and an unacknowledged tail is truncated. Not thread-safe.
  *
- * <p>A {@code JournalBatch} record repeats the description of each synced batch, so one damaged
- * record loses nothing. It is synced only with the next batch, so a corrupt last batch that lacks
- * one is truncated as a torn write, unless the disk returned a read error.
+ * <p>Each fsynced batch is followed by a {@code JournalBatch} record that repeats the descriptions
+ * of its blocks, so one damaged record loses nothing. That summary is itself fsynced only with the
+ * next batch. If the last batch is corrupt and has no summary, it cannot be distinguished from a
+ * write that a crash has torn. It is therefore truncated, unless the disk returned a read error.
  */
 final class JournalRecovery {
   private static final Logger log = LoggerFactory.getLogger(JournalRecovery.class);

@@ -98,7 +98,10 @@ final class JournalSegmentFile implements JournalSegmentStore.Segment {
     channel.force(false);
   }
 
-  /** The channel for reading stays open, so that a deleted segment can still be uploaded. */
+  /**
+   * Closes the channels for writing. The channel for reading stays open, so that the blocks can
+   * still be uploaded if the segment's file is deleted.
+   */
   @Override
   public void seal() throws IOException {
     try (direct) {

@@ -31,10 +31,16 @@ final class JournalSegmentLog {
 
   private static final long SEGMENT_BYTES_MIN = 64 << 20;
 
-  /** Deleting a larger file could take the journal's thread as long as a hung disk. */
+  /**
+   * The maximum size of a segment. Deleting a larger file could block the journal's thread for so
+   * long that the disk would appear to be hung.
+   */
   private static final long SEGMENT_BYTES_MAX = 8L << 30;
 
-  /** Space is freed in whole segments, so one takes at most this part of a journal. */
+  /**
+   * A segment takes at most the journal's size divided by this number, because space is freed only
+   * in whole segments.
+   */
   private static final int SEGMENT_PART = 8;
 
   private final JournalSegmentStore store;
@@ -76,7 +82,10 @@ final class JournalSegmentLog {
     this.limit = limit;
   }
 
-  /** Returns the size limit of a segment. It grows with the backlog, because each stays open. */
+  /**
+   * Returns the size limit of a segment. The limit grows with the backlog, because each segment
+   * keeps a file descriptor open.
+   */
   static long segmentBytes(long storedBytes, long limitBytes) {
     long grown = Math.min(SEGMENT_BYTES_MAX, storedBytes / SEGMENT_PART);
     return Math.min(Math.max(SEGMENT_BYTES_MIN, grown), limitBytes / SEGMENT_PART);
@@ -298,7 +307,8 @@ final class JournalSegmentLog {
     try {
       store.delete(which);
     } catch (IOException e) {
-      // otherwise its directory is gone, and closing the segment frees the space
+      // Ignore the error if the journal was deleted externally. Closing the segment then frees its
+      // space.
       if (!isDeleted()) {
         throw e;
       }

@@ -23,25 +23,30 @@ import org.jspecify.annotations.Nullable;
  * thread, writer id and sequence numbers. Thread-safe.
  */
 public final class JournalSet implements AutoCloseable {
-  /** A colon that follows the UUID in which the name of a journal's directory ends. */
+  /**
+   * Matches the colons that separate journal directories in a list. A path may contain colons too,
+   * so only a colon after the UUID that ends a directory's name counts.
+   */
   private static final Pattern SEPARATOR = Pattern.compile("(?<=/[0-9a-f-]{36}):");
 
-  /** A journal gets no new files while another has this many times its room. */
+  /** A journal gets no new files while another one has more than this many times its free space. */
   private static final int ROOM_RATIO_MAX = 4;
 
-  /** A journal with this much room takes files, however large the others are. */
+  /** A journal with this much free space gets new files, however much the others have. */
   private static final long AMPLE_ROOM_BYTES = 64L << 30;
 
   private final List<Journal> journals;
   private final boolean lacksJournal;
 
-  /** Where the search for the next large file starts. */
+  /** The index of the journal at which the search for the next large file starts. */
   @GuardedBy("this")
   private int next;
 
   /**
+   * Creates a set, and makes its journals share their limits.
+   *
    * @param journals not empty; owned by the set
-   * @param lacksJournal whether one that an earlier mount or worker has used is unavailable
+   * @param lacksJournal whether a journal that an earlier mount or worker has used is unavailable
    */
   public JournalSet(List<Journal> journals, boolean lacksJournal) {
     this.journals = List.copyOf(journals);
@@ -67,17 +72,21 @@ public final class JournalSet implements AutoCloseable {
     return lacksJournal;
   }
 
-  /** Whether no journal of this mount, available or not, can have anything left to commit. */
+  /**
+   * Returns whether it is certain that nothing is left to commit: all journals of this mount are
+   * available, and none contains a block.
+   */
   public boolean isDrained() {
     return !lacksJournal && journals.stream().allMatch(journal -> journal.usage().blocks() == 0);
   }
 
   /**
-   * Chooses the journal for a file from its first block. Large files take the least busy disks in
-   * turn. A small one returns to the same disk, because each writer takes a watermark in its inode.
+   * Chooses the journal for a file, given its first block. Large files go to the least busy disks
+   * in turn. A small file goes to the disk that its inode number selects, and so to the same one
+   * each time, because each journal that writes to a file adds a watermark to its inode.
    *
-   * @param spreads false to use later journals only if the earlier ones refuse the block
-   * @return null if all refuse it
+   * @param spreads false to use later journals only if the earlier ones reject the block
+   * @return null if all journals reject the block
    */
   public @Nullable Journal choose(NewBlock first, boolean spreads) {
     List<Journal> candidates = journals.stream().filter(journal -> journal.accepts(first)).toList();
@@ -97,7 +106,10 @@ public final class JournalSet implements AutoCloseable {
     return null;
   }
 
-  /** A file cannot move, so it would wait for the object store once a small journal is full. */
+  /**
+   * Returns the journals that have enough free space compared with the others. A file cannot move
+   * to another journal, so if it filled a small one, it would have to wait for the object store.
+   */
   private static List<Journal> withMostRoom(List<Journal> accepting) {
     long[] rooms = accepting.stream().mapToLong(Journal::roomBytes).toArray();
     long roomMin =
@@ -146,7 +158,10 @@ public final class JournalSet implements AutoCloseable {
     return false;
   }
 
-  /** Returns what is left to upload. A lost journal counts only as damage. */
+  /**
+   * Returns the combined usage of the journals. A lost journal is excluded from the totals, and is
+   * listed as damage if it contains files.
+   */
   public JournalUsage usage() {
     List<JournalUsage> parts = new ArrayList<>();
     List<String> damaged = new ArrayList<>();
@@ -183,12 +198,15 @@ public final class JournalSet implements AutoCloseable {
     return String.join(":", names());
   }
 
-  /** Reverses {@link #name}. */
+  /** Returns the directories in a string that {@link #name} has returned. */
   public static List<Path> directoriesIn(String name) {
     return Arrays.stream(SEPARATOR.split(name, -1)).map(Path::of).toList();
   }
 
-  /** Closes the first journal last, so that a mount which can lock that one can lock all. */
+  /**
+   * Closes all journals. The first is closed last, so that a new mount that can lock the first
+   * journal can lock all of them.
+   */
   @Override
   public void close() throws IOException {
     IOException failure = null;

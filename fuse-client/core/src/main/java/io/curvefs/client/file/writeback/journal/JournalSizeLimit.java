@@ -1,12 +1,15 @@
 package io.curvefs.client.file.writeback.journal;
 
 /**
- * The size limit of a journal. Unless it is fixed, the journal may take as much of its disk as it
- * leaves free above the disk's reserve. It therefore never fills the disk, and yields to caches,
- * other journals and other users as they grow. Thread-safe.
+ * The size limit of a journal. Unless the limit is fixed, the journal may take half of the space
+ * that is available to it above the disk's reserve. For example, a journal of 10 GiB on a disk with
+ * another 90 GiB available may grow to 50 GiB. It therefore never fills the disk, and its limit
+ * shrinks as caches, other journals and other users grow. Thread-safe.
  */
 final class JournalSizeLimit {
-  /** Several segments, each of at least one block. */
+  /**
+   * The lowest limit that follows the disk. It allows several segments of at least one block each.
+   */
   private static final long BYTES_MIN = 64 << 20;
 
   private final JournalSegmentStore store;
@@ -14,6 +17,8 @@ final class JournalSizeLimit {
   private volatile long bytes;
 
   /**
+   * Creates the limit.
+   *
    * @param bytesMax a fixed limit, or {@link Journal#FOLLOW_DISK}
    */
   JournalSizeLimit(JournalSegmentStore store, long bytesMax) {

@@ -116,7 +116,10 @@ final class JournalState {
     return live.isEmpty() ? null : live.firstEntry().getValue().block();
   }
 
-  /** Returns the segments that hold the inode's blocks, in one step for each. */
+  /**
+   * Returns the segments that contain the inode's blocks. It takes one step for each segment, not
+   * for each block.
+   */
   List<Long> segmentsOf(InodeId inode) {
     NavigableMap<Long, StoredBlock> blocks = byInode.get(inode);
     List<Long> segments = new ArrayList<>();
