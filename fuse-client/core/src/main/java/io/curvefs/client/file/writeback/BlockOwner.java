@@ -5,9 +5,12 @@ import io.curvefs.cache.page.PagedBytes;
 import io.curvefs.client.file.object.PendingBlock;
 import io.curvefs.client.file.writeback.journal.Journal;
 
-/** The file that owns a block. Called without any lock held. */
+/**
+ * The callbacks through which the upload queue reaches the file that owns a block. They are called
+ * without any lock held.
+ */
 interface BlockOwner {
-  /** Returns the journal with its blocks. Takes no lock. */
+  /** Returns the journal that contains the file's blocks. Takes no lock. */
   Journal journal();
 
   /** Whether the block still needs to be committed. */
@@ -22,7 +25,10 @@ interface BlockOwner {
   /** Offers an uploaded block's content, which is valid during the call. Must not block. */
   default void cacheUploaded(SliceBlockId id, PagedBytes content) {}
 
-  /** The object store has timed out or rejected the block, which is retried. Must not block. */
+  /**
+   * Reports that an upload has failed, for example with a timeout or a rejection by the object
+   * store. The upload will be retried. Must not block.
+   */
   default void uploadFailed(PendingBlock block, Throwable cause) {}
 
   /**

@@ -27,20 +27,26 @@ final class CommitReconciler {
    * The outcome for the blocks that were sent.
    *
    * @param committed the number of leading blocks that are committed
-   * @param inDoubt the remaining blocks that must not be committed under their current ids: a
+   * @param inDoubt the remaining blocks that must not be committed under their current ids. A
    *     commit of their slices may have been applied, or may still be, and the slices may since
-   *     have been garbage-collected. If the file's journal marks show that a commit was not
-   *     applied, they also reject it should it arrive late
+   *     have been garbage-collected. A block is not in doubt if the file's watermarks show that its
+   *     commit was not applied, because the watermarks also keep a delayed request from applying it
+   *     twice
    */
   record CommitOutcome(int committed, List<PendingBlock> inDoubt) {}
 
   /**
-   * Determines the outcome from the file's journal marks and chunks. Blocks are committed in order,
-   * so a committed block implies all earlier ones. The file's mark for the block's journal states
-   * exactly whether the block is committed, and a file without any marks has no committed journal
-   * blocks. Otherwise the mark is missing because too many other journals have committed since, or
-   * the block was written by an older version; the block is then searched for in its chunk. That
-   * search also misses a block that has since been truncated, or overwritten and compacted away.
+   * Determines which blocks are committed, from the file's watermarks ({@code journal_marks}) and
+   * chunks. Blocks are committed in order, so a committed block implies that all earlier ones are
+   * committed.
+   *
+   * <p>The watermark for a block's writer gives an exact answer: at watermark 12, block 12 is
+   * committed and block 13 is not. A file without any watermarks has no committed journal blocks.
+   *
+   * <p>A writer's watermark can also be missing because too many other journals have committed
+   * since, or because an older version wrote the block. The block is then searched for in its
+   * chunk. Not finding it proves nothing, because it may since have been truncated, or overwritten
+   * and compacted away.
    */
   static CommitOutcome of(List<PendingBlock> blocks, ChunkReader source) throws ErrorCodeException {
     Map<Integer, List<Extent>> extentsByChunk = new HashMap<>();
@@ -74,7 +80,7 @@ final class CommitReconciler {
             .toList());
   }
 
-  /** Whether the marks determine if the block is committed. */
+  /** Returns whether the file's watermarks alone determine if the block is committed. */
   private static boolean isDecidedByMarks(
       PendingBlock block, Map<Long, Long> marks, boolean unmarked) {
     return marks.containsKey(block.position().writer())

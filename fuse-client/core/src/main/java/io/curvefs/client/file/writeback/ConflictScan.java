@@ -30,15 +30,25 @@ import java.util.TreeMap;
 import java.util.stream.Collectors;
 
 /**
- * One comparison of a file's journaled blocks with its metadata, by the {@link WriteOrder}. A
- * marked block loses exactly what was changed after it. The unmarked ones are abandoned together if
- * one conflicts, because the rest of an interrupted save must not extend a newer one. If they are
- * {@linkplain io.curvefs.client.file.FileWriters late}, a change anywhere in the file conflicts.
+ * Compares a file's journaled blocks with its current metadata, to find the data that must not be
+ * committed because another mount has changed the file since. {@link WriteOrder} defines which
+ * change is the later one. An instance performs one comparison.
+ *
+ * <p>A marked block loses exactly the ranges that were changed after it. The unmarked blocks are
+ * all abandoned if one of them conflicts. For example, if a host crashes while saving a checkpoint
+ * and another host then saves a shorter one, the rest of the interrupted save must not extend the
+ * new file.
+ *
+ * <p>If the unmarked blocks are {@linkplain io.curvefs.client.file.FileWriters late}, a change
+ * anywhere in the file is a conflict, even if it does not overlap them.
  */
 final class ConflictScan {
   private static final int CHUNKS_PER_REQUEST = 16;
 
-  /** Bounds the scan of a sparse file. Beyond 4 TiB, it reads the last chunk and its own. */
+  /**
+   * Limits the scan of a huge sparse file. Beyond 4 TiB, the scan reads only the end of the file
+   * and the chunks that the journaled blocks belong to.
+   */
   private static final int CHUNKS_MAX = 1 << 16;
 
   private static final Comparator<Timestamp> BY_TIME =
@@ -48,7 +58,10 @@ final class ConflictScan {
   private final List<PendingBlock> blocks;
   private final boolean isLate;
 
-  /** Taken before the reads, so that no block is abandoned that its session has marked since. */
+  /**
+   * The mount's session from before the metadata is read. With a later one, the scan could abandon
+   * a block that its own session has marked in the meantime.
+   */
   private final int session;
 
   private final Set<Timestamp> ownTimes = new HashSet<>();
@@ -58,7 +71,9 @@ final class ConflictScan {
   private boolean abandons;
 
   /**
-   * @param blocks oldest first; not empty
+   * Prepares a comparison.
+   *
+   * @param blocks the journaled blocks, oldest first; not empty
    */
   ConflictScan(MetaClient meta, List<PendingBlock> blocks, boolean isLate) {
     this.isLate = isLate;
@@ -92,7 +107,8 @@ final class ConflictScan {
       abandons = isChangedAfter(unmarked.get(0).journalOrigin(), file);
     }
     for (PendingBlock block : blocks) {
-      if (block.basis().version() < 0) { // the metaserver detects conflicts from here on
+      if (block.basis().version() < 0) {
+        // Once the block has a data version, the metaserver can detect any further conflict.
         block.setBasis(new WriteBasis(0, version));
       }
     }
@@ -183,8 +199,9 @@ final class ConflictScan {
   }
 
   /**
-   * Judges a block from before format version 10 by the file's times. The ctime alone may come from
-   * a rename or chmod, and the mtime may have been set back.
+   * Estimates from the file's times whether it was changed after a block that has no data version,
+   * because it was journaled before format version 10. Neither time is enough alone: a newer ctime
+   * may come from a rename or chmod, and a program may have set the mtime back.
    */
   private boolean seemsChangedAfter(PendingBlock block, Inode file, Chunk chunk) {
     return BY_TIME.compare(file.getCtime(), block.changed()) > 0

@@ -17,19 +17,22 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The uploads and reads of one journal. Guarded by the lock of {@link JournalUploadQueue}, except
- * for {@link #progressNanos}.
+ * Tracks the waiting uploads of one journal, and the reads in flight on its disk. The caller must
+ * hold the lock of {@link JournalUploadQueue}, except for {@link #progressNanos}.
  */
 final class DiskUploadQueue {
-  /** Other mounts' waits give up one upload after this many, so that no older file starves. */
+  /**
+   * After this many consecutive uploads have overtaken an older block because other mounts are
+   * waiting for them, the oldest block gets a turn. This keeps older files from starving.
+   */
   private static final int REMOTE_RUN_MAX = 7;
 
   private static final Comparator<UploadTask> OLDEST_FIRST =
       Comparator.comparingLong(UploadTask::sequence).thenComparingLong(UploadTask::arrival);
 
   /**
-   * A block that was given a new id may be queued under both; the old entry is dropped when
-   * dequeued.
+   * The waiting tasks by priority. A block that was given a new id may be queued under both ids;
+   * the old entry is dropped when it is dequeued.
    */
   private final Map<Priority, NavigableSet<UploadTask>> waiting = new EnumMap<>(Priority.class);
 
@@ -54,7 +57,10 @@ final class DiskUploadQueue {
   private final AtomicInteger reads = new AtomicInteger();
   private long readingBytes;
 
-  /** The uploads in a row that other mounts' waits have put before an older block. */
+  /**
+   * The number of consecutive uploads that have overtaken an older block because other mounts are
+   * waiting for them.
+   */
   private int remoteRun;
 
   /** When a read last ended, or began on an idle disk. */
@@ -127,7 +133,11 @@ final class DiskUploadQueue {
     return reads.get() > 0;
   }
 
-  /** Limits the time of the last upload from any journal to when this one's disk last responded. */
+  /**
+   * Returns the time of the last progress of this journal's uploads. That is normally the given
+   * time of the last upload from any journal. While a read of this disk is in flight, it is no
+   * later than the disk's last response, so that uploads from other disks do not hide a hang.
+   */
   long progressNanos(long lastUploadNanos) {
     return isReading() && lastReadNanos - lastUploadNanos < 0 ? lastReadNanos : lastUploadNanos;
   }

@@ -27,16 +27,22 @@ final class JournalPlacement implements FileJournal {
   private final JournalUploadQueue uploads;
   private final BiConsumer<PendingBlock, @Nullable IOException> onAppended;
 
-  /** The mount's first journal, until the file is placed. */
+  /**
+   * The journal that stores the file's blocks. Until one is chosen, this is the mount's first
+   * journal.
+   */
   private volatile Journal journal;
 
   private volatile boolean isPlaced;
 
-  /** The journal's {@link Journal#losses} that the blocks already reflect. */
+  /** The value of {@link Journal#losses} when the file last handled a failure of the disk. */
   private volatile int lossesSeen;
 
   /**
-   * @param onAppended runs on the journal's thread, with the failure if there was one
+   * Creates a placement that has not chosen a journal yet.
+   *
+   * @param onAppended runs on the journal's thread after each append, with the failure if there was
+   *     one
    */
   JournalPlacement(
       ObjectIoContext store,
@@ -69,7 +75,8 @@ final class JournalPlacement implements FileJournal {
             block.placement(),
             block.restoredMillis());
     if (!isPlaced) {
-      // Before format version 10, a file has room for the watermarks of only four writers.
+      // Before format version 10, an inode has room for the watermarks of only four writers, so
+      // files are not spread over the journals.
       Journal chosen = uploads.journals().choose(record, hasFormat10);
       if (chosen == null) {
         return bypass();

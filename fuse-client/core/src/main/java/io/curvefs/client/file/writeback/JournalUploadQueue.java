@@ -38,17 +38,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Uploads blocks from the journals to the object store with bounded concurrency: first those that a
- * caller or another mount is waiting for, then the oldest. A failed upload is retried for the
- * lifetime of the mount. Only a block that can no longer be read from any source is given up: it is
- * set aside and its file is committed without the object, so that readers get an error instead of
- * zeros. Thread-safe.
+ * Uploads blocks from the journals to the object store, with bounded concurrency. Blocks that a
+ * caller or another mount is waiting for go first, and then the oldest. Thread-safe.
  *
- * <p>One thread chooses the blocks, and others read and checksum them. Each disk has a share of
- * those threads and of the bytes in flight, so one that hangs does not stop the others.
+ * <p>A failed upload is retried for the lifetime of the mount. The queue gives up only on a block
+ * that can no longer be read from any source. That block is set aside, and its file is committed
+ * without the object, so that readers get an error instead of zeros.
  *
- * <p>Uploads yield to a {@linkplain SaveDetector save} that is short of CPU time or of their disk,
- * while the journal has room and nobody waits for them.
+ * <p>One thread chooses the blocks, and other threads read and checksum them. Each disk has its own
+ * share of those threads and of the bytes in flight, so a disk that hangs does not stop the others.
+ *
+ * <p>Uploads slow down or pause while a program is {@linkplain SaveDetector saving a checkpoint}
+ * and is short of CPU time or of the same disk's bandwidth. They do so only while the journal has
+ * free space and no caller or mount is waiting for them.
  *
  * <p>When uploads stall beyond the deadline, writers are slowed but not stopped, because the
  * journal should keep a job alive during an outage. The default deadline is that of the kernel's
@@ -63,7 +65,10 @@ final class JournalUploadQueue implements AutoCloseable {
 
   private static final int CORES_PER_READER = 4;
 
-  /** While uploads yield, one block is in flight for this many cores; none on a small host. */
+  /**
+   * While uploads yield to a save, one block may be in flight for every this many cores. A host
+   * with fewer cores pauses its uploads.
+   */
   private static final int CORES_PER_BLOCK_WHILE_SAVING = 8;
 
   /** The longest time for which uploads yield to one save, unless the deadline is short. */
@@ -82,7 +87,10 @@ final class JournalUploadQueue implements AutoCloseable {
   /** Maximum delay of one close or fsync when uploads lag. */
   private static final Duration THROTTLE = Duration.ofSeconds(1);
 
-  /** A mount that still waits repeats its request within two seconds. */
+  /**
+   * How long a file keeps its priority after another mount has requested it. A mount that is still
+   * waiting repeats its request within two seconds.
+   */
   private static final Duration REMOTE_PRIORITY = Duration.ofSeconds(4);
 
   private final JournalSet journals;
@@ -101,12 +109,12 @@ final class JournalUploadQueue implements AutoCloseable {
   private final JournalThread thread;
   private final WritebackFailures failures;
 
-  /** Never interrupted, like a {@link JournalThread}. */
+  /** The threads that read blocks. Like a {@link JournalThread}, they are never interrupted. */
   private final ExecutorService readers;
 
   /**
-   * Dedicated threads, because all background threads may be waiting for a reconciliation that runs
-   * here.
+   * Runs reconciliations. They need threads of their own, because all background threads may be
+   * waiting for one of them.
    */
   private final ExecutorService reconcileExecutor;
 
@@ -200,7 +208,10 @@ final class JournalUploadQueue implements AutoCloseable {
     return diskOf(item.owner().journal());
   }
 
-  /** Reports a block that a program has just written, before it is added. */
+  /**
+   * Updates the state that decides whether uploads yield to a save. It is called for each block
+   * that a program has just written, before that block is queued.
+   */
   void onJournaled(Journal journal, int bytes) {
     boolean isHalfFull = journal.isHalfFull();
     boolean isSaturated = journal.isSaturated();
@@ -231,7 +242,10 @@ final class JournalUploadQueue implements AutoCloseable {
     countWaiters(new Wait(owner, Priority.LOCAL), -1);
   }
 
-  /** Uploads this file's blocks next, for another mount's wait, whose end is not reported. */
+  /**
+   * Gives priority to a file that another mount is waiting for. The priority expires after {@link
+   * #REMOTE_PRIORITY}, because the end of that wait is not reported.
+   */
   void prioritizeBriefly(BlockOwner owner) {
     Wait wait = new Wait(owner, Priority.REMOTE);
     countWaiters(wait, 1);
@@ -283,7 +297,8 @@ final class JournalUploadQueue implements AutoCloseable {
 
   private synchronized @Nullable UploadTask next() throws InterruptedException {
     while (!closed) {
-      // The store's upload window grows only while more is offered than it sends.
+      // Allow twice the store's upload window, which grows only while more data is offered than the
+      // store sends.
       long bytesMax = Math.max(BYTES_MIN, Math.min(budgetBytes, 2 * objects.uploadWindowBytes()));
       long waitNanos = Long.MAX_VALUE;
       UploadTask best = null;
@@ -404,7 +419,10 @@ final class JournalUploadQueue implements AutoCloseable {
     item.owner().uploadedFromJournal(item.block(), false);
   }
 
-  /** Returns whether no other block of the disk was read since this one's previous attempt. */
+  /**
+   * Records a failed read. Returns true if no other block was read from the disk since this block's
+   * previous attempt, which suggests that the whole disk has failed.
+   */
   private synchronized boolean recordFailedRead(UploadTask item) {
     diskOf(item).lastFailedReadNanos = scheduler.nanoTime();
     return diskOf(item).goodReads == item.goodReads();
@@ -490,8 +508,9 @@ final class JournalUploadQueue implements AutoCloseable {
   }
 
   /**
-   * Returns the time of the last successful upload or, before the first, of construction. It stops
-   * while a read from this journal hangs. Takes no lock.
+   * Returns the time of the last successful upload or, before the first, the time when this queue
+   * was created. The result stops advancing while a read from the given journal hangs. Takes no
+   * lock.
    */
   long lastUploadNanos(Journal journal) {
     return diskOf(journal).progressNanos(lastUploadNanos);

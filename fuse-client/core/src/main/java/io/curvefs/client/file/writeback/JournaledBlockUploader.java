@@ -43,17 +43,20 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The write-back journal in front of the bucket, for one file. A block is durable once it is in the
- * journal; it is then uploaded from there and committed in the background. A block that the journal
- * refuses is written through. A commit with an unknown outcome is reconciled before the next one.
- * Write-through uploads and all commits are delegated to a {@link BlockUploader}. This class does
- * the I/O, and reports each outcome to {@link JournaledWrites}. Thread-safe.
+ * Makes one file's blocks durable in a write-back journal, and then uploads and commits them in the
+ * background. This class does the I/O, and reports each outcome to {@link JournaledWrites}.
+ * Thread-safe.
  *
- * <p>Invariant: all blocks of one instance are in one journal, so a disk takes only its own files
- * with it, and their sequence numbers give their order.
+ * <p>A block that the journal rejects, for example because it is full, is written through to the
+ * bucket. Those uploads and all commits are delegated to a {@link BlockUploader}. If the outcome of
+ * a commit is unknown, it is reconciled with the file's metadata before the next commit.
  *
- * <p>A change of the modification time is journaled. One of the mode or owner is not: if it
- * precedes the journaling, it reaches the metaserver before close or fsync returns.
+ * <p>Invariant: all blocks of one instance are in the same journal. A failed disk therefore affects
+ * only the files that it stores, and the sequence numbers of a file's blocks give their order.
+ *
+ * <p>A change of the modification time is journaled. A change of the mode or owner is not. If it
+ * was made before the data was journaled, it is sent to the metaserver before close or fsync
+ * returns.
  */
 final class JournaledBlockUploader
     implements BlockSink, JournalCommitListener, BlockOwner, UploadRequestPoller.MarkedFile {
@@ -72,11 +75,16 @@ final class JournaledBlockUploader
   private final JournaledSetattr changes;
   private final Consumer<InodeId> drained;
 
-  /** The blocks of an earlier mount, until they are checked for missing predecessors. */
+  /**
+   * The blocks that an earlier mount left. The list is cleared once they have been checked for
+   * blocks that the journal has lost before them.
+   */
   private volatile List<StagedBlock> unchecked = List.of();
 
   /**
-   * @param drained notified when the file may have nothing left to commit
+   * Creates the sink for one file.
+   *
+   * @param drained is notified when the file may have nothing left to commit
    */
   JournaledBlockUploader(
       ObjectIoContext store,
@@ -137,8 +145,9 @@ final class JournaledBlockUploader
   }
 
   /**
-   * Caching the blocks of a large file at once would halve the disk's speed for the program that is
-   * saving it. Until its upload, such a block is read from the journal.
+   * Returns whether a block enters the cache only after its upload, which is the case for full
+   * blocks. Caching the blocks of a large file immediately would halve the disk's speed for the
+   * program that is saving it. Until its upload, such a block is read from the journal.
    */
   private static boolean isCachedAfterUpload(SliceBlockId id) {
     return id.length() == SliceBlockId.BYTES_MAX;
@@ -170,7 +179,8 @@ final class JournaledBlockUploader
       return;
     }
     changes.sendAttributes(); // overlaps with the journal write
-    // A lost file can still be truncated, and announce reports the loss.
+    // If the journal's disk has failed, do not wait for the commit, so that the file can still be
+    // truncated. The loss is reported by announce instead.
     if (!journaled.awaitJournaled() || (!placement.isLost() && !journal().isCrashSafe(inode))) {
       awaitCommitted();
     }
@@ -186,7 +196,8 @@ final class JournaledBlockUploader
   @Override
   public void tryAnnounce() throws IOException {
     if (!tryMark()) {
-      requireNotLost(); // nothing would tell the next worker of the loss
+      // Fail now, because the next worker would have no other way to learn of the loss.
+      requireNotLost();
     }
   }
 
@@ -254,7 +265,10 @@ final class JournaledBlockUploader
         || yieldToLaterChanges(journaled.blocksToCheck(file.dataVersion(), isLate), isLate);
   }
 
-  /** Takes from the blocks what other mounts have changed since; returns whether they lost any. */
+  /**
+   * Removes from the blocks the data that other mounts' later changes supersede. Abandoned blocks
+   * are set aside for the operator. Returns whether any data was removed.
+   */
   @CanIgnoreReturnValue
   private boolean yieldToLaterChanges(List<PendingBlock> blocks, boolean isLate)
       throws ErrorCodeException {
@@ -281,7 +295,7 @@ final class JournaledBlockUploader
     if (!journaled.hasEndedMark(file)) {
       return false;
     }
-    // Only the watermarks prove that the blocks must not be committed.
+    // A missing mark does not prove that the blocks are obsolete. Only the watermarks do.
     List<PendingBlock> covered =
         journaled.removeCovered(store.meta().reads().chunks(inode, 0, 1).getInodes(0));
     dropFromJournal(covered);
@@ -293,8 +307,8 @@ final class JournaledBlockUploader
 
   @Override
   public boolean isWanted(PendingBlock block) {
-    placement.ifLostSince(journaled::detachFromSession); // other hosts may have rewritten the file
-
+    // Other hosts may have rewritten the file while the journal's disk was unavailable.
+    placement.ifLostSince(journaled::detachFromSession);
     return journaled.isPending(block) && !block.isSuperseded();
   }
 
@@ -312,7 +326,8 @@ final class JournaledBlockUploader
   @Override
   public void uploadFailed(PendingBlock block, Throwable cause) {
     boolean isFirst = journaled.uploadFailed(block, cause);
-    // A removed file must not wait in the journal for space. One block per file checks for that.
+    // If the bucket is full, the blocks of a removed file must not stay in the journal waiting for
+    // space. Only the file's oldest block triggers the check for a removal.
     if (isFirst && DirtyDataRetryPolicy.errorCodeOf(cause) != ErrorCode.EIO) {
       checkFileExists();
     }
@@ -401,8 +416,10 @@ final class JournaledBlockUploader
   }
 
   /**
-   * Reports blocks whose file may have been lost instead of removed, and keeps a copy if it may
-   * have been lost in a recovery. Every recovery ends all sessions.
+   * Reports the dropped blocks of a file that no longer exists, if they are from an earlier
+   * session. Such a file may have been lost instead of removed. If the file system has ever been
+   * restored or recovered, the blocks are also set aside for the operator. Blocks of the current
+   * session need neither, because every recovery ends all sessions.
    */
   private void reportIfFromEarlierSession(List<PendingBlock> dropped) {
     MetaClient meta = store.meta();
@@ -479,7 +496,8 @@ final class JournaledBlockUploader
       onFileDeleted();
       return;
     }
-    // CHANGED: already committed or overwritten, as reconciliation will find
+    // CHANGED is not a failure: the blocks are already committed or overwritten, which the
+    // reconciliation will find.
     if (refused.errorCode() != ErrorCode.CHANGED) {
       uploads.failures().commitFailed(inode, refused);
       if (refused.errorCode() != ErrorCode.SESSION_EXPIRED) {
@@ -525,7 +543,10 @@ final class JournaledBlockUploader
     }
   }
 
-  /** Shows their whole length at once, or a job would resume from one that is still growing. */
+  /**
+   * Sets a pending mark for late appends that were kept, so that other mounts see their final
+   * length immediately. Otherwise a restarted job could resume from a length that is still growing.
+   */
   private void markLateAppends() {
     try {
       tryAnnounce();

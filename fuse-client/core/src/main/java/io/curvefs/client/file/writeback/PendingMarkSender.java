@@ -57,7 +57,8 @@ record PendingMarkSender(
     MarkPending.Builder mark =
         MarkPending.newBuilder()
             .setInode(inode.value())
-            .setOrdered(marks.hasFormat10()) // the leader may not have heard of it yet
+            // The leader may not have learned yet that the cluster has format version 10.
+            .setOrdered(marks.hasFormat10())
             .setMtime(last.mtime())
             .setChanged(last.changed())
             .setWrite(
@@ -77,8 +78,10 @@ record PendingMarkSender(
   }
 
   /**
-   * Makes a marked file unreadable if the journal has lost blocks before others that it still has.
-   * Their commit would end the mark and leave holes, so the file gets one that no mount holds.
+   * Makes a marked file unreadable if the journal has lost some of its blocks but still has later
+   * ones. For example, if blocks 1 and 3 survive and block 2 does not, the commit of block 3 would
+   * end the mark and leave a hole that reads as zeros. The file therefore gets another mark, for a
+   * writer that no mount reports, so that its data counts as lost.
    *
    * @param recovered the file's blocks that an earlier mount left, oldest first
    */

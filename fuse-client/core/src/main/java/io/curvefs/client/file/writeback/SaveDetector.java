@@ -3,9 +3,10 @@ package io.curvefs.client.file.writeback;
 import java.time.Duration;
 
 /**
- * Detects that a program is saving a checkpoint: much data enters the journal without a pause. The
- * program is stalled meanwhile, so uploads leave the disk and the processors to it. Only the
- * beginning of a long run counts, which bounds their delay. Not thread-safe.
+ * Detects that a program is saving a checkpoint, which means that at least 64 MiB enter the journal
+ * without a pause. The program is stalled until the save ends, so uploads leave the disk and the
+ * CPUs to it. Only the beginning of a long run of writes counts as a save, which limits how long
+ * uploads are delayed. Not thread-safe.
  */
 final class SaveDetector {
   static final long BYTES_MIN = 64 << 20;

@@ -39,18 +39,25 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Copies the journaled blocks of a mark to the shared cache, and then stores their {@linkplain
- * PendingManifests manifest}. It does so only while a mount with the same cache waits to read them,
- * so data that nobody reads evicts nothing. A reader that misses a block asks again, and a failure
- * only leaves it waiting for the upload. Thread-safe.
+ * Lets other mounts read journaled data before it is uploaded. It copies the blocks that a pending
+ * mark covers to the shared cache, and then stores a {@linkplain PendingManifests manifest} of
+ * their extents there. Thread-safe.
  *
- * <p>Copies bypass the cache's admission, so they take the place of this mount's earlier copies
- * that have left the journal. Together they need no more room than was once pending at one time.
+ * <p>Blocks are copied only while a mount that uses the same cache is waiting to read them, so
+ * unread data evicts nothing. A reader that misses a block repeats its request. If a copy fails,
+ * the reader just waits for the upload.
+ *
+ * <p>Copies bypass the cache's admission control. To limit the space that they take, new copies
+ * replace this mount's earlier copies of blocks that have left the journal. All copies together
+ * therefore need no more space than the most data that was pending at one time.
  */
 final class SharedCacheCopier implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(SharedCacheCopier.class);
 
-  /** How often a mark's data is stored at most, so that files do not evict each other for ever. */
+  /**
+   * The data of one mark is stored at most this many times, so that files that do not fit in the
+   * cache together do not evict each other forever.
+   */
   private static final int COPIES_MAX = 4;
 
   /** The number of blocks that one task looks up, and then copies if they are absent. */
@@ -64,7 +71,10 @@ final class SharedCacheCopier implements AutoCloseable {
   private final ObjectIoContext store;
   private final int threadsMax;
 
-  /** Never interrupted, because that would close the journal's files. */
+  /**
+   * The threads that copy blocks. They are never interrupted, because that would close the
+   * journal's files.
+   */
   private final ExecutorService threads;
 
   /** The files that are being copied. */
@@ -78,7 +88,7 @@ final class SharedCacheCopier implements AutoCloseable {
   @GuardedBy("this")
   private final Map<SliceBlockId, Journal> copied = new LinkedHashMap<>();
 
-  /** The room that replaced copies have left, and that no new one has taken. */
+  /** The cache space that deleted copies have freed, and that no new copy has used yet. */
   @GuardedBy("this")
   private long spareBytes;
 
@@ -89,7 +99,8 @@ final class SharedCacheCopier implements AutoCloseable {
   }
 
   /**
-   * Like {@link ObjectIoContext#upload}, but leaves the shared cache to a copy, if there is one.
+   * Like {@link ObjectIoContext#upload}, but does not store the block in the shared cache if this
+   * class has already copied it there.
    */
   CompletableFuture<Void> upload(SliceBlockId id, List<ByteBuffer> content) {
     return isCopied(id) ? store.objects().put(store.key(id), content) : store.upload(id, content);
@@ -157,8 +168,9 @@ final class SharedCacheCopier implements AutoCloseable {
   }
 
   /**
-   * Returns the blocks up to a mark. Returns none unless their commit would add them as they are:
-   * all are that writer's, have a fixed offset, and have lost nothing to other mounts' changes.
+   * Returns the blocks that a mark covers, if their commit will add them exactly as they are. That
+   * requires that all belong to the mark's writer, have a fixed offset, and have lost nothing to
+   * other mounts' changes. Otherwise the list is empty.
    */
   private static List<PendingBlock> coveredBy(JournalMark mark, List<PendingBlock> journaled) {
     for (int i = 0; i < journaled.size(); i++) {
@@ -297,8 +309,9 @@ final class SharedCacheCopier implements AutoCloseable {
     }
 
     /**
-     * The inode is read after the blocks were listed, so its extents include every earlier block.
-     * Of the listed ones, the committed must be omitted: another mount may have overwritten them.
+     * Stores the manifest of the copied blocks. The inode is read after the blocks were listed, so
+     * the committed extents include every block before those. Listed blocks that have been
+     * committed since are omitted, because another mount may already have overwritten them.
      */
     private void storeManifest() throws IOException {
       Inode file = store.meta().reads().chunks(inode, 0, 1).getInodes(0);
@@ -306,7 +319,8 @@ final class SharedCacheCopier implements AutoCloseable {
           blocks.stream().filter(block -> !block.position().isCoveredIn(file)).toList();
       long length =
           left.stream().mapToLong(PendingBlock::fileEnd).reduce(file.getLength(), Math::max);
-      // A mark is too long if it was set before this mount had learned of another one's truncation.
+      // The lengths differ if the mark was set before this mount learned of another mount's
+      // truncation. Readers must then wait for the upload.
       if (mark.equals(PendingWrites.uncontested(file.getPendingList(), file.getDataVersion()))
           && length == PendingWrites.visibleLength(file)) {
         new PendingManifests(cache).put(manifest(inode, mark, file.getDataVersion(), left));

@@ -20,21 +20,30 @@ import org.slf4j.LoggerFactory;
 final class UploadRequestPoller implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(UploadRequestPoller.class);
 
-  /** Follows a failure, such as the rejection by a metaserver of release 0.6. */
+  /**
+   * The pause after a failed poll. A metaserver of release 0.6, for example, rejects every poll.
+   */
   private static final Duration PAUSE = Duration.ofSeconds(2);
 
   /** A file with journaled blocks. */
   interface MarkedFile {
     boolean hasMarkedBlocks();
 
-    /** Handles another mount's wait for one mark. It is repeated while that lasts. Never blocks. */
+    /**
+     * Handles another mount's wait for one mark. It is called repeatedly for as long as that mount
+     * waits. Never blocks.
+     */
     void onAwaited(AwaitUploads.File request);
   }
 
   private final MetaClient meta;
   private final ExecutorService threads;
 
-  /** A group is present exactly while it has a thread, and files are added only in its compute. */
+  /**
+   * The watched files of each Raft group. A group has an entry exactly while a thread polls it.
+   * Files are added only inside {@code compute} on that entry, so none is added after the thread
+   * has decided to exit.
+   */
   private final Map<RaftGroupId, Map<InodeId, MarkedFile>> groups = new ConcurrentHashMap<>();
 
   UploadRequestPoller(MetaClient meta) {
@@ -76,11 +85,13 @@ final class UploadRequestPoller implements AutoCloseable {
             file.onAwaited(request);
           }
         }
-      } catch (ErrorCodeException | RuntimeException e) { // the group gets no other thread
+      } catch (ErrorCodeException | RuntimeException e) {
+        // Keep polling after any error, because no other thread would be started for this group.
         log.debug("cannot poll group {} for awaited uploads: {}", group, e.getMessage());
         meta.scheduler().pause(PAUSE);
       }
-      if (meta.scheduler().nanoTime() - prunedAt >= PAUSE.toNanos()) { // there may be millions
+      if (meta.scheduler().nanoTime() - prunedAt >= PAUSE.toNanos()) {
+        // Prune only occasionally, because there may be millions of files.
         prunedAt = meta.scheduler().nanoTime();
         for (InodeId inode : files.keySet()) {
           files.computeIfPresent(inode, (same, file) -> file.hasMarkedBlocks() ? file : null);

@@ -5,10 +5,11 @@ import io.curvefs.client.file.object.PendingBlock;
 /**
  * A journaled block to upload.
  *
- * @param arrival its number among the blocks of all journals
+ * @param arrival the block's number in the order in which the blocks of all journals were queued
  * @param attempts the number of failed attempts
  * @param unread how many of the latest attempts failed because the journal could not read the block
- * @param goodReads how many blocks its journal had read when the last attempt failed
+ * @param goodReads how many blocks had been read successfully from its journal when the last
+ *     attempt failed
  */
 record UploadTask(
     BlockOwner owner,
@@ -20,9 +21,9 @@ record UploadTask(
     Priority priority) {
   /** The upload priority, highest first. It depends on the waiters for the block's file. */
   enum Priority {
-    /** A caller on this host, possibly with a directory locked. */
+    /** A caller on this host is waiting, possibly with a directory locked. */
     LOCAL,
-    /** Another mount. */
+    /** Another mount is waiting. */
     REMOTE,
     NONE
   }
@@ -47,7 +48,10 @@ record UploadTask(
     return Math.max(CHARGE_BYTES_MIN, block.id().length());
   }
 
-  /** Orders the next tasks of two journals, whose sequence numbers are unrelated. */
+  /**
+   * Returns whether this task should run before the next task of another journal. It compares
+   * arrivals, because the sequence numbers of two journals are unrelated.
+   */
   boolean precedes(UploadTask other) {
     return priority != other.priority
         ? priority.compareTo(other.priority) < 0

@@ -54,7 +54,10 @@ public final class Writeback implements BlockSinkProvider {
   /** Blocks left by an earlier mount, until their file adopts them. */
   private final Map<InodeId, List<Leftover>> recovered = new ConcurrentSkipListMap<>();
 
-  /** The files whose writers have survived the previous worker. */
+  /**
+   * The files that are still open for writing through handles inherited from the previous worker.
+   * Their recovered data is not late.
+   */
   private final Set<InodeId> stillWritten;
 
   /** One file's blocks in one journal, oldest first. */
@@ -194,9 +197,10 @@ public final class Writeback implements BlockSinkProvider {
   }
 
   /**
-   * Commits or drops a file's blocks in its other journals, one journal at a time and as if other
-   * hosts had them. They exist if a crash has lost the record of their commit, or if their disk was
-   * absent for a while. The file cannot be accessed before {@code then} has run.
+   * Commits or drops the recovered blocks that a file has in journals other than its newest. They
+   * are handled one journal at a time, as if other hosts had written them. A file has blocks in
+   * several journals if a crash has lost the record of their commit, or if a disk was absent for a
+   * while. The file cannot be accessed before {@code then} has run.
    */
   private void commitEarlier(InodeId inode, Iterator<Leftover> parts, Runnable then) {
     if (!parts.hasNext()) {
@@ -221,7 +225,8 @@ public final class Writeback implements BlockSinkProvider {
 
   private void whenDrained(UncommittedFileWrites state, BlockSink commits, Runnable then) {
     if (state.overlay().hasPending()) {
-      commits.scheduleCommitIfDue(); // a backoff may have prevented it
+      // A commit that was due may have been skipped during a backoff.
+      commits.scheduleCommitIfDue();
       uploads.reconcileLater(() -> whenDrained(state, commits, then));
     } else {
       then.run();

@@ -61,7 +61,10 @@ final class WritebackFailures {
         : problem;
   }
 
-  /** For failures that the journal itself reports as damage. */
+  /**
+   * Clears the last upload error. It is called for failures that the journal reports as damage, so
+   * that they are not reported twice.
+   */
   synchronized void forgetUploadFailure() {
     uploadFailure = null;
   }

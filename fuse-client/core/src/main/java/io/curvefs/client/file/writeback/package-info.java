@@ -1,8 +1,12 @@
 /**
- * {@code -o writeback}: a local journal in front of the bucket. {@link JournaledBlockUploader}
- * appends a file's sealed blocks to it and commits them later; {@link JournalUploadQueue} uploads
- * them to the bucket. Both report to the file's {@code UncommittedFileWrites}. The default write
- * path does not depend on this package.
+ * Implements {@code -o writeback}, with which close and fsync return once the data is in a journal
+ * on a local disk, instead of waiting for the bucket. The default write path does not depend on
+ * this package.
+ *
+ * <p>{@link JournaledBlockUploader} appends a file's sealed blocks to the journal and commits them
+ * later. {@link JournalUploadQueue} uploads them to the bucket. Both report to the file's {@code
+ * UncommittedFileWrites}. The description of package {@code file.object} defines pending marks,
+ * watermarks and late data.
  */
 @NullMarked
 package io.curvefs.client.file.writeback;
