@@ -6,11 +6,15 @@ import io.curvefs.runtime.time.Scheduler;
 import java.util.concurrent.Semaphore;
 
 /**
- * The kernel's length of a file as its direct appends reveal it. The kernel discards a reply that
- * overlaps a write, so only a truncate is known to lower it. Thread-safe.
+ * Tracks the kernel's length of a file that is appended to through a direct handle, and lowers that
+ * length if it is too great. The offset of each append reveals the kernel's length. Thread-safe.
+ *
+ * <p>For example, if another host truncates a log, the kernel here keeps appending at the old
+ * length. An ordinary reply may not correct that, because the kernel discards the attributes of a
+ * reply that overlaps a write. Only a truncate is certain to lower the length.
  */
 final class AppendedLength {
-  /** 0 after a truncate. */
+  /** The kernel's length after the last direct append. It is reset to 0 by a truncate. */
   volatile long end;
 
   private final InodeId inode;
@@ -38,7 +42,10 @@ final class AppendedLength {
     return starts;
   }
 
-  /** The wait is bounded, because a reset needs locks of the kernel. */
+  /**
+   * Waits for a reset in progress. The wait has a timeout, because the reset needs kernel locks
+   * that the waiting request may be holding.
+   */
   void awaitReset(Kernel kernel) {
     kernel.runIdle(
         () -> {
@@ -49,8 +56,9 @@ final class AppendedLength {
   }
 
   /**
-   * Returns whether appends keep the kernel's length beyond the end that a read has found, as after
-   * another host's truncation. That length is then lowered in the background.
+   * Returns whether appends have left the kernel's length greater than the end that a read has
+   * found, as after another host's truncation. If so, it starts to lower that length in the
+   * background.
    */
   boolean resetIfTooLong(Kernel kernel, long found) {
     boolean isTooLong = found < end;

@@ -4,7 +4,11 @@ import java.time.Duration;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 
-/** The limit of a wait for something that the waiting request itself may block in the kernel. */
+/**
+ * The timeout for waits that could otherwise deadlock, because the waiting request may hold a
+ * kernel lock that the awaited operation needs. For example, a buffered write may hold the lock of
+ * a page whose drop it is waiting for.
+ */
 final class BriefWait {
   static final Duration MAX = Duration.ofSeconds(1);
 

@@ -17,22 +17,29 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What the kernel has cached of one open file. Events change the state and return what must be
- * done; only {@link PageCache}, which lists the states and invariants, notifies the kernel.
- * Thread-safe.
+ * Tracks the length and the pages that the kernel has cached of one open file. Its methods record
+ * events and return the action that is required. Only {@link PageCache} notifies the kernel, and
+ * its comment lists the states and invariants. Thread-safe.
  */
 final class CachedFile {
-  /** No length exceeds it, so the next reply causes no invalidation. */
+  /**
+   * Stands for an unknown length or offset. No actual length exceeds it, so the next reply is not
+   * treated as an extension and causes no invalidation.
+   */
   static final long UNKNOWN = Long.MAX_VALUE;
 
-  /** Beyond this, the oldest reads are merged, which can only cause a needless invalidation. */
+  /**
+   * The maximum number of recorded reads. Beyond it, the oldest two are merged into one range,
+   * which at worst causes an unnecessary invalidation.
+   */
   private static final int READS_MAX = 256;
 
   final InodeId inode;
 
   /**
-   * Held while a length is raised, so that none follows the reply to a later truncate. Writes must
-   * not take it, because they may hold the lock of the page that the notification waits for.
+   * Held while the kernel's length is being raised, so that a notification with an old length
+   * cannot arrive after the reply to a later truncate. Writes must not take it, because they may
+   * hold the lock of the page that the notification is waiting for.
    */
   final Semaphore notifying;
 
@@ -44,11 +51,14 @@ final class CachedFile {
   @GuardedBy("this")
   private final Set<CachedHandle> unverified = new HashSet<>(0);
 
-  /** Handles that allow a shared, writable mapping. The kernel does not report mmap(2). */
+  /**
+   * The handles that allow a shared, writable mapping. The kernel does not report mmap(2), so each
+   * of them is assumed to be mapped.
+   */
   @GuardedBy("this")
   private final Set<CachedHandle> mappable = new HashSet<>(0);
 
-  /** Null unless a handle is mappable. */
+  /** The summaries of the pages that the kernel has. It is null unless a handle is mappable. */
   private volatile ServedPages.@Nullable ServedFile served;
 
   /** The length that the kernel was given. No cached page is padded below it. */
@@ -59,7 +69,7 @@ final class CachedFile {
   @GuardedBy("this")
   private long version;
 
-  /** The newest data version for which a drop was started. */
+  /** The newest data version for which a drop of the pages was started. */
   @GuardedBy("this")
   private long droppedVersion;
 
@@ -69,10 +79,16 @@ final class CachedFile {
   /** Whether {@link #cachedEnd} accounts for the pages from before the first handle. */
   volatile boolean knowsPages;
 
-  /** The length that the kernel may have because of lost data, or 0. Each handle saves it. */
+  /**
+   * The length that the kernel may still have because it includes writes that were lost, or 0. It
+   * is saved in the record of each handle, so that it survives a restart of the worker.
+   */
   private volatile long staleLength;
 
-  /** The reads that may have overtaken a write. Null until the file is opened for writing. */
+  /**
+   * The recent reads, which may have overtaken a write; see {@link #isOvertaken}. It is null until
+   * the file is opened for writing.
+   */
   @GuardedBy("this")
   private @Nullable Deque<PageRead> reads;
 
@@ -80,7 +96,10 @@ final class CachedFile {
   @GuardedBy("this")
   private long cachedEnd;
 
-  /** What {@link #cachedEnd} will be once the drop for a direct write has ended. */
+  /**
+   * The value that {@link #cachedEnd} will have once the drop for the current direct write has
+   * ended.
+   */
   @GuardedBy("this")
   private long cachedEndAfterDrop;
 
@@ -112,11 +131,11 @@ final class CachedFile {
     }
   }
 
-  /** What must precede a reply with a file's length. */
+  /** The action that is required before a reply with a file's length is sent. */
   enum Action {
     NONE,
     DROP_PAGES,
-    /** Another request has started the drop. */
+    /** Another request has already started the drop, so this one only waits for it. */
     AWAIT_DROP
   }
 
@@ -132,8 +151,9 @@ final class CachedFile {
   // ---- handles ----
 
   /**
-   * A loss has invalidated the kernel's attributes, so the permission check of an open fetches them
-   * again. The kernel accepts them if there is no writer that could overlap.
+   * Adds a handle, and clears the stale length if the file has no other writer. Losing writes
+   * invalidates the kernel's attributes, so the permission check of this open has fetched them
+   * again. The kernel has accepted that length unless a write overlapped the request.
    */
   synchronized void onOpened(CachedHandle handle, boolean isInherited) {
     FileHandleRecord saved = handle.saved;
@@ -151,7 +171,7 @@ final class CachedFile {
     handles.add(handle);
   }
 
-  /** Returns whether that was the last mappable handle. */
+  /** Removes a handle, and returns whether it was the last mappable one. */
   synchronized boolean onReleased(CachedHandle handle) {
     handles.remove(handle);
     unverified.remove(handle);
@@ -177,7 +197,10 @@ final class CachedFile {
     unverified.add(handle);
   }
 
-  /** Records that the file had a version after these handles were opened. */
+  /**
+   * Records the data version that a metaserver reported after the given handles were opened. The
+   * handles that were opened at this version were not outdated, and so count as verified.
+   */
   synchronized void onVerified(List<CachedHandle> earlier, long dataVersion) {
     for (CachedHandle handle : earlier) {
       if (handle.openedVersion == dataVersion) {
@@ -195,7 +218,10 @@ final class CachedFile {
     return unverified.isEmpty() ? List.of() : List.copyOf(unverified);
   }
 
-  /** Lets all handles read later versions, which the holder of a lock expects. */
+  /**
+   * Lets all handles read later versions of the file, as a program that has acquired a lock
+   * expects.
+   */
   synchronized void allowLaterVersions() {
     unverified.forEach(handle -> handle.isUnverified = false);
     unverified.clear();
@@ -212,14 +238,19 @@ final class CachedFile {
     return now.dataVersion() > version && now.length() > length;
   }
 
-  /** Whether a reply with these attributes changes the state. */
+  /** Returns whether a reply with these attributes would change the recorded length or version. */
   synchronized boolean isNews(Attributes now) {
     return length == UNKNOWN
         || now.dataVersion() > version
         || (now.dataVersion() == version && now.length() != length);
   }
 
-  /** Handles a length for the kernel. Optionally an unknown length counts as exceeded. */
+  /**
+   * Returns the action that is required before the kernel is given this length. The pages must be
+   * dropped if another host has extended the file.
+   *
+   * @param orUnknown whether they must also be dropped if the kernel's length is unknown
+   */
   synchronized Action beforeLength(Attributes now, boolean orUnknown) {
     if (!isExtended(now) && !(orUnknown && length == UNKNOWN)) {
       return Action.NONE;
@@ -229,7 +260,12 @@ final class CachedFile {
     return isFirst ? Action.DROP_PAGES : Action.AWAIT_DROP;
   }
 
-  /** Even a known length is raised if the kernel may have discarded its reply. */
+  /**
+   * Returns whether the kernel must be notified of this length, as after another host's extension.
+   *
+   * @param evenIfKnown whether to notify it even of a length that it was already given, because it
+   *     may have discarded that reply
+   */
   synchronized boolean mustRaise(Attributes now, boolean evenIfKnown) {
     if (length == UNKNOWN) {
       version = Math.max(version, now.dataVersion()); // ignore older replies
@@ -245,7 +281,10 @@ final class CachedFile {
     }
   }
 
-  /** The kernel drops all pages after a reply that changes the length. */
+  /**
+   * Records the length in a reply. If the length has changed, the kernel will drop all pages, and
+   * {@link MappedWriteCommitter} must expect the resulting write-back.
+   */
   synchronized void onReply(Attributes now) {
     if (now.length() != length) {
       mappedWrites.expectInvalidation();
@@ -264,7 +303,10 @@ final class CachedFile {
     }
   }
 
-  /** Runs an action, which must not block, if another host's change precedes the next commit. */
+  /**
+   * Registers an action that runs if this mount's next commit reveals that another host has changed
+   * the file since the given data version. The action must not block.
+   */
   synchronized void watchNextCommit(long dataVersion, Runnable onOtherChange) {
     if (watch == null) {
       watch = new Watch(dataVersion, onOtherChange);
@@ -287,7 +329,10 @@ final class CachedFile {
     }
   }
 
-  /** Keeps the length of this handle's content: all opens share the first one's backing file. */
+  /**
+   * Makes the file report the length and version of this handle until passthrough ends, because all
+   * later opens share the backing file of the first one.
+   */
   synchronized void beginPassthrough(CachedHandle handle) {
     if (passthrough == null) {
       passthrough = handle;
@@ -306,9 +351,13 @@ final class CachedFile {
   // ---- lost data ----
 
   /**
-   * Whether the kernel might pad the file with zeros if it ends at this offset. It corrects its
-   * length at a short read instead only if no write overlaps the read, and such a write may be
-   * invisible here, because it waits for the page that is being read.
+   * Returns whether the kernel might pad the file with zeros if a read ends at this offset. For
+   * example, if the last 2 MiB of a 10 MiB file were lost, the kernel still expects 10 MiB, and
+   * could show zeros after 8 MiB.
+   *
+   * <p>A short read makes the kernel correct its length instead, but only if no write overlaps the
+   * read. The mount cannot rule out such a write, which may still be in the kernel, waiting for the
+   * page that is being read.
    */
   boolean wouldPad(long end) {
     return end < staleLength;
@@ -320,16 +369,23 @@ final class CachedFile {
     forEachSaved(FileHandleRecord::markLostData);
   }
 
-  /** The kernel always accepts the length in the reply to a truncate. */
+  /**
+   * Records a truncate. It clears the stale length, because the kernel always accepts the length in
+   * the reply to a truncate.
+   */
   synchronized void onTruncated() {
     setStaleLength(0);
     allowLaterVersions();
   }
 
-  /** The kernel appends at its own length, and so reveals it. */
+  /**
+   * Updates the stale length after an append. The kernel appends at its own length, so the append
+   * shows whether that length is still too great.
+   */
   synchronized void onAppended(CachedHandle handle, long kernelLength, long actualLength) {
     FileHandleRecord saved = handle.saved;
-    if (staleLength > 0 && saved != null && !saved.hasLostData()) { // or this one may be lost too
+    if (staleLength > 0 && saved != null && !saved.hasLostData()) {
+      // An append through a handle that has lost data is ignored, because it may be lost too.
       setStaleLength(kernelLength > actualLength ? kernelLength : 0);
     }
   }
@@ -374,7 +430,10 @@ final class CachedFile {
     return writingAt != UNKNOWN;
   }
 
-  /** Whether the kernel has placed an append behind data that has not arrived. */
+  /**
+   * Returns whether an append has arrived too early: the kernel has placed it after data that the
+   * mount has not received yet.
+   */
   synchronized boolean isEarly(long offset, long actualLength) {
     return offset != writtenEnd
         && offset != actualLength
@@ -382,10 +441,13 @@ final class CachedFile {
   }
 
   /**
-   * Waits for the turn of a write to a handle that bypasses the page cache, without O_DIRECT. Since
-   * about Linux 6.15, the parts of a large asynchronous write arrive in any order. An append beyond
-   * the known length therefore waits for the part before it, but only briefly: the kernel may have
-   * missed a truncate instead.
+   * Waits until a write to a direct handle may start. This applies to handles that bypass the page
+   * cache without O_DIRECT, whose writes run one at a time.
+   *
+   * <p>Since about Linux 6.15, the parts of a large asynchronous write arrive in any order. For
+   * example, the second MiB of an append may arrive before the first. An append that starts beyond
+   * the known length therefore waits for the part before it. That wait is short, because the gap
+   * may instead come from a truncate that the kernel has missed.
    *
    * @param actualLength the file's length for an append, otherwise the offset
    */
@@ -406,7 +468,10 @@ final class CachedFile {
     writingAt = offset;
   }
 
-  /** Returns whether the pages from this one on must be dropped. Call it after the write. */
+  /**
+   * Returns whether the kernel may have pages from this offset on, which must then be dropped. It
+   * must be called after the data of a direct write was stored.
+   */
   synchronized boolean beforeDrop(long pageStart) {
     cachedEndAfterDrop = Math.min(cachedEnd, pageStart);
     return cachedEnd > pageStart;
@@ -418,7 +483,10 @@ final class CachedFile {
     scheduler.signalAll(this);
   }
 
-  /** Returns the page whose padding a length would expose during a direct write, or UNKNOWN. */
+  /**
+   * Returns the offset of the cached page whose padding would become readable if the kernel got
+   * this length during a direct write. Returns {@link #UNKNOWN} if there is no such page.
+   */
   synchronized long exposedPage(Attributes now, int pageBytes) {
     long pageStart = writingAt - writingAt % pageBytes;
     return now.length() > writingAt && cachedEnd > pageStart ? pageStart : UNKNOWN;

@@ -6,7 +6,10 @@ import io.curvefs.client.state.FileHandleRecord;
 import io.curvefs.error.ErrorCodeException;
 import org.jspecify.annotations.Nullable;
 
-/** One open of a file, and all that other packages see of its {@link CachedFile}. */
+/**
+ * Represents one open of a file. Other packages access the file's {@link CachedFile} only through
+ * this class.
+ */
 public final class CachedHandle {
   private final CachedFile file;
 
@@ -15,7 +18,10 @@ public final class CachedHandle {
 
   final long openedLength;
 
-  /** Null for a handle of this process itself, and once its release has begun. */
+  /**
+   * The record that preserves the handle across restarts of the worker. It is null for a handle
+   * that the mount process has opened for itself, and once the release has begun.
+   */
   volatile @Nullable FileHandleRecord saved;
 
   /** Whether a request has shown that the kernel got the reply to the open. */
@@ -40,7 +46,11 @@ public final class CachedHandle {
     return now.dataVersion() == openedVersion;
   }
 
-  /** Whether the file may have changed before the open. Null stands for any version. */
+  /**
+   * Returns whether this handle must not read the given version: its open was not revalidated, and
+   * the file now has a different data version. Null stands for a version that differs from any
+   * other.
+   */
   public boolean isOutdatedBy(@Nullable Attributes now) {
     return isUnverified && (now == null || !isAt(now));
   }
@@ -50,7 +60,7 @@ public final class CachedHandle {
     return record != null && record.isWritable();
   }
 
-  /** Call it before the handle's record is removed. */
+  /** Stops updating the handle's saved record. It must be called before that record is removed. */
   public void beforeRelease() {
     synchronized (file) {
       saved = null;

@@ -4,19 +4,21 @@ import io.curvefs.client.meta.table.RecordReader;
 import io.curvefs.client.meta.table.RecordWriter;
 
 /**
- * The data versions of the length and the pages that the kernel has cached of a file, open or
- * closed. This mount's writes pass through the kernel's caches, and so advance both.
+ * The data versions of the length and of the pages that the kernel has cached of a file, whether it
+ * is open or closed. This mount's own writes pass through the kernel's caches, and so advance both
+ * versions.
  *
- * @param length may be {@link #unconfirmed}
+ * @param length the version of the length, which may be encoded as {@link #unconfirmed}
  */
 public record CachedVersions(long length, long pages) {
   static final long NONE = -1;
   static final CachedVersions NOTHING = new CachedVersions(NONE, NONE);
 
   /**
-   * Encodes or decodes a version that was returned to the kernel in place of another one. Linux
-   * discards a reply's attributes if it has accepted others since it sent the request, so it may
-   * have kept the older length. Only an invalidation rules that out.
+   * Encodes a version as unconfirmed, or decodes such a value. A version is unconfirmed if its
+   * length was returned to a kernel that had another one. Linux discards the attributes of a reply
+   * if it has accepted others since it sent the request. For example, after a reply with version 8,
+   * the kernel may still have the length of version 7. Only an invalidation rules that out.
    */
   private static long unconfirmed(long version) {
     return NONE - 1 - version;

@@ -12,9 +12,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Drops the pages of files on other threads. A file has at most one drop running and one queued. A
- * drop waits for the file's reads, so one that a request needs gets a thread of its own. The
- * others, of which there may be millions, share a few. Thread-safe.
+ * Drops the kernel's pages of files on background threads. Each file has at most one drop running
+ * and one queued. Thread-safe.
+ *
+ * <p>A drop blocks until the file's reads in flight have finished. A drop that a request is waiting
+ * for therefore gets its own thread, so that other files cannot delay it. The other drops, of which
+ * there may be millions, share a few threads.
  */
 final class InvalidationQueue {
   private static final Logger log = LoggerFactory.getLogger(InvalidationQueue.class);
@@ -25,10 +28,15 @@ final class InvalidationQueue {
   private final ExecutorService sharedThreads;
   private final ExecutorService ownThreads;
 
-  /** Changed under the monitor. */
+  /**
+   * The files with a running or queued drop. The map is changed only under this object's monitor.
+   */
   private final Map<InodeId, Drops> files = new ConcurrentHashMap<>();
 
-  /** The newest drop of a file is the queued one, or else the running one. */
+  /**
+   * The state of one file's drops. The future belongs to the queued drop, or to the running one if
+   * none is queued.
+   */
   private record Drops(boolean isRunning, boolean isQueued, CompletableFuture<Boolean> newest) {}
 
   InvalidationQueue(Scheduler scheduler, Consumer<InodeId> dropPages) {
@@ -37,7 +45,7 @@ final class InvalidationQueue {
     this.ownThreads = scheduler.newCachedPool("fuse-invalidate-file");
   }
 
-  /** Queues a drop. An urgent one starts regardless of other files. */
+  /** Queues a drop. An urgent drop gets its own thread, and so does not wait for other files. */
   synchronized void add(InodeId inode, boolean isUrgent) {
     ExecutorService threads = isUrgent ? ownThreads : sharedThreads;
     Drops drops = files.get(inode);
@@ -49,7 +57,10 @@ final class InvalidationQueue {
     }
   }
 
-  /** Starts a file's drops regardless of other files. Returns their end, or null if it has none. */
+  /**
+   * Starts a file's queued drop without waiting for other files. Returns a future that completes
+   * when all its current drops have ended, or null if it has none.
+   */
   @Nullable CompletableFuture<Boolean> expedite(InodeId inode) {
     if (!files.containsKey(inode)) {
       return null;

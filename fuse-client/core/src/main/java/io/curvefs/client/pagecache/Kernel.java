@@ -4,9 +4,9 @@ import com.google.protobuf.ByteString;
 import io.curvefs.id.InodeId;
 
 /**
- * The kernel's caches, as a mount can change them. The defaults describe a kernel that caches
- * nothing. Calls may be concurrent and repeated, and never fail. A regular file's node has the
- * number of its inode.
+ * The operations with which a mount changes the kernel's caches. The default methods describe a
+ * kernel that caches nothing. Calls may be concurrent and repeated, and never fail. The node id of
+ * a regular file is its inode number.
  */
 public interface Kernel {
   Kernel NONE = new Kernel() {};
@@ -32,27 +32,31 @@ public interface Kernel {
   default void invalidateEntry(long parentNode, ByteString name) {}
 
   /**
-   * Invalidates a file's attributes, and drops its pages from the one that contains an offset.
-   * Waits for the lock of each, and writes back the dirty ones one at a time.
+   * Invalidates a file's attributes, and drops its pages, starting with the page that contains the
+   * given offset. The call waits for the lock of each page, and writes back the dirty pages one at
+   * a time.
    */
   default void dropPages(InodeId inode, long from) {}
 
-  /** Sets a file's length unless it is greater. Waits for the lock of the last page. */
+  /**
+   * Raises the kernel's length of a file to the given value; a greater length stays unchanged. The
+   * call waits for the lock of the last page.
+   */
   default void raiseLength(InodeId inode, long length) {}
 
   /**
-   * Gives the kernel a file's length even if it is shorter, and although writes keep it from
-   * accepting any reply. Does not block.
+   * Makes the kernel adopt a file's actual length, even if that is shorter than its own and
+   * concurrent writes make it discard ordinary replies. Does not block.
    *
-   * @param then runs afterwards, even if that was not possible
+   * @param then runs afterwards, even if the length could not be reset
    */
   default void resetLength(InodeId inode, Runnable then) {
     then.run();
   }
 
   /**
-   * Waits for a file's dirty and {@linkplain #queuesMappedPages queued} pages. Not for a request
-   * that holds the kernel's lock of the file.
+   * Waits until a file's dirty and {@linkplain #queuesMappedPages queued} pages are written back.
+   * It must not be called for a request that holds the kernel's lock of the file.
    */
   default void syncPages(InodeId inode) {}
 

@@ -9,7 +9,7 @@ import java.io.IOException;
  */
 public record KernelWrite(
     CachedHandle handle, long id, long offset, int bytes, boolean appends, Store store) {
-  /** Where the data went, and how much of it. */
+  /** The result of a write: the offset at which the data was stored, and the number of bytes. */
   public record Written(long at, int bytes) {}
 
   /** Writes the data to the file. Called at most once. */

@@ -8,21 +8,27 @@ import java.util.concurrent.Semaphore;
 import java.util.function.LongSupplier;
 
 /**
- * Flushes the pages that the kernel writes back from the mappings of one file. Thread-safe.
+ * Makes the writes through one file's mappings durable by the time munmap(2) returns, by flushing
+ * the pages that the kernel writes back. Thread-safe.
  *
- * <p>If a mapping outlives its descriptor, no close(2) follows its writes, and nobody waits for the
- * final release. But munmap(2) and exit write back all dirty pages, and since Linux 6.16 they wait
- * for all replies. So <b>while such pages are not durable, one of their requests has no reply</b>.
- * At most two requests wait: one flushes, and one will flush what has arrived meanwhile.
+ * <p>A program can map a file, close the descriptor, and then write through the mapping. No
+ * close(2) follows those writes, and no process waits for the release of the handle. But munmap(2)
+ * and exit write back all dirty pages, and since Linux 6.16 they wait for all replies. This class
+ * therefore keeps an invariant: <b>while such pages are not durable, one of their write requests
+ * has not been answered</b>. At most two requests wait: one is flushing, and the other will flush
+ * the pages that have arrived meanwhile.
  *
- * <p>The exception is an invalidation of the page cache, which writes back one page, waits for the
- * reply, and continues with the next. The kernel does not mark these requests, so they are
- * recognized by that pattern while an invalidation may be running, and left to the periodic flush.
- * The mount sees the end of its own notifications. It does not see the end of the invalidation that
- * follows a reply with another length, so there a pause ends the pattern.
+ * <p>An invalidation of the page cache is an exception. It writes back one page, waits for the
+ * reply, and continues with the next, so it would cost one flush for each page. The kernel does not
+ * flag these requests. They are recognized by that pattern while an invalidation may be running,
+ * and are left to the periodic flush.
+ *
+ * <p>The mount knows when an invalidation ends if its own notification has caused it. The kernel
+ * also invalidates the pages after a reply with a different length, and does not report when it has
+ * finished. In that case, a pause between two requests ends the pattern.
  */
 public final class MappedWriteCommitter {
-  /** So many requests of an invalidation are flushed before it is recognized. */
+  /** This many requests of an invalidation are flushed before its pattern is recognized. */
   private static final int SERIAL_PAGES_MAX = 2;
 
   /** After a longer pause, a request does not continue the invalidation that a reply caused. */
@@ -33,7 +39,10 @@ public final class MappedWriteCommitter {
   /** Held across a flush. */
   private final Semaphore flushing;
 
-  /** Until a descriptor is closed, a close(2) is certain to follow. */
+  /**
+   * Whether a writable descriptor has been closed. Until then no flush is needed here, because a
+   * close(2) is certain to follow.
+   */
   @GuardedBy("this")
   private boolean isDescriptorClosed;
 
@@ -68,13 +77,19 @@ public final class MappedWriteCommitter {
     this.lastReplyNanos = nanoTime.getAsLong() - SERIAL_PAUSE_MAX.toNanos();
   }
 
-  /** Call it before the flush for a close(2) of a writable descriptor. */
+  /**
+   * Records the close(2) of a writable descriptor. It must be called before the flush for that
+   * close.
+   */
   public synchronized void onDescriptorClosed() {
     isDescriptorClosed = true;
     onSynced();
   }
 
-  /** Call it for an fsync(2), because a series of msync(2) calls resembles an invalidation. */
+  /**
+   * Records an fsync(2) or msync(2), which restarts the detection of an invalidation. Otherwise a
+   * program that syncs one page after another would be mistaken for one.
+   */
   public synchronized void onSynced() {
     serialPages = 0;
     expectsInvalidation &= requests > 0 || isRecent();
@@ -101,7 +116,10 @@ public final class MappedWriteCommitter {
     invalidations += more;
   }
 
-  /** Runs the write of one request, and returns when the kernel may get the reply. */
+  /**
+   * Stores the pages of one write-back request, and flushes them if necessary. The caller may reply
+   * to the kernel once this method returns.
+   */
   public void serve(long offset, boolean isOnePage, IoAction write, IoAction flush)
       throws IOException {
     boolean isInvalidation = begin(offset, isOnePage);

@@ -25,8 +25,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tracks the lengths and pages that the kernel has cached, and invalidates them. Every file has its
- * {@link CachedVersions}, and an open one also a {@link CachedFile}. Thread-safe.
+ * Keeps the kernel's page cache consistent with files that other hosts can change. It tracks the
+ * length and the pages that the kernel has cached of each file, and invalidates them when
+ * necessary. Every file has its {@link CachedVersions}, and an open file also has a {@link
+ * CachedFile}. Thread-safe.
+ *
+ * <p>The cached pages and the cached length change state as follows:
  *
  * <pre>
  * pages   none ── first use of a handle ─► current ── another host's change ─► stale
@@ -35,22 +39,26 @@ import org.slf4j.LoggerFactory;
  *         any ── lost writes ─► too long ── truncate, append, open without a writer ─► current
  * </pre>
  *
- * <p>So a read can be stale only if another host has changed the file since the reader's open or
- * lock, or if {@code open_cache} or {@code no_open} served that open. The invariants:
+ * <p>A read can therefore be stale only if another host has changed the file since the reader's
+ * open or lock, or if {@code open_cache} or {@code no_open} served that open. This class maintains
+ * six invariants:
  *
  * <ol>
- *   <li>An open or a lock leaves the kernel no older pages and no shorter length: {@link
- *       #recordOpen}, {@link #invalidate}.
- *   <li>The zeros that pad the last page never become data. That page is dropped before the length
- *       grows ({@link #beforeReply}), and short reads fail while the length is too long ({@link
- *       CachedFile#wouldPad}, {@link AppendedLength}).
- *   <li>No page lacks a write of this host that has returned: {@link CachedFile#isOvertaken},
- *       {@link #writeDirect}.
- *   <li>An open that was not revalidated reads one version, or fails: {@link StaleReadGuard}.
- *   <li>Of a mapped page only the changes are written ({@link ServedPages}), and munmap(2) waits
- *       for them ({@link MappedWriteCommitter}).
- *   <li>A reply waits for a notification without a limit only if its request blocks no page. A read
- *       or a buffered write may hold a page's lock, and a truncate blocks its write-back.
+ *   <li>After an open or a lock, the kernel has no older pages and no shorter length. See {@link
+ *       #recordOpen} and {@link #invalidate}.
+ *   <li>The zeros that pad the last page never become data. For example, if another host appends to
+ *       a file of 100 bytes, a reader must not see the cached zeros after byte 100. That page is
+ *       dropped before the length grows ({@link #beforeReply}), and short reads fail while the
+ *       length is too great ({@link CachedFile#wouldPad}, {@link AppendedLength}).
+ *   <li>Once a write on this host has returned, no cached page lacks its data. See {@link
+ *       CachedFile#isOvertaken} and {@link #writeDirect}.
+ *   <li>A handle whose open was not revalidated reads only one version of the file, or fails. See
+ *       {@link StaleReadGuard}.
+ *   <li>Only the changed bytes of a mapped page are written ({@link ServedPages}), and munmap(2)
+ *       waits until they are durable ({@link MappedWriteCommitter}).
+ *   <li>A reply waits for a notification without a timeout only if its request blocks no page,
+ *       because otherwise the two could deadlock. A read or a buffered write may hold the lock of a
+ *       page, and a truncate blocks the write-back of pages.
  * </ol>
  */
 public final class PageCache implements FileDataListener {
@@ -63,13 +71,19 @@ public final class PageCache implements FileDataListener {
   private final InvalidationQueue drops;
   private final AtomicLong timeouts = new AtomicLong();
 
-  /** With the default heap of at least 768 MiB, this covers 3 GiB of pages. */
+  /**
+   * The summaries of mapped pages. With the default heap of at least 768 MiB, their memory limit
+   * covers 3 GiB of pages.
+   */
   private final ServedPages served = new ServedPages(Runtime.getRuntime().maxMemory() / 24);
 
   /** The validity of the kernel's cached length and pages at an open. */
   public record CacheValidity(boolean lengthIsCurrent, boolean pagesAreCurrent) {}
 
-  /** Tracks a maximum number of files. The kernel keeps no pages of others. */
+  /**
+   * Creates a tracker for at most the given number of files. The kernel is not allowed to keep the
+   * pages of a file that is not tracked.
+   */
   public PageCache(Kernel kernel, Scheduler scheduler, int filesMax) {
     this.kernel = kernel;
     this.scheduler = scheduler;
@@ -81,7 +95,9 @@ public final class PageCache implements FileDataListener {
     return kernel;
   }
 
-  /** Returns the number of replies that did not wait for the end of a notification. */
+  /**
+   * Returns the number of replies that were sent after their wait for a notification had timed out.
+   */
   public long timeouts() {
     return timeouts.get();
   }
@@ -140,10 +156,12 @@ public final class PageCache implements FileDataListener {
   }
 
   /**
-   * Adds a handle. The caller orders this call with {@link #release} for the same file.
+   * Adds a handle. The caller must not run this method concurrently with {@link #release} for the
+   * same file.
    *
-   * @param opened null for the handle of an earlier worker
-   * @param saved null for a handle of this process itself
+   * @param opened the attributes at the open; null for a handle inherited from an earlier worker
+   * @param saved the handle's record; null for a handle that the mount process has opened for
+   *     itself
    */
   public CachedHandle open(
       InodeId inode, @Nullable Attributes opened, @Nullable FileHandleRecord saved) {
@@ -155,14 +173,15 @@ public final class PageCache implements FileDataListener {
     handle.isUsed = opened == null;
     file.onOpened(handle, opened == null);
     if (opened == null && saved != null && saved.isWritable()) {
-      // The record has neither fact, so both are assumed.
+      // The record does not say whether the handle is mappable or its descriptor is closed, so
+      // assume both.
       file.onMappable(handle, served, ServedPages.UNKNOWN_VERSION);
       file.mappedWrites().onDescriptorClosed();
     }
     return handle;
   }
 
-  /** Returns whether that was the file's last mappable handle. */
+  /** Removes a handle, and returns whether it was the file's last mappable one. */
   @CanIgnoreReturnValue
   public boolean release(CachedHandle handle) {
     boolean isUnmapped = handle.file().onReleased(handle);
@@ -173,9 +192,11 @@ public final class PageCache implements FileDataListener {
   }
 
   /**
-   * Records an open at this version. The kernel drops older pages only when it receives the reply,
-   * so other opens must not keep pages until {@link VersionTable#recordUse} is called. Blocks if
-   * the kernel may have an older length, or dirty pages.
+   * Records an open at this data version, and returns whether the kernel's length and pages are
+   * current. Blocks if the kernel may have an older length, or dirty pages.
+   *
+   * <p>The kernel drops older pages only when it receives the reply to the open. Until {@link
+   * VersionTable#recordUse} proves that it has, other opens must not keep the pages either.
    */
   public CacheValidity recordOpen(Attributes now) {
     long version = now.dataVersion();
@@ -187,13 +208,15 @@ public final class PageCache implements FileDataListener {
       return new CacheValidity(hasLength, hasPages);
     }
     dropExposedPage(file, now);
-    // The mount would not see when the kernel's own invalidation ends; see MappedWriteCommitter.
+    // Drop the pages of a mapped file here instead of leaving that to the kernel, because the mount
+    // would not see when the kernel's own invalidation ends; see MappedWriteCommitter.
     boolean dropsPages = !hasPages && file.served() != null && file.mappedWrites().isFlushing();
     if (dropsPages) {
       kernel.runIdle(() -> dropPages(now.id()));
     }
-    // Invalidating an older length is not enough: sendfile, splice, copy_file_range and page faults
-    // use it without requesting the attributes. But a later one may come from a truncate.
+    // An older length must be raised, not just invalidated: sendfile, splice, copy_file_range and
+    // page faults use it without requesting the attributes. A length of a later version is left
+    // unchanged, because it may come from a truncate.
     boolean isOlder = !hasLength && found.lastLength() <= version;
     if (isOlder || file.isExtended(now)) {
       // The reply to the open drops the pages in time for the opener, but not for other readers.
@@ -204,10 +227,12 @@ public final class PageCache implements FileDataListener {
   }
 
   /**
-   * Decides the reply to an open or create.
+   * Decides whether the kernel keeps its pages at an open or create, and whether the new handle
+   * bypasses the page cache.
    *
-   * @param actual null unless the handle can read
-   * @param onlyAppends whether the commits place all its writes
+   * @param actual supplies the file's actual attributes; null unless the handle can read
+   * @param onlyAppends whether all writes of the handle are appends, whose offsets their commits
+   *     determine
    */
   public OpenReply finishOpen(
       CachedHandle handle,
@@ -219,7 +244,9 @@ public final class PageCache implements FileDataListener {
     CachedFile file = handle.file();
     if (!handle.isWritable() && data.hasAppendedPastEnd(file.appended.end)) {
       data.commitAppends(Long.MAX_VALUE);
-      file.appended.startReset(kernel); // or a read would get EINTR, which stdio does not retry
+      // Lower the kernel's length now. Otherwise a read would get EINTR, which stdio does not
+      // retry.
+      file.appended.startReset(kernel);
       file.appended.awaitReset(kernel);
     }
     if (!found.lengthIsCurrent) {
@@ -234,21 +261,28 @@ public final class PageCache implements FileDataListener {
     }
     file.knowsPages = true;
     if (onlyAppends && !file.isShared) {
-      handle.isUsed = true; // it caches no pages, so the next appender need not drop any
+      // This handle caches no pages, so the next appender's open does not need to drop any.
+      handle.isUsed = true;
     }
-    // The kernel would split a buffered write at a page boundary, where another host's could land.
+    // Appends bypass the page cache, because the kernel would split a buffered write at a page
+    // boundary, and another host's append could land between the parts.
     return new OpenReply(keepsPages, wouldPad || onlyAppends);
   }
 
   // ---- lengths ----
 
-  /** Serves a request for attributes. A reader's request spares the next read its EINTR. */
+  /**
+   * Serves a request for attributes. If the request is not a writer's and appends have left the
+   * kernel's length too great, that length is lowered first, so that the next read does not fail
+   * with EINTR.
+   */
   public Attributes getattr(InodeId inode, boolean isOfWriter, AttributeSource source)
       throws ErrorCodeException {
     CachedFile file = isOfWriter ? null : files.get(inode);
     long appendedEnd = file == null ? 0 : file.appended.end;
     Attributes now = source.get();
-    // A reset requests attributes too, and must not await itself.
+    // Wait only for a reset that this call has started. A reset requests the attributes too, and
+    // must not wait for itself.
     if (file != null && now.length() < appendedEnd && file.appended.startReset(kernel)) {
       file.appended.awaitReset(kernel);
     }
@@ -270,7 +304,10 @@ public final class PageCache implements FileDataListener {
             || file.exposedPage(now, kernel.pageBytes()) != CachedFile.UNKNOWN);
   }
 
-  /** Call it before a reply with recorded attributes. Blocks if pages must be dropped first. */
+  /**
+   * Prepares the kernel's caches for a reply that contains these attributes, which the caller has
+   * already recorded. Blocks if pages must be dropped first.
+   */
   public void beforeReply(Attributes now) {
     if (kernel.skipsOpens()) {
       CompletableFuture<Boolean> dropped = drops.expedite(now.id());
@@ -298,13 +335,17 @@ public final class PageCache implements FileDataListener {
     file.notifying.release();
   }
 
-  /** Replaces {@link #beforeReply} for a truncate, during which dirty pages cannot be dropped. */
+  /**
+   * Prepares for the reply to a truncate. It is used instead of {@link #beforeReply}, because the
+   * kernel blocks the write-back of dirty pages during a truncate, so they cannot be dropped.
+   */
   public void beforeTruncateReply(Attributes now) {
     CachedFile file = files.get(now.id());
     if (file == null) {
       return;
     }
-    // A notification that waits for a page has already set its length.
+    // It is safe to continue after a timeout: a notification that is waiting for a page has already
+    // set its length, and so cannot undo the truncate.
     boolean isHeld = BriefWait.tryAcquire(file.notifying);
     file.appended.end = 0;
     file.onReply(now);
@@ -324,10 +365,13 @@ public final class PageCache implements FileDataListener {
   /**
    * Raises the kernel's length if another host has extended the file.
    *
-   * <p>Given a greater length in a reply, the kernel adopts it before it drops the padded page, so
-   * a concurrent reader can copy the padding. The pages are therefore dropped first. That makes the
-   * kernel discard the replies in flight, so the length follows in a notification, which it never
-   * discards. No notification can lower it, but the kernel does that at the first short read.
+   * <p>If a reply has a greater length, the kernel adopts that length before it drops the padded
+   * page. For example, if a file grows from 100 to 200 bytes, a concurrent reader could copy the
+   * cached zeros at offsets 100 to 199. This method therefore drops the pages first.
+   *
+   * <p>A drop makes the kernel discard the attributes of replies in flight, so the new length is
+   * then sent in a notification, which the kernel never discards. No notification can lower a
+   * length, but the kernel does that itself at the first short read.
    */
   private void extend(CachedFile file, Attributes now, boolean orUnknown, boolean evenIfKnown) {
     file.notifying.acquireUninterruptibly();
@@ -336,20 +380,26 @@ public final class PageCache implements FileDataListener {
     try {
       action = file.beforeLength(now, orUnknown);
       if (action == CachedFile.Action.DROP_PAGES) {
-        raiseLength(file, padded); // the drop may discard a reply that brings it to an opener
+        // Confirm the old length first, because the drop may discard the reply that brings it to an
+        // opener.
+        raiseLength(file, padded);
         drops.add(file.inode, true);
       }
     } finally {
       file.notifying.release();
     }
-    // A stalled read elsewhere in the file must not block stat(2). Only the padding has to go.
+    // A stalled read elsewhere in the file must not block stat(2), so after a timeout, drop only
+    // the pages from the padded one on.
     if (action != CachedFile.Action.NONE && !awaitDrops(file.inode)) {
       dropPages(file.inode, padded);
     }
     raise(file, now, evenIfKnown, false);
   }
 
-  /** Unless the length is certain, the kernel may keep a greater one. */
+  /**
+   * Notifies the kernel of a length if necessary. The kernel keeps a greater length of its own, so
+   * the new one is recorded only if it is certain or extends the file.
+   */
   private void raise(CachedFile file, Attributes now, boolean evenIfKnown, boolean isCertain) {
     file.notifying.acquireUninterruptibly();
     try {
@@ -373,8 +423,10 @@ public final class PageCache implements FileDataListener {
   // ---- reads and writes ----
 
   /**
-   * Appends wait for a read once it is recorded, so it first waits for their commit, and for that
-   * of later ones in its range. A follower thus does not hold up an appender.
+   * Records a read into the page cache, after committing this mount's appends in its range. Once a
+   * read is recorded, appends have to wait for it. The read therefore waits for those commits
+   * first, including those of appends that arrive meanwhile. A reader such as {@code tail -f} thus
+   * does not delay the program that is appending.
    */
   public void beforeRead(
       CachedHandle handle, FileIo data, long id, long offset, int bytes, AttributeSource committed)
@@ -386,7 +438,10 @@ public final class PageCache implements FileDataListener {
     handle.file().beforeRead(id, offset, bytes);
   }
 
-  /** Fails if the kernel might pad a read that ends here with zeros. */
+  /**
+   * Checks a read that has reached the end of the file. It fails if the kernel's length is greater,
+   * because the kernel might then pad the data with zeros.
+   */
   public void onShortRead(CachedHandle handle, long end) throws ErrorCodeException {
     if (handle.file().wouldPad(end)) {
       throw FileIo.dataDropped(handle.file().inode);
@@ -396,17 +451,25 @@ public final class PageCache implements FileDataListener {
     }
   }
 
-  /** Call it before the reply to a read into the page cache, with or without a handle. */
+  /**
+   * Rejects a read-ahead that ends at least a page short of its request. It must be called before
+   * the reply to every read into the page cache, with or without a handle.
+   */
   public void beforeReadReply(ByteBuffer dst) throws ErrorCodeException {
     int page = kernel.pageBytes();
     if (dst.limit() > page && dst.remaining() >= page) {
-      // Read-ahead in a file that has shrunk. Of several short replies, the kernel takes the length
-      // from the first and pads the others with zeros. After an error it reads one page at a time.
+      // The kernel is reading ahead in a file that has shrunk. Given several short replies, it
+      // would take the length from the first and pad the others with zeros. After an error it reads
+      // one page at a time instead, which is safe.
       throw new ErrorCodeException(ErrorCode.ESTALE);
     }
   }
 
-  /** Serves a write through the page cache. If it is resent, the earlier reads are unknown. */
+  /**
+   * Serves a write through the page cache, and drops the file's pages if they may now be wrong.
+   * That is assumed for a request that is resent after a restart, because the reads that the
+   * previous worker has served are unknown.
+   */
   public Written writeBuffered(KernelWrite write, boolean isResent) throws IOException {
     CachedFile file = write.handle().file();
     file.onCached(write.offset() + write.bytes());
@@ -435,7 +498,10 @@ public final class PageCache implements FileDataListener {
     return written;
   }
 
-  /** Serves a write and drops nothing, which suffices for O_DIRECT. */
+  /**
+   * Serves a write without dropping any pages. That suffices for O_DIRECT, for which the kernel
+   * drops them itself.
+   */
   public Written write(KernelWrite write) throws IOException {
     CachedFile file = write.handle().file();
     Written written = write.store().run();
@@ -447,7 +513,10 @@ public final class PageCache implements FileDataListener {
     return written;
   }
 
-  /** Drops the pages from an offset on, if the kernel may have any. Old kernels would keep them. */
+  /**
+   * Ends a direct write, and drops the pages from its offset on if the kernel may have any. Old
+   * kernels would otherwise keep those stale pages.
+   */
   private void endDirectWrite(CachedFile file, long offset) {
     long pageStart = offset - offset % kernel.pageBytes();
     try {
@@ -459,7 +528,11 @@ public final class PageCache implements FileDataListener {
     }
   }
 
-  /** Another reply may bring the kernel the length of a direct write before that write's drop. */
+  /**
+   * Drops the page that a direct write in progress is changing, if these attributes would expose
+   * its padding. Another request's reply can give the kernel the new length before the write has
+   * dropped that page itself.
+   */
   private void dropExposedPage(CachedFile file, Attributes now) {
     long page = file.exposedPage(now, kernel.pageBytes());
     if (page != CachedFile.UNKNOWN) {
@@ -504,7 +577,10 @@ public final class PageCache implements FileDataListener {
     drops.add(inode, true);
   }
 
-  /** The previous worker may have lost data of the file, or left an invalidation pending. */
+  /**
+   * Invalidates the kernel's caches of a file that was being written when the worker restarted. The
+   * previous worker may have lost some of its data, or left an invalidation unfinished.
+   */
   public void onWrittenBeforeRestart(InodeId inode) {
     localWritesLost(inode);
     drops.add(inode, false);
@@ -538,7 +614,10 @@ public final class PageCache implements FileDataListener {
     handle.file().onMappable(handle, served, handle.openedVersion);
   }
 
-  /** Call it when a range changes other than through a mapping. */
+  /**
+   * Discards the page summaries of a range. It must be called whenever the range changes other than
+   * through a mapping.
+   */
   public void onOverwritten(InodeId inode, long begin, long end) {
     Optional.ofNullable(find(inode))
         .map(CachedFile::served)
@@ -556,8 +635,8 @@ public final class PageCache implements FileDataListener {
   }
 
   /**
-   * Blocks until the kernel has sent what was written through the mappings of a file. Not for a
-   * request that holds the kernel's lock of the file.
+   * Blocks until the kernel has sent all pages that were written through the mappings of a file. It
+   * must not be called for a request that holds the kernel's lock of the file.
    */
   public void syncPages(InodeId inode) {
     if (!kernel.queuesMappedPages()) {
@@ -567,7 +646,10 @@ public final class PageCache implements FileDataListener {
     }
   }
 
-  /** As {@link #syncPages}, for any request. Old kernels omit the pages that they have queued. */
+  /**
+   * Like {@link #syncPages}, but may be called for any request. On old kernels, it does not wait
+   * for the pages that are already queued for write-back.
+   */
   public void writeBackPages(InodeId inode) {
     if (mayBeMapped(inode)) {
       dropPages(inode); // no other notification makes the kernel write back pages

@@ -8,9 +8,13 @@ import java.util.zip.CRC32;
 import java.util.zip.CRC32C;
 
 /**
- * Summarizes a page as its runs of data, each with a checksum; zeros lie between them. That takes 1
- * % of a copy's memory, and still shows to the byte what was written into the zeros. A summary has
- * two longs for each run: its bounds and its checksum.
+ * Summarizes a page, so that the bytes that a program changes in it can be found later without
+ * keeping a copy. The summary lists the page's runs of data, which are separated by zeros, as two
+ * longs for each run: its bounds and its checksum. It takes about 1 % of the memory of a copy.
+ *
+ * <p>Data that is written into the zeros is located to the byte, whereas a change within a run
+ * marks the whole run as changed. For example, if a page has data in bytes 0 to 999 and a program
+ * writes bytes 2000 to 2099, only those 100 bytes count as changed.
  */
 final class PageSummary {
   /** The smallest page of any kernel. A larger page has several summaries. */
@@ -40,7 +44,10 @@ final class PageSummary {
     return summary;
   }
 
-  /** Returns what has changed since a summary, in order. A run of data changes as a whole. */
+  /**
+   * Returns the ranges that have changed since a summary was made, in order. If any byte of a run
+   * has changed, the whole run is returned.
+   */
   static List<DirtyRange> changes(long[] before, ByteBuffer page) {
     List<DirtyRange> changes = new ArrayList<>();
     int at = 0;
@@ -75,7 +82,10 @@ final class PageSummary {
     }
   }
 
-  /** Two different polynomials give 64 bits at the speed of the hardware. */
+  /**
+   * Returns a 64-bit checksum. It combines CRC32C and CRC32, which use different polynomials and
+   * are both computed in hardware.
+   */
   private static long checksum(ByteBuffer page, int from, int to) {
     CRC32C high = new CRC32C();
     high.update(page.slice(from, to - from));

@@ -20,12 +20,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Remembers the pages that the kernel has of files that may be mapped, to find what a program has
- * changed in a page that is written back. Thread-safe.
+ * Keeps a {@link PageSummary} of each page that the kernel has of a file that may be mapped. When
+ * the kernel writes a page back, the summary shows which bytes a program has changed. Thread-safe.
  *
  * <p>Invariant: <b>a page's summary describes the kernel's copy, apart from writes through
- * mappings.</b> Every other change of that copy removes the summary. A page without one counts as
- * changed entirely, so the least recently used summaries can be evicted.
+ * mappings.</b> Every other change of that copy, such as a write(2), removes the summary. A page
+ * without a summary counts as changed entirely, so the least recently used summaries can be
+ * evicted.
  */
 public final class ServedPages {
   private static final Logger log = LoggerFactory.getLogger(ServedPages.class);
@@ -103,7 +104,7 @@ public final class ServedPages {
     @GuardedBy("lock")
     private final NavigableMap<Long, Group> groups = new TreeMap<>();
 
-    /** Until then, writes need not take the mount-wide lock. */
+    /** Whether any page has been recorded. Until then, writes need not take the mount-wide lock. */
     private volatile boolean hasRecorded;
 
     private volatile boolean isWritten;
@@ -115,7 +116,9 @@ public final class ServedPages {
     @GuardedBy("this")
     private long version;
 
-    /** The kernel has no older pages than this version. */
+    /**
+     * Starts to track a file, of which the kernel has no pages older than the given data version.
+     */
     ServedFile(InodeId inode, long version) {
       this.inode = inode;
       this.version = version;

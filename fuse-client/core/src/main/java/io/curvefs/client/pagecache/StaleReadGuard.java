@@ -16,12 +16,14 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BooleanSupplier;
 
 /**
- * Keeps the reader of an open that was not revalidated from combining two versions of a file.
+ * Keeps a reader from combining two versions of a file, if its open was served from a cache without
+ * being revalidated. For example, with {@code open_cache}, a reader could otherwise get the first
+ * half of a file from old cached pages, and the second half from the version that another host has
+ * written since. Thread-safe.
  *
  * <p>Invariant: such a reader gets data and lengths only of the data version that the kernel had at
  * the open, and ESTALE otherwise. The error repeats until the file is opened again, because the
  * kernel hides a failed read-ahead and retries it. The next open sees the current file.
- * Thread-safe.
  */
 public final class StaleReadGuard {
   private static final int UNREADABLE_MAX = 10_000;
@@ -39,11 +41,17 @@ public final class StaleReadGuard {
   private final Cache<InodeId, Boolean> unreadable =
       Caffeine.newBuilder().maximumSize(UNREADABLE_MAX).executor(Runnable::run).build();
 
-  /** What the kernel was told of the data in other hosts' write-back journals. */
+  /**
+   * Reports which lengths the kernel was given for data that is still in other hosts' write-back
+   * journals.
+   */
   public interface PendingUploads {
     boolean isPending(Attributes file);
 
-    /** Whether the kernel got the file's present length as a pending length, at a data version. */
+    /**
+     * Returns whether the kernel was given the file's current length at the given data version,
+     * while that length still included pending data.
+     */
     boolean wasShownAt(long dataVersion, Attributes file);
   }
 
@@ -56,8 +64,8 @@ public final class StaleReadGuard {
   }
 
   /**
-   * If the kernel sends no opens, ends the attribute timeout of files that are changing. The next
-   * open then requests the attributes and gets the new content, instead of an error.
+   * Makes the kernel's attributes of changing files expire early, if the kernel sends no opens. The
+   * next open(2) then requests the attributes and gets the new content, instead of an error.
    */
   public void start() {
     if (cache.kernel().skipsOpens()) {
@@ -96,8 +104,8 @@ public final class StaleReadGuard {
   }
 
   /**
-   * Like {@link #check}, for a kernel that sends no opens. With its attributes invalidated, the
-   * next open requests them, which drops the pages and ends the error.
+   * Like {@link #check}, for a kernel that sends no opens. A failure also invalidates the kernel's
+   * attributes. The next open(2) therefore requests them, which drops the pages and ends the error.
    */
   public void checkUnopened(Attributes now) throws ErrorCodeException {
     CachedVersions cached = cache.versions().versionsOf(now.id());
@@ -107,7 +115,9 @@ public final class StaleReadGuard {
         && (length == version || length == CachedVersions.NONE)) {
       return;
     }
-    // An upload continues if the kernel has only the pending length that the file still has.
+    // A new version is no conflict if it only comes from the progress of another host's upload: the
+    // kernel has no pages of other versions, and the file still has the pending length that the
+    // kernel was given.
     if (cached.hasPagesOtherThan(length) || !pending.wasShownAt(length, now)) {
       cache.invalidateAttributes(now.id());
       throw changed(now.id());
@@ -175,7 +185,11 @@ public final class StaleReadGuard {
         : failure;
   }
 
-  /** Without opens, a removed file could be deleted under a new reader, so its path is retried. */
+  /**
+   * Fails with ESTALE for a file that has been removed and is not in use here, if the kernel sends
+   * no opens. Nothing would keep the file's data from being deleted while a new reader uses it. The
+   * error makes the kernel look up the path again.
+   */
   public void checkLinked(Attributes file, BooleanSupplier isInUse) throws ErrorCodeException {
     if (cache.kernel().skipsOpens()
         && file.isRegular()

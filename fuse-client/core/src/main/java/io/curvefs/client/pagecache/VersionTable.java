@@ -9,7 +9,10 @@ import io.curvefs.client.meta.table.InodeMap;
 import io.curvefs.id.InodeId;
 import org.jspecify.annotations.Nullable;
 
-/** The {@link CachedVersions} of all files, open or closed. Never waits for a page. Thread-safe. */
+/**
+ * Stores the {@link CachedVersions} of all files, open or closed. No method waits for the lock of a
+ * page. Thread-safe.
+ */
 public final class VersionTable {
   /** The size of a record whose two versions are equal. */
   private static final int FILE_BYTES = 20;
@@ -38,7 +41,10 @@ public final class VersionTable {
     return known == null ? NOTHING : known;
   }
 
-  /** Adopts an earlier worker's {@link #versionsOf}. */
+  /**
+   * Sets a file's versions, for example to those that {@link #versionsOf} returned in an earlier
+   * worker.
+   */
   public void restore(InodeId inode, CachedVersions cached) {
     versions.update(inode, before -> cached);
   }
@@ -128,7 +134,10 @@ public final class VersionTable {
     versions.remove(inode);
   }
 
-  /** Forgets older pages, and returns the versions before that. */
+  /**
+   * Records an open at this data version, after which older pages no longer count as cached.
+   * Returns the versions from before the open.
+   */
   CachedVersions recordOpen(InodeId inode, long version) {
     CachedVersions[] found = {NOTHING};
     versions.update(
