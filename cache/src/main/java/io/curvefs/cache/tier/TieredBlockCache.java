@@ -32,9 +32,18 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.LongAdder;
 import org.jspecify.annotations.Nullable;
 
-/** A block cache that tries memory, then disk and memcached if configured, then the source. */
+/**
+ * Serves reads of blocks from the fastest place that has them. It tries memory, then the disk cache
+ * and memcached if they are configured, and finally the source, which is the bucket or the volumes.
+ *
+ * <p>On a miss, {@link ReadPolicy} decides whether to fetch only the requested range or the whole
+ * block. Concurrent loads of the same block share one fetch.
+ */
 public final class TieredBlockCache implements BlockCache {
-  /** Each block that is read from disk needs a core for its checksums. */
+  /**
+   * The most data that the disk cache can deliver at once: one block for each core, because
+   * verifying a block's checksums occupies a core.
+   */
   private static final long DISK_READ_BYTES_MAX =
       (long) Runtime.getRuntime().availableProcessors() * SliceBlockId.BYTES_MAX;
 
@@ -53,7 +62,10 @@ public final class TieredBlockCache implements BlockCache {
 
   private final LongAdder prefetchesIssued = new LongAdder();
 
-  /** Creates a cache that does not yield to large saves. */
+  /**
+   * Creates a cache without a {@code SaveAdmission}, so that even the blocks of a large save are
+   * offered to the disk cache.
+   */
   public TieredBlockCache(
       PagePool pool,
       MemoryTier memory,
@@ -103,7 +115,7 @@ public final class TieredBlockCache implements BlockCache {
         new TieredWarmupCache(memory, disk, memcached, remote, options, flights, scheduler, policy);
   }
 
-  /** The same tiers, for warmups. */
+  /** Returns the interface through which warmups use the same tiers. */
   public WarmupCacheAccess tiers() {
     return warmups;
   }
@@ -133,7 +145,8 @@ public final class TieredBlockCache implements BlockCache {
         || copy(memory.read(id, offset, length), offset, dst)) {
       return;
     }
-    // The load for a WHOLE read finds a block in flight itself, and also puts it into memory.
+    // A WHOLE read skips this step: its load joins a load in flight anyway, and also puts the block
+    // into memory.
     if (mode != ReadMode.WHOLE && copy(findInFlight(id, offset, length), offset, dst)) {
       return;
     }
@@ -169,7 +182,9 @@ public final class TieredBlockCache implements BlockCache {
     return memory.contains(id);
   }
 
-  /** Copies and releases the content, if there is any. */
+  /**
+   * Copies from the content into the buffer, and releases the content. Returns false if it is null.
+   */
   @CanIgnoreReturnValue
   private static boolean copy(@Nullable PagedBytes content, int offset, ByteBuffer dst) {
     if (content == null) {
@@ -183,7 +198,10 @@ public final class TieredBlockCache implements BlockCache {
     }
   }
 
-  /** Waits for a block that another thread is loading; null if none is. */
+  /**
+   * Returns a block that a warmup is storing, or waits for one that another thread is loading.
+   * Returns null if neither is the case.
+   */
   private @Nullable PagedBytes findInFlight(SliceBlockId id, int offset, int bytesWanted)
       throws IOException {
     PagedBytes content = warmups.findBeingStored(id);
@@ -194,7 +212,10 @@ public final class TieredBlockCache implements BlockCache {
     return flights.isLoading(id) ? loadOrJoin(id, offset, bytesWanted) : null;
   }
 
-  /** Loads a block into the disk cache, if possible, for a stream that got no read-ahead memory. */
+  /**
+   * Loads a block and stores it in the disk cache, if possible, instead of in memory. This serves a
+   * sequential reader that could not get any read-ahead memory.
+   */
   private PagedBytes loadThroughDisk(SliceBlockId id) throws IOException {
     DiskTier to = Objects.requireNonNull(disk);
     return flights.load(
@@ -238,7 +259,8 @@ public final class TieredBlockCache implements BlockCache {
     if (content == null && disk != null) {
       long began = System.nanoTime();
       content = disk.read(id);
-      if (content != null && RunningPrefetch.current() != null) { // readers avoid the lock
+      if (content != null && RunningPrefetch.current() != null) {
+        // Only prefetches record their hits, so that readers do not take the scheduler's lock.
         scheduler.recordHit(id, began, System.nanoTime(), DISK_READ_BYTES_MAX);
       }
     }
@@ -251,7 +273,10 @@ public final class TieredBlockCache implements BlockCache {
     return content;
   }
 
-  /** Whether a copy on disk would only repeat that of a memcached server on this host. */
+  /**
+   * Returns whether a copy in the disk cache would only duplicate the copy in a memcached server on
+   * this same host.
+   */
   private boolean isDuplicate(SliceBlockId id, boolean goesToMemcached) {
     return goesToMemcached && !options.localToDisk() && memcached != null && memcached.isLocal(id);
   }
@@ -308,7 +333,10 @@ public final class TieredBlockCache implements BlockCache {
     return memory.readAheadCapacity();
   }
 
-  /** As much can wait for its reader as is in flight, here and for this host on others. */
+  /**
+   * Returns twice the prefetch window. As much data can be waiting for its reader as is in flight,
+   * counting both this host's loads and those that other hosts perform for it.
+   */
   @Override
   public long usefulReadAheadBytes() {
     return 2 * scheduler.windowBytes();
