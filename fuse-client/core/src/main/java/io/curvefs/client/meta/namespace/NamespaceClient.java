@@ -67,9 +67,10 @@ public final class NamespaceClient implements FileAttributeCache {
   private final BatchRemover remover;
 
   /**
-   * FIFOs, devices, symbolic links and directories that this mount removed, or {@linkplain
-   * #keepAfterRemoval keeps} in case another one does. A process may still have one open or use it
-   * as its working directory, but the metaservers retain only open regular files.
+   * The last attributes of the FIFOs, devices, symbolic links and directories that this mount has
+   * removed, or {@linkplain #keepAfterRemoval keeps} in case another mount removes them. A process
+   * may still have one open or use it as its working directory, but the metaservers retain only
+   * open regular files.
    */
   private final Cache<InodeId, Attributes> removed;
 
@@ -182,10 +183,11 @@ public final class NamespaceClient implements FileAttributeCache {
   }
 
   /**
-   * Extends the lease on a name to the kernel's cache. Sends no request.
+   * Extends the lease on a name to the kernel's cache, so that the kernel can resolve the name
+   * without a lookup. Sends no request.
    *
    * @param beforeCheck runs before the lease is checked, unless pinning is paused
-   * @return whether no other mount can change the name within {@link
+   * @return whether it is guaranteed that no other mount changes the name within {@link
    *     KernelNameTracker#LIFETIME_NANOS}
    */
   public boolean pinName(InodeId parent, ByteString name, InodeId child, Runnable beforeCheck) {
@@ -217,7 +219,7 @@ public final class NamespaceClient implements FileAttributeCache {
     return cache.staysLeased(parent, name, child, KernelNameTracker.LIFETIME_NANOS);
   }
 
-  /** Like {@link #pinName}, for whichever names an inode has. */
+  /** Like {@link #pinName}, but for all names of an inode. */
   public boolean pinInode(InodeId inode) {
     KernelNameTracker tracker = meta.kernelNames();
     return tracker != null
@@ -507,7 +509,10 @@ public final class NamespaceClient implements FileAttributeCache {
         changes.change(new InodeId(set.getInode()), mutation().setSetAttributes(set)));
   }
 
-  /** Like {@link #setAttributes(SetAttributes.Builder)}; not repeated for a resent FUSE request. */
+  /**
+   * Like {@link #setAttributes(SetAttributes.Builder)}, but the change is not applied a second time
+   * if the FUSE request is resent after a restart of the worker.
+   */
   public Attributes setAttributesOnce(SetAttributes.Builder set) throws ErrorCodeException {
     return inodeCache.putMutated(
         changes.changeOnce(new InodeId(set.getInode()), mutation().setSetAttributes(set)));
