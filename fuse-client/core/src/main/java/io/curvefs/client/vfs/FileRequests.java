@@ -27,9 +27,10 @@ import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Serves the requests that involve the kernel's page cache, for a real or a simulated kernel. Each
- * is decoded and passed with its operation to the {@link PageCache}, which decides what the kernel
- * keeps. Thread-safe.
+ * Serves the kernel's requests that involve its page cache: opens, reads, writes, closes and
+ * attributes. The kernel may be real or simulated. This class interprets each request's flags, and
+ * passes the request and the operation that performs it to the {@link PageCache}, which decides
+ * what the kernel may keep cached. Thread-safe.
  */
 public final class FileRequests {
   private final Vfs vfs;
@@ -53,7 +54,10 @@ public final class FileRequests {
       return (flags & flag) != 0;
     }
 
-    /** The parts of a write with O_DIRECT arrive in any order, and keep the kernel's offsets. */
+    /**
+     * Returns whether the mount places this write at the end of the file. With O_DIRECT it does
+     * not: the parts of such a write arrive in any order, so they keep the kernel's offsets.
+     */
     boolean appends() {
       return has(APPEND) && !has(DIRECT);
     }
@@ -95,13 +99,17 @@ public final class FileRequests {
         });
   }
 
-  /** Serves a read that has reached the cached length, and would end at the one in the reply. */
+  /**
+   * Serves the request for attributes that the kernel sends when a read reaches the cached length.
+   * The read will end at the length in the reply.
+   */
   public Attributes getattrForRead(InodeId inode, long handle) throws IOException {
     FileHandle open = skipsOpens() ? null : files.get(handle);
     // A logger's lseek(2) to the end sends this request too.
     boolean isOfWriter = open != null && open.isWritable();
     if (open != null && !isOfWriter) {
-      open.data.commitAppends(Long.MAX_VALUE); // while the reader locks no page
+      // Commit this mount's appends now, while the reader does not hold the lock of any page.
+      open.data.commitAppends(Long.MAX_VALUE);
     }
     return cache.getattr(
         inode,
@@ -125,7 +133,9 @@ public final class FileRequests {
           ? vfs.attributes().get(inode, files.pending()::showToReader)
           : vfs.attributes().get(inode);
     } catch (ErrorCodeException e) {
-      // Only ESTALE makes the kernel look up a name again that it has cached without a lease.
+      // Only ESTALE makes the kernel look up a name again that it has cached without a lease. The
+      // attributes of a removed directory are therefore returned only if the kernel's names are
+      // current.
       boolean isFinal =
           e.errorCode() == ErrorCode.ENOENT && !skipsOpens() && vfs.paths().areNamesCurrent();
       Attributes open = isFinal ? vfs.directories().removedWhileOpen(inode) : null;
@@ -147,9 +157,13 @@ public final class FileRequests {
     return after;
   }
 
-  /** Like {@link HandleOperations#open}. The reply needs {@link #finishOpen}. */
+  /**
+   * Opens a file like {@link HandleOperations#open}. The caller must call {@link #finishOpen}
+   * before it replies.
+   */
   public OpenResult open(InodeId inode, int flags, int thread) throws ErrorCodeException {
-    // The kernel retries the path walk only once. The mount places each append anyway.
+    // The kernel retries the path walk only once, so the retry of an append must not fail again.
+    // That is safe, because the mount chooses the offset of each append anyway.
     OpenMode append = vfs.paths().isRetry(thread) ? OpenMode.RETRIED_APPEND : OpenMode.APPEND;
     OpenMode write = (flags & APPEND) != 0 ? append : OpenMode.WRITE;
     return vfs.handles().open(inode, (flags & ACCESS_MODE) == READ_ONLY ? OpenMode.READ : write);
@@ -224,7 +238,8 @@ public final class FileRequests {
     if (write.has(DIRECT) && !appendsAtCommit(write.flags)) {
       return cache.write(request).bytes();
     }
-    // For such a handle the kernel leaves the pages, file capabilities and O_SYNC to the mount.
+    // For a direct handle, the kernel does not drop cached pages, remove file capabilities or
+    // implement O_SYNC, so the mount does all three.
     vfs.xattrs().removeCapability(write.inode);
     long length = write.appends() ? vfs.writes().lastLength(write.handle) : write.offset;
     Written written = cache.writeDirect(request, length);
