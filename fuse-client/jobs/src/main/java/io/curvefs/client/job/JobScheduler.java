@@ -21,12 +21,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Registers jobs by id, queues and runs them, and stops them at unmount. A job stays registered
- * until the scheduler's owner removes it. Thread-safe, and queries take no lock.
+ * Queues and runs a mount's background jobs, such as warmups, and stops them at unmount. A job
+ * stays registered under its id until the scheduler's owner removes it. Thread-safe, and queries
+ * take no lock.
  *
- * <p>Users share the scheduler fairly: none can take all slots ({@link #hasRoomFor}), and a job
- * waits only for jobs of the same user in its queue, or for room in the {@link JobBudget}. The
- * scheduler admits a job's reservation, and its owner closes it.
+ * <p>Users share the scheduler fairly. No user can take all slots ({@link #hasRoomFor}). A job
+ * waits only for jobs of the same user in its queue, or for capacity in the {@link JobBudget}. For
+ * example, if one user's jobs have filled a queue, another user's first job still starts
+ * immediately, provided that the budget admits it.
+ *
+ * <p>The scheduler admits each job's reservation in the budget, and the scheduler's owner closes
+ * it.
  */
 public final class JobScheduler<K extends Comparable<K>, J> {
   private static final Logger log = LoggerFactory.getLogger(JobScheduler.class);
@@ -38,7 +43,7 @@ public final class JobScheduler<K extends Comparable<K>, J> {
   private final Map<K, J> jobs = new ConcurrentSkipListMap<>();
   private volatile boolean stopped;
 
-  /** Changed under this object's lock. */
+  /** The number of queued jobs. It is changed only under this object's lock. */
   private volatile int waitingCount;
 
   @GuardedBy("this")
@@ -48,9 +53,11 @@ public final class JobScheduler<K extends Comparable<K>, J> {
   private final Set<Thread> threads = new HashSet<>();
 
   /**
-   * A line of jobs. A user's first job in it does not wait for their jobs in other queues.
+   * Identifies a queue of jobs. A user's first job in a queue does not wait for that user's jobs in
+   * other queues.
    *
-   * @param runningMax the number of running jobs from which only a user without one starts another
+   * @param runningMax once this many of the queue's jobs are running, a job starts only if its user
+   *     has none running in the queue
    */
   public record JobQueue(String name, int runningMax) {}
 
@@ -64,12 +71,17 @@ public final class JobScheduler<K extends Comparable<K>, J> {
       this.runningMax = queue.runningMax();
     }
 
-    /** Takes a user's oldest job that may start. Users with fewer running jobs come first. */
+    /**
+     * Moves the next job that may start to the running jobs, and returns it, or null if there is
+     * none. Each user's oldest job is a candidate, and users with fewer running jobs come first.
+     */
     @Nullable J takeNext() {
       Map<Integer, J> oldest = new LinkedHashMap<>();
       for (J job : waiting) {
         if (!oldest.containsKey(uidOf(job)) || reservationOf.apply(job).isAdmitted()) {
-          oldest.put(uidOf(job), job); // one that its owner has admitted must not hold and wait
+          // A job whose reservation the owner has already admitted goes first, so that it does not
+          // occupy the budget while it waits for an older job.
+          oldest.put(uidOf(job), job);
         }
       }
       List<J> candidates = new ArrayList<>(oldest.values());
@@ -113,14 +125,18 @@ public final class JobScheduler<K extends Comparable<K>, J> {
   }
 
   /**
-   * Whether a user may take another slot: only while more are free than the user has. A user
-   * therefore gets at most half of the slots that the others leave.
+   * Returns whether a user may take another slot, which requires that more slots are free than the
+   * user already has. A user therefore gets at most half of the slots that the others leave. For
+   * example, of 100 slots the first user can take 50, and a second user then 25.
    */
   public static boolean isWithinShare(long ofUser, long ofAll, int slots) {
     return ofUser < slots - ofAll;
   }
 
-  /** Whether a new job of this user is within the user's share. Ask before {@link #submit}. */
+  /**
+   * Returns whether a new job of this user is within the user's share of the slots. The caller must
+   * check this before {@link #submit}.
+   */
   public boolean hasRoomFor(int uid) {
     return isWithinShare(countOf(uid), jobs.size(), slots);
   }
@@ -145,7 +161,9 @@ public final class JobScheduler<K extends Comparable<K>, J> {
     }
     QueueState state = queues.computeIfAbsent(queue, QueueState::new);
     state.waiting.add(job);
-    countWaiting(1); // first, so that a concurrent release does not miss the job
+    // Count the job before trying to start it, so that a concurrent release of budget does not miss
+    // it.
+    countWaiting(1);
     startJobs();
     if (state.running.size() < state.runningMax) {
       reservationOf.apply(job).markWaiting();
@@ -198,7 +216,10 @@ public final class JobScheduler<K extends Comparable<K>, J> {
     return jobs.get(id);
   }
 
-  /** Returns a live view of the jobs in the order of their ids, through which they are removed. */
+  /**
+   * Returns a live view of the jobs, in the order of their ids. Removing a job from the view
+   * unregisters it.
+   */
   public Collection<J> all() {
     return jobs.values();
   }
