@@ -51,9 +51,17 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Builds the components of a mount in order, wires them together, and starts serving. */
+/**
+ * Builds the components of a mount in order, wires them together, and starts serving.
+ *
+ * <p>The same code starts a <i>successor</i>: a worker process that takes over an existing mount
+ * after a crash or an upgrade.
+ */
 public final class MountStartup {
-  /** The start and the end of a mount are logged under one name. */
+  /**
+   * Uses the logger of {@link MountProcess}, so that a mount's start and end are logged under one
+   * name.
+   */
   private static final Logger log = LoggerFactory.getLogger(MountProcess.class);
 
   private static final Duration BUFFER_WAIT_MARGIN = Duration.ofSeconds(10);
@@ -136,7 +144,7 @@ public final class MountStartup {
       StartupListener listener,
       WorkerSuccession succession)
       throws IOException {
-    // A successor must not access the mount point: nobody would answer.
+    // A successor must not access the mount point: no worker is serving it, so the call would hang.
     MountIdentity inherited = succession.inherited();
     Path point =
         inherited == null ? MountPointOperations.prepare(mountPoint) : inherited.entry().point();
@@ -152,7 +160,8 @@ public final class MountStartup {
       serveMetrics(mountPointAsGiven);
       mount = mount();
     } finally {
-      // A successor leaves the session and the journal to the next one.
+      // Only a new mount cleans up after a failed start. A successor that fails leaves the session
+      // and the journal for the next worker.
       if (mount == null && inherited == null) {
         succession.end();
         resources.closeAll();
@@ -250,7 +259,10 @@ public final class MountStartup {
             spec, mountPoint, options, options.meta().with(tokens), registry, state));
   }
 
-  /** Returns whether file locks apply to this host only. A successor cannot change that. */
+  /**
+   * Returns whether file locks apply to this host only. A successor keeps the choice of the first
+   * worker.
+   */
   private boolean chooseLocalLocks(MetaClient meta) {
     if (inherited != null) {
       return inherited.localLocks();
@@ -426,8 +438,9 @@ public final class MountStartup {
   }
 
   /**
-   * Returns how long a write waits for buffer space. That must cover a PUT over a slow link, where
-   * many PUTs may finish at the same time, and a commit that is retried once in a new session.
+   * Returns how long a write waits for buffer space. The time must cover a PUT over a slow link,
+   * where concurrent PUTs may all finish late and at the same time. It must also cover a commit
+   * that is retried once in a new session.
    */
   private static Duration bufferWaitTimeout(MountOptions options) {
     Duration put =
@@ -456,7 +469,10 @@ public final class MountStartup {
     T open() throws IOException;
   }
 
-  /** Opens a component that programs do not need, and whose failure must not prevent a restart. */
+  /**
+   * Opens a component that programs do not depend on, such as the metrics endpoint. A failure fails
+   * a new mount, but a restart continues without the component.
+   */
   private <T extends AutoCloseable> Optional<T> openOptional(ComponentOpener<T> opener)
       throws IOException {
     try {
