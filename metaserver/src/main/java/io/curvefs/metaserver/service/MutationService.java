@@ -53,9 +53,14 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Executes namespace changes optimistically. A request is planned on the current rows, and its
- * effects carry the plan's preconditions. If one fails, the state has changed and the request is
- * replanned. Thread-safe.
+ * Turns a client's request for a metadata change into a Raft entry, and returns the response.
+ * Thread-safe.
+ *
+ * <p>Requests are executed optimistically. A request is first planned against the current rows, and
+ * the resulting effects include the plan's preconditions. If a precondition no longer holds when
+ * the entry is applied, the request is planned again. For example, if two mounts create the same
+ * name exclusively, both plans may find it absent. The second entry then conflicts, and its new
+ * plan fails with EEXIST.
  *
  * @param readers the executor for large reads
  * @param transactionThreads the executor for changes that wait for other groups; its threads are
@@ -104,7 +109,10 @@ record MutationService(
     private final SessionId session;
     private final List<InlineBlock> inline;
 
-    /** Completes when the next mutation that {@link MutationQueue} holds back may start. */
+    /**
+     * Completes when this request no longer delays the next one that waits for it in the {@link
+     * MutationQueue}.
+     */
     private final CompletableFuture<@Nullable Void> finished = new CompletableFuture<>();
 
     /** The volumes that a client requesting blocks can write to. */
@@ -142,7 +150,8 @@ record MutationService(
 
     CompletableFuture<MutateReply> start() {
       CompletableFuture<?> earlier = queue.enqueue(request, finished);
-      // A waiter continues on the timer, so that a long queue does not unwind recursively.
+      // A request that had to wait continues on the timer's thread. Otherwise each completion would
+      // start the next request recursively, and a long queue could overflow the stack.
       CompletableFuture<MutateReply> reply =
           earlier.isDone()
               ? earlier.thenCompose(done -> firstAttempt())
@@ -221,7 +230,8 @@ record MutationService(
                   leadership.uploads().release(id, failure == null);
                 }
                 if (failure == null && request.getSetAttributes().hasKeep()) {
-                  var unused = leadership.uploads().current(fileSystem); // finds the moved blocks
+                  // This call makes the leader find the inline blocks that the change has moved.
+                  var unused = leadership.uploads().current(fileSystem);
                 }
                 closeUnlessApplied(leadership, created, changed == null ? null : changed.outcome());
               })
@@ -265,7 +275,8 @@ record MutationService(
       VolumePool pool = new VolumePool(fileSystem, shortage.poolSet(), volumes);
       boolean moving = request.getReserve().getMoving();
       if (moving && requestedMoreSpace) {
-        // Space that is still too fragmented will stay so.
+        // More space was already acquired for this move. If it is still too fragmented, another
+        // attempt will not help.
         return rejectForNoSpace(leadership, pool, shortage.blocks(), BorrowResult.NONE);
       }
       requestedMoreSpace = true;
@@ -313,7 +324,9 @@ record MutationService(
     }
 
     private CompletableFuture<MutateReply> acrossGroups(LeaderState leadership) {
-      if (!inline.isEmpty()) { // a transaction would bypass the budget and the fence
+      if (!inline.isEmpty()) {
+        // Inline data is declined here, because a transaction would bypass both SmallWritesFence
+        // and the budget for inline blocks.
         return reject(
             leadership,
             new ErrorCodeException(ErrorCode.INLINE_DECLINED, "the file is in another group"));
@@ -374,14 +387,17 @@ record MutationService(
     }
 
     /**
-     * Responds with an errno after verifying that this server was still the leader when it read the
-     * rows, and that the error was not caused by an earlier, already applied delivery of the same
-     * request.
+     * Responds with an errno, after verifying two things. First, this server must still have been
+     * the leader when it read the rows. Second, the error must not be the result of an earlier
+     * delivery of the same request. For example, a retried mkdir whose first delivery was applied
+     * gets the original reply instead of EEXIST.
      */
     private CompletableFuture<MutateReply> reject(
         LeaderState leadership, ErrorCodeException refusal) {
       leadership.refusals().record(request, refusal);
-      finished.complete(null); // the losers of a race share read barriers
+      // Let the next queued request start now, so that the requests that lose a race can share one
+      // read barrier.
+      finished.complete(null);
       return group
           .barrier(leadership)
           .thenCompose(
@@ -479,7 +495,8 @@ record MutationService(
       leaseInfo.notLeased().forEach(inode -> reply.addNotLeased(inode.value()));
       reply.setLease(leaseInfo.lease());
       if (outcome.getInode().getPendingCount() > 0) {
-        reply.addNotLeased(outcome.getInode().getId()); // as in ReadLeaseGranter
+        // As in ReadLeaseGranter, an inode with pending marks is not leased.
+        reply.addNotLeased(outcome.getInode().getId());
       }
     }
     if (outcome.hasInode()) {
