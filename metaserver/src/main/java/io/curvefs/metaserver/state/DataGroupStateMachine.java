@@ -30,8 +30,11 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The state machine of a data group, which applies each log entry to the rows. Deterministic and
- * stateless: all state is in the rows.
+ * Applies the Raft log entries of a data group to its rows. The result depends only on the entry,
+ * its index and the rows, so all replicas reach the same state. This class has no state of its own.
+ *
+ * <p>If a precondition of an entry no longer holds, for example because an earlier entry has
+ * created the same name, the entry's changes are rolled back and its outcome reports the reason.
  */
 public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
   /** Number of rows deleted per step when a file system is dropped. */
@@ -44,7 +47,10 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
   private static final byte[] EMPTY_VALUE = new byte[0];
   private static final int NO_SESSION = 0;
 
-  /** Makes versions grow by one. Used for entries that do not change file data. */
+  /**
+   * The version epoch for entries that do not change file data. With it, versions grow by one
+   * instead of jumping to a new leader's epoch.
+   */
   private static final int NO_VERSION_EPOCH = 0;
 
   @Override
@@ -199,7 +205,9 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
     TransactionId id = prepare.getId();
     byte[] key = RowKeys.prepared(id, prepare.getPart());
     byte[] arrived = rows.get(key);
-    if (arrived != null) { // a retry may carry a different inode ID, which must be ignored
+    if (arrived != null) {
+      // This part is already prepared. The retry may carry a different inode ID, so return the
+      // original one.
       return prepared(RowView.parse(arrived, PreparedTransaction.parser()).getEffectsList());
     }
     int fileSystem = prepare.getFileSystem();
@@ -328,7 +336,8 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
 
   private static List<byte[]> tables(int fileSystem) {
     List<byte[]> tables = new ArrayList<>();
-    tables.add(RowKeys.partitions(fileSystem)); // first, so that no more rows can be added
+    // The partitions are deleted first, so that no more rows can be added to the file system.
+    tables.add(RowKeys.partitions(fileSystem));
     tables.addAll(RowKeys.tablesOf(fileSystem));
     return tables;
   }
