@@ -59,9 +59,13 @@ public final class DamagedReplicas {
   /**
    * Finds the replicas that were marked as damaged before this start.
    *
-   * @throws IOException if there is one, and no other server could repair it
+   * @throws IOException if there is one, or one is missing, and no other server could repair it
    */
   public void load() throws IOException {
+    for (RaftGroupId group : directory.absentGroups()) { // a sole server hosts all groups
+      requireOtherServers(
+          "group %s is damaged (%s is missing or empty)".formatted(group, directory.group(group)));
+    }
     for (RaftGroupId group : directory.groups()) {
       String problem = marker(group).problem();
       if (problem != null) {

@@ -348,6 +348,7 @@ public final class DataDirectory implements AutoCloseable {
       moveGroupsAside(root);
       LocalFiles.createPrivateDirectory(root.resolve(GROUPS));
       LocalFiles.force(root);
+      identity.remove(GROUPS_KNOWN); // the rebuilt coordinator may not know the newest groups
       adopt(raftTag, raftName());
       LocalFiles.force(root);
     }
@@ -516,6 +517,14 @@ public final class DataDirectory implements AutoCloseable {
    */
   public synchronized boolean mayHaveHosted(RaftGroupId group) {
     return group.value() <= Integer.parseInt(identity.getProperty(GROUPS_KNOWN, "0"));
+  }
+
+  /** Returns the groups that are recorded to exist, but have no replica in this directory. */
+  public synchronized List<RaftGroupId> absentGroups() {
+    return IntStream.rangeClosed(0, Integer.parseInt(identity.getProperty(GROUPS_KNOWN, "-1")))
+        .mapToObj(RaftGroupId::new)
+        .filter(group -> !has(group))
+        .toList();
   }
 
   /** Records that this server hosts all of its assigned groups up to the given number. */

@@ -187,7 +187,13 @@ public final class StoppedReplicas implements AutoCloseable {
         Path target, LogEntryApplier<?> applier, SharedRocksDbMemory memory) throws IOException {
       ReplicaRowStore copy = copySoundRows(target, memory);
       try {
-        for (long index = GroupStateMachine.storedIndex(copy) + 1; index <= logEnd; index++) {
+        long applied = GroupStateMachine.storedIndex(copy);
+        if (logs != null && applied > lastIndex()) {
+          onDamage.accept(
+              "the rows in %s are at entry %d, but their Raft log ends at entry %d"
+                  .formatted(directory, applied, lastIndex()));
+        }
+        for (long index = applied + 1; index <= logEnd; index++) {
           com.alipay.sofa.jraft.entity.LogEntry entry = entry(index);
           if (entry == null) {
             onDamage.accept(
