@@ -65,6 +65,7 @@ class AdministratorGuidesTest {
         .page(PAGES + "maintenance.md")
         .then("sudo rm -r /var/lib/s3/datasets/imagenet; grep three /mnt/train/imagenet/a.jpg")
         .page(PAGES + "troubleshooting.md")
+        .page(PAGES + "monitoring.md")
         .page(PAGES + "metaserver.md")
         .runElsewhere(
             block("metaserver.md", "systemctl restart"),
@@ -83,7 +84,8 @@ class AdministratorGuidesTest {
         .then("sudo curvefs umount /mnt/train; sudo mount -t curvefs meta1:6700/train /mnt/train")
         .page(PAGES + "upgrading.md")
         .runElsewhere(block("upgrading.md", "apt-get"), TRIAL, "apt-get install -y ./newer.deb")
-        .runElsewhere(block("upgrading.md", "kubectl drain"), KUBERNETES, "kubectl drain")
+        .page(PAGES + "upgrading-older.md")
+        .runElsewhere(block("upgrading-older.md", "kubectl drain"), KUBERNETES, "kubectl drain")
         // Volumes raise the format version above the one that upgrading.md holds.
         .page(PAGES + "volumes.md")
         .untested(block("volumes.md", "curve-nbd map"))
