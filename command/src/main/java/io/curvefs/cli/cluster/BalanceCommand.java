@@ -1,5 +1,6 @@
 package io.curvefs.cli.cluster;
 
+import io.curvefs.admin.cluster.ReplicaCopyReport;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
@@ -253,6 +254,7 @@ public final class BalanceCommand {
       }
       System.out.println(table);
       System.out.println(summary(reply));
+      new ReplicaCopyReport(reply.getCopiesList()).lines().forEach(System.out::println);
       if (reply.hasPaused()) {
         System.out.println(
             "paused since "
@@ -274,6 +276,7 @@ public final class BalanceCommand {
           .withIf(
               reply.hasPaused(), "paused_since", TimeFormat.instant(reply.getPaused()).toString())
           .with("under_way", BalanceCommand.toJson(reply.getInProgressList()))
+          .with("copies", new ReplicaCopyReport(reply.getCopiesList()).toJson())
           .with("steps_planned", reply.getPlannedCount())
           .with(
               "servers", reply.getServersList().stream().map(BalanceStatusCommand::toJson).toList())
@@ -390,25 +393,31 @@ public final class BalanceCommand {
         throws IOException, InterruptedException {
       BalanceReply reply = first;
       int least = steps;
+      long copiedBytes = 0;
       int leastGroups = first.getGroupsPlanned();
       long progress = System.nanoTime();
       try (TerminalProgressBar bar = TerminalProgressBar.ofSteps("balance", steps)) {
         while (reply.getRunning() || (remainingSteps(reply) > 0 && reply.getFailedCount() == 0)) {
+          ReplicaCopyReport copies = new ReplicaCopyReport(reply.getCopiesList());
           if (remainingSteps(reply) < least
+              || copies.doneBytes() != copiedBytes
               || reply.getGroupsPlanned() < leastGroups // new groups may add steps
-              || reply.getInProgressCount() > 0) { // the cluster aborts steps that hang
+              // The cluster aborts other steps that hang.
+              || (reply.getInProgressCount() > 0 && reply.getCopiesCount() == 0)) {
+            copiedBytes = copies.doneBytes();
             least = remainingSteps(reply);
             leastGroups = Math.min(leastGroups, reply.getGroupsPlanned());
             progress = System.nanoTime();
           } else if (System.nanoTime() - progress > STUCK_NANOS) {
             throw new IOException(
                 remainingSteps(reply)
-                    + " steps remain, and none has finished for two minutes: check the metaservers"
+                    + " steps remain, and none has made progress for two minutes: check the metaservers"
                     + " with 'curvefs cluster'");
           }
           bar.show(
               Math.max(0, steps - remainingSteps(reply)),
-              "spread %.2f, %d failed".formatted(reply.getSpread(), reply.getFailedCount()));
+              copies.summaryOr(
+                  "spread %.2f, %d failed".formatted(reply.getSpread(), reply.getFailedCount())));
           TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
           // A new coordinator leader does not know about the run, so start it again.
           reply = send(client, reply.getRunning() ? Kind.SHOW : Kind.RUN);

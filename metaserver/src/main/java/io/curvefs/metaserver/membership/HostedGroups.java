@@ -294,6 +294,7 @@ public final class HostedGroups implements AutoCloseable {
             .setGroup(group.id().value())
             .setLastIndex(term < 0 ? position.appliedIndex() : position.lastIndex())
             .setAppliedIndex(position.appliedIndex())
+            .setSnapshots(group.snapshotTraffic())
             .setDiskBytes(figures.fileBytes() + figures.memoryBytes());
     return term < 0 ? replica : replica.setLeader(true).setTerm(term);
   }

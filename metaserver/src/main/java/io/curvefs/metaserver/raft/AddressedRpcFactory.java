@@ -132,7 +132,7 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
   }
 
   /** A group's node options, which also pass the address table to its RPC client. */
-  static final class AddressedNodeOptions extends NodeOptions {
+  static class AddressedNodeOptions extends NodeOptions {
     private final RaftAddresses addresses;
 
     private final RaftPeerAuthenticator guard;

@@ -6,7 +6,6 @@ import com.alipay.sofa.jraft.Status;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.StateMachineAdapter;
 import com.alipay.sofa.jraft.entity.LeaderChangeContext;
-import com.alipay.sofa.jraft.entity.RaftOutter.SnapshotMeta;
 import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.error.RaftException;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotReader;
@@ -311,13 +310,12 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
 
   @Override
   public boolean onSnapshotLoad(SnapshotReader reader) {
-    SnapshotMeta meta = reader.load();
-    if (meta.getLastIncludedIndex() <= applied) {
-      return true; // at startup, the store is newer than its snapshot
-    }
-    try {
-      store.restore(Path.of(reader.getPath(), STATE));
-      applied = storedIndex(store);
+    // JRaft never closes the reader of a received snapshot, which would keep it on disk for ever.
+    try (reader) {
+      if (reader.load().getLastIncludedIndex() > applied) { // at startup, the store may be newer
+        store.restore(Path.of(reader.getPath(), STATE));
+        applied = storedIndex(store);
+      }
       return true;
     } catch (IOException e) {
       log.error("group {}: the snapshot cannot be loaded", group, e);

@@ -312,7 +312,7 @@ public final class JRaftHost implements RaftHost {
         };
     ReplicaRowStore store =
         ReplicaRowStore.open(directory.resolve(STATE), resources, compactions, onDamage);
-    NodeOptions options = new AddressedRpcFactory.AddressedNodeOptions(addresses, guard);
+    GroupNodeOptions options = new GroupNodeOptions(addresses, guard);
     SnapshotThreshold threshold = new SnapshotThreshold(options, settings.snapshotEntriesMin());
     GroupStateMachine<O> machine;
     try {
@@ -371,7 +371,7 @@ public final class JRaftHost implements RaftHost {
     options.setSharedTimerPool(true);
 
     ReplicaFiles files;
-    Node node;
+    JRaftNode node;
     try {
       files =
           new ReplicaFiles(
@@ -384,6 +384,7 @@ public final class JRaftHost implements RaftHost {
       node =
           new JRaftNode(cluster + "-" + id, peer(name), files.log(), watcher.committedElsewhere());
       init(id, directory, node, options);
+      options.retainLog(id, node, files, logStore.directory());
     } catch (IOException e) {
       logs.unwatch(watched);
       store.close();

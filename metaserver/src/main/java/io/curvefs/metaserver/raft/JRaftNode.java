@@ -1,21 +1,30 @@
 package io.curvefs.metaserver.raft;
 
+import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.core.NodeImpl;
+import com.alipay.sofa.jraft.core.Replicator;
 import com.alipay.sofa.jraft.core.State;
 import com.alipay.sofa.jraft.entity.LogId;
 import com.alipay.sofa.jraft.entity.PeerId;
+import com.alipay.sofa.jraft.error.RaftError;
+import com.alipay.sofa.jraft.rpc.RpcRequestClosure;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteResponse;
+import com.alipay.sofa.jraft.util.RpcFactoryHelper;
 import com.alipay.sofa.jraft.util.Utils;
 import com.google.protobuf.Message;
 import io.netty.util.concurrent.DefaultThreadFactory;
+import java.lang.invoke.MethodHandles;
+import java.lang.invoke.VarHandle;
 import java.util.concurrent.Executor;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A JRaft node that handles heartbeats and new entries on the I/O thread that received them, which
@@ -24,6 +33,18 @@ import java.util.concurrent.atomic.AtomicInteger;
  */
 final class JRaftNode extends NodeImpl {
   private static final int IDLE_THREAD_SECONDS = 60;
+
+  /** A member that has not responded for this many election timeouts counts as down. */
+  private static final int SILENT_ELECTIONS_MAX = 15;
+
+  /** The limit on the entries in memory that a member has received while it catches up. */
+  private static final long UNAPPLIED_BYTES_MAX = 16 << 20;
+
+  /** What an entry takes in memory besides its data. */
+  private static final int ENTRY_OVERHEAD_BYTES = 256;
+
+  /** JRaft has no method that returns the positions of the other members. */
+  private static final VarHandle REPLICATORS = replicatorsField();
 
   private final RaftGroupLogStorage entries;
 
@@ -46,6 +67,59 @@ final class JRaftNode extends NodeImpl {
     super(group, self);
     this.entries = entries;
     this.committedElsewhere = committedElsewhere;
+  }
+
+  private static VarHandle replicatorsField() {
+    try {
+      return MethodHandles.privateLookupIn(NodeImpl.class, MethodHandles.lookup())
+          .findVarHandle(NodeImpl.class, "replicatorGroup", ReplicatorGroup.class);
+    } catch (ReflectiveOperationException e) {
+      throw new LinkageError("this version of JRaft is not supported", e);
+    }
+  }
+
+  /**
+   * Returns the lowest index that this leader will send next to a responsive member, including one
+   * that is being added. Returns {@link Long#MAX_VALUE} if there is none. Takes no lock.
+   */
+  long nextIndexMin() {
+    long silentMillisMax = (long) SILENT_ELECTIONS_MAX * getOptions().getElectionTimeoutMs();
+    long now = Utils.monotonicMs();
+    return ((ReplicatorGroup) REPLICATORS.get((NodeImpl) this))
+        .listReplicators().stream()
+            .filter(member -> now - Replicator.getLastRpcSendTimestamp(member) < silentMillisMax)
+            .mapToLong(Replicator::getNextIndexUnsafe)
+            .filter(index -> index >= 0)
+            .min()
+            .orElse(Long.MAX_VALUE);
+  }
+
+  /**
+   * Slows a member that receives a long backlog faster than it applies it, because JRaft keeps all
+   * unapplied entries in memory. The leader has committed these entries already, so no write waits.
+   */
+  @Override
+  public @Nullable Message handleAppendEntriesRequest(
+      AppendEntriesRequest request, RpcRequestClosure done) {
+    int count = request.getEntriesCount();
+    if (count > 0
+        && request.getCommittedIndex() > request.getPrevLogIndex() + count
+        && unappliedEntriesBefore(request)
+                * (ENTRY_OVERHEAD_BYTES + request.getData().size() / count)
+            > UNAPPLIED_BYTES_MAX) {
+      return RpcFactoryHelper.responseFactory()
+          .newResponse(
+              AppendEntriesResponse.getDefaultInstance(), RaftError.EBUSY, "applying a backlog");
+    }
+    return super.handleAppendEntriesRequest(request, done);
+  }
+
+  private long unappliedEntriesBefore(AppendEntriesRequest request) {
+    try {
+      return request.getPrevLogIndex() - getLastAppliedLogIndex();
+    } catch (IllegalStateException stopped) {
+      return 0; // JRaft rejects the request
+    }
   }
 
   @Override

@@ -16,6 +16,7 @@ import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.SnapshotTraffic;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import java.io.IOException;
@@ -292,6 +293,11 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
   @Override
   public long firstLogIndex() {
     return entries.getFirstLogIndex();
+  }
+
+  @Override
+  public SnapshotTraffic snapshotTraffic() {
+    return files.snapshots().traffic();
   }
 
   @Override

@@ -5,6 +5,7 @@ import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.SnapshotTraffic;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import java.io.IOException;
@@ -159,6 +160,9 @@ public interface RaftGroupReplica<O> extends AutoCloseable {
   /** Returns this replica's current Raft progress. */
   ReplicaRaftProgress position();
 
+  /** Describes the snapshots that are being copied from or to this replica. */
+  SnapshotTraffic snapshotTraffic();
+
   /** Returns the approximate size of the log on disk. */
   long logBytes();
 
@@ -176,7 +180,11 @@ public interface RaftGroupReplica<O> extends AutoCloseable {
    */
   void verifyFiles(LongConsumer onRead) throws IOException;
 
-  /** Triggers a Raft snapshot, which allows the log before it to be truncated. */
+  /**
+   * Triggers a Raft snapshot, which allows the log before it to be truncated.
+   *
+   * @return a future of false if none is due, or a member that is catching up still needs the log
+   */
   CompletableFuture<Boolean> snapshot();
 
   @Override

@@ -15,7 +15,7 @@ public record RaftSettings(
     int electionMillis, int snapshotSeconds, int snapshotEntriesMin, int flushEntries) {
   /**
    * Elections and restarts finish within a few seconds. Under load the log covers several minutes,
-   * which is the time available for copying a snapshot to a server that was down.
+   * so a server that restarts needs no snapshot.
    */
   public static final RaftSettings DEFAULT = new RaftSettings(2_000, 60, 500_000, 5_000);
 

@@ -65,6 +65,10 @@ final class ReplicaFiles extends DefaultJRaftServiceFactory {
     return rows;
   }
 
+  VerifiedSnapshotStorage snapshots() {
+    return snapshots;
+  }
+
   RaftGroupLogStorage log() {
     return log;
   }

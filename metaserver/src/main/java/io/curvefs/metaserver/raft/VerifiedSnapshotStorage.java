@@ -12,15 +12,20 @@ import com.alipay.sofa.jraft.storage.snapshot.local.LocalSnapshotReader;
 import com.alipay.sofa.jraft.storage.snapshot.local.LocalSnapshotStorage;
 import com.alipay.sofa.jraft.storage.snapshot.local.LocalSnapshotWriter;
 import com.alipay.sofa.jraft.util.Endpoint;
+import com.alipay.sofa.jraft.util.Utils;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.metaserver.store.DamagedDataException;
+import io.curvefs.proto.SnapshotTraffic;
 import io.curvefs.runtime.io.LocalFiles;
+import java.io.File;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.Arrays;
 import java.util.HashSet;
 import java.util.Set;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
@@ -46,6 +51,12 @@ final class VerifiedSnapshotStorage extends LocalSnapshotStorage {
   @GuardedBy("this")
   private @Nullable SnapshotCopier receiving;
 
+  /** Null unless a snapshot is being received or verified. */
+  private volatile @Nullable Writer incoming;
+
+  /** The size of the snapshot that this replica has last begun to send. */
+  private volatile long sentBytes;
+
   /**
    * @param onDamage gets the cause if this replica's own snapshot is damaged
    */
@@ -69,6 +80,26 @@ final class VerifiedSnapshotStorage extends LocalSnapshotStorage {
         new SnapshotFiles(Path.of(reader.getPath())).verify(onRead);
       }
     }
+  }
+
+  /** Describes the snapshots that are being copied from or to this replica. */
+  SnapshotTraffic traffic() {
+    SnapshotTraffic.Builder traffic = SnapshotTraffic.newBuilder().setSentBytes(sentBytes);
+    Writer writer = incoming;
+    if (writer != null) {
+      traffic
+          .setReceiving(true)
+          .setReceivedBytes(
+              writer.receivedBytes.accumulateAndGet(bytesIn(writer.getPath()), Math::max))
+          .setVerifiedBytes(writer.verifiedBytes.get())
+          .setMillis(Utils.monotonicMs() - writer.begunMillis);
+    }
+    return traffic.build();
+  }
+
+  private static long bytesIn(String snapshot) {
+    File[] files = new SnapshotFiles(Path.of(snapshot)).rows().toFile().listFiles();
+    return files == null ? 0 : Arrays.stream(files).mapToLong(File::length).sum();
   }
 
   @Override
@@ -107,6 +138,8 @@ final class VerifiedSnapshotStorage extends LocalSnapshotStorage {
   }
 
   private final class Reader extends LocalSnapshotReader {
+    private final AtomicBoolean isClosed = new AtomicBoolean();
+
     Reader(String path) {
       super(
           VerifiedSnapshotStorage.this,
@@ -121,7 +154,16 @@ final class VerifiedSnapshotStorage extends LocalSnapshotStorage {
       if (isVerifyingForCopy.compareAndSet(false, true)) {
         background.execute(VerifiedSnapshotStorage.this::verifyForCopy);
       }
+      sentBytes = bytesIn(getPath());
       return super.generateURIForCopy();
+    }
+
+    /** At startup, both the state machine and JRaft close the reader. */
+    @Override
+    public void close() throws IOException {
+      if (isClosed.compareAndSet(false, true)) {
+        super.close();
+      }
     }
   }
 
@@ -151,18 +193,26 @@ final class VerifiedSnapshotStorage extends LocalSnapshotStorage {
   /** JRaft calls this for a snapshot that it receives. */
   @Override
   public synchronized @Nullable SnapshotWriter create(boolean fromEmpty) {
-    return writer(super.create(fromEmpty), receiving);
+    incoming = writer(super.create(fromEmpty), receiving);
+    return incoming;
   }
 
-  private @Nullable SnapshotWriter writer(
+  private @Nullable Writer writer(
       @Nullable SnapshotWriter created, @Nullable SnapshotCopier copier) {
-    SnapshotWriter writer = created == null ? null : new Writer(created.getPath(), copier);
+    Writer writer = created == null ? null : new Writer(created.getPath(), copier);
     return writer != null && writer.init(null) ? writer : null;
   }
 
   private final class Writer extends LocalSnapshotWriter {
     /** Null for the replica's own snapshot. */
     private final @Nullable SnapshotCopier copier;
+
+    private final long begunMillis = Utils.monotonicMs();
+
+    /** Does not fall when the finished directory is renamed. */
+    private final AtomicLong receivedBytes = new AtomicLong();
+
+    private final AtomicLong verifiedBytes = new AtomicLong();
 
     Writer(String path, @Nullable SnapshotCopier copier) {
       super(path, VerifiedSnapshotStorage.this, options.getRaftOptions());
@@ -184,17 +234,14 @@ final class VerifiedSnapshotStorage extends LocalSnapshotStorage {
     /** Makes the snapshot the replica's current one, unless the writer has an error. */
     @Override
     public void close(boolean keepDataOnError) throws IOException {
-      if (copier == null || !isOk()) {
+      if (copier == null) {
         super.close(keepDataOnError);
         return;
       }
       try {
-        SnapshotFiles received = new SnapshotFiles(Path.of(getPath()));
-        for (Path file : LocalFiles.list(received.rows())) {
-          LocalFiles.force(file); // JRaft ignores the failure of its own fsync
+        if (isOk()) {
+          verifyReceived();
         }
-        LocalFiles.force(received.rows());
-        received.verify(bytes -> {});
         super.close(keepDataOnError);
       } catch (IOException e) {
         log.warn("a received snapshot is rejected, and will be copied again: {}", e.getMessage());
@@ -203,7 +250,18 @@ final class VerifiedSnapshotStorage extends LocalSnapshotStorage {
         copier.setError(RaftError.EINTERNAL, "%s", e.getMessage());
         setError(RaftError.EINTERNAL, "%s", e.getMessage());
         super.close(keepDataOnError);
+      } finally {
+        incoming = null;
       }
+    }
+
+    private void verifyReceived() throws IOException {
+      SnapshotFiles received = new SnapshotFiles(Path.of(getPath()));
+      for (Path file : LocalFiles.list(received.rows())) {
+        LocalFiles.force(file); // JRaft ignores the failure of its own fsync
+      }
+      LocalFiles.force(received.rows());
+      received.verify(verifiedBytes::addAndGet);
     }
   }
 }

@@ -10,6 +10,7 @@ import ch.qos.logback.core.read.ListAppender;
 import com.alipay.sofa.jraft.NodeManager;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import io.curvefs.metaserver.store.RowStoreFailedException;
+import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.testing.FreePorts;
@@ -142,6 +143,38 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
             .get(60, TimeUnit.SECONDS);
 
     assertThat(held).isEmpty();
+  }
+
+  @Test
+  void a_leader_keeps_its_log_during_a_copy_and_the_copy_is_deleted_when_obsolete()
+      throws Exception {
+    List<HostPort> members = start(3);
+    Server follower = wipeFollower();
+    Server leader = leaderOtherThan(follower);
+    leader.host.limitSnapshotRate(1); // the second piece would take hours
+    follower.start(members);
+    while (!follower.group.snapshotTraffic().getReceiving()) {
+      pause();
+    }
+    long first = leader.group.firstLogIndex();
+
+    await(leader.propose(1));
+    assertThat(await(leader.group.snapshot())).isFalse();
+    assertThat(leader.group.firstLogIndex()).isEqualTo(first);
+    assertThat(follower.group.snapshotTraffic().getReceivedBytes())
+        .isLessThan(leader.group.snapshotTraffic().getSentBytes());
+
+    leader.host.limitSnapshotRate(0);
+    awaitSum(follower, 50 * 51 / 2 + 3);
+    assertThat(follower.group.snapshotTraffic().getReceiving()).isFalse();
+    for (Server server : List.of(leader, follower)) {
+      while (!await(server.group.snapshot())) {
+        pause();
+      }
+    }
+    Path snapshots =
+        directory.resolve(directoryName("server", follower.address)).resolve(JRaftHost.SNAPSHOT);
+    assertThat(LocalFiles.list(snapshots)).hasSize(1);
   }
 
   /** A follower, and the heartbeat that it handles on the calling thread. */

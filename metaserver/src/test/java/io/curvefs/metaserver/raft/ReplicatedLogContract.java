@@ -254,7 +254,9 @@ public abstract class ReplicatedLogContract {
     follower.stop();
     for (int snapshot = 0; snapshot < 2; snapshot++) { // JRaft keeps the log up to the one before
       await(leader.propose(1));
-      assertThat(await(leader.group.snapshot())).isTrue();
+      while (!await(leader.group.snapshot())) { // until the follower counts as down
+        pause();
+      }
     }
     Path wiped = directory.resolve(directoryName("server", follower.address));
     Files.move(wiped, directory.resolve("away"));

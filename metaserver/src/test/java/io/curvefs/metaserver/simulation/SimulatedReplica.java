@@ -15,6 +15,7 @@ import io.curvefs.metaserver.store.ReplicaRowStore.SizeStats;
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.LogEntry;
+import io.curvefs.proto.SnapshotTraffic;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.simulation.SimulatedProcess;
@@ -404,6 +405,12 @@ final class SimulatedReplica<O> implements RaftGroupReplica<O> {
   @Override
   public long firstLogIndex() {
     return 1;
+  }
+
+  /** A simulated snapshot arrives in one message. */
+  @Override
+  public SnapshotTraffic snapshotTraffic() {
+    return SnapshotTraffic.getDefaultInstance();
   }
 
   @Override

@@ -417,6 +417,7 @@ public final class ClusterHealthReport {
               + " being copied to "
               + list(targets, "and"));
     }
+    notes.addAll(new ReplicaCopyReport(view.balance().getCopiesList()).lines());
   }
 
   private void noteLeaving() {

@@ -49,6 +49,7 @@ public final class ClusterStatusCollector {
   private static final String LEADER = "curvefs.raft.leader";
   private static final String LEADER_KNOWN = "curvefs.raft.leader.known";
   static final String APPLIED = "curvefs.raft.applied.index";
+  private static final String FIRST_INDEX = "curvefs.raft.first.index";
   private static final String BACKLOG_BYTES = "curvefs.inline.backlog.bytes";
   private static final String BACKLOG_AGE = "curvefs.inline.backlog.age.seconds";
 
@@ -186,9 +187,18 @@ public final class ClusterStatusCollector {
     Map<HostPort, Set<Integer>> unreachable =
         running.size() > 1 ? counters.probe(running) : Map.of();
     Map<Integer, Double> newest = new HashMap<>();
+    Map<Integer, Double> truncated = new HashMap<>(); // a member with less needs a snapshot
     for (Map<String, Double> answer : answers.values()) {
       metricByGroup(answer, APPLIED)
           .forEach((group, index) -> newest.merge(group, index, Math::max));
+      Map<Integer, Double> leads = metricByGroup(answer, LEADER);
+      metricByGroup(answer, FIRST_INDEX)
+          .forEach(
+              (group, first) -> {
+                if (leads.getOrDefault(group, 0.0) > 0) {
+                  truncated.put(group, first - 1);
+                }
+              });
     }
     List<MetaserverStatus> all = new ArrayList<>();
     for (Map.Entry<HostPort, Integer> server : ids.entrySet()) {
@@ -208,7 +218,12 @@ public final class ClusterStatusCollector {
           expected.entrySet().stream()
               .mapToDouble(group -> group.getValue() - applied.getOrDefault(group.getKey(), 0.0))
               .sum();
-      boolean whole = groups.stream().allMatch(group -> applied.getOrDefault(group, 0.0) > 0);
+      boolean whole =
+          groups.stream()
+              .allMatch(
+                  group ->
+                      applied.getOrDefault(group, 0.0)
+                          >= Math.max(1, truncated.getOrDefault(group, 0.0)));
       Map<Integer, Double> leads = metricByGroup(answer, LEADER);
       leads.values().removeIf(is -> is <= 0);
       Set<Integer> hosted = new HashSet<>(applied.keySet());

@@ -37,14 +37,17 @@ public record DrainProgressWatcher(AdminClient client, int id) {
     DrainServerReply reply = send(request);
     int replicas = reply.getReplicas();
     int least = replicas;
+    long copiedBytes = 0;
     long progress = System.nanoTime();
     String reported = "";
     long reportedAt = progress;
     try (TerminalProgressBar bar =
         TerminalProgressBar.ofSteps("server " + id, Math.max(1, replicas))) {
       while (!reply.getRemoved()) {
-        if (reply.getReplicas() < least) {
-          least = reply.getReplicas();
+        ReplicaCopyReport copies = new ReplicaCopyReport(reply.getCopiesList());
+        if (reply.getReplicas() < least || copies.doneBytes() != copiedBytes) {
+          least = Math.min(least, reply.getReplicas());
+          copiedBytes = copies.doneBytes();
           progress = System.nanoTime();
         } else if (System.nanoTime() - progress > STUCK_NANOS) {
           throw new IOException(
@@ -52,21 +55,22 @@ public record DrainProgressWatcher(AdminClient client, int id) {
                   + id
                   + " still has "
                   + reply.getReplicas()
-                  + " replicas, and none has moved for ten minutes"
+                  + " replicas, and nothing has been copied for ten minutes"
                   + (reply.getProblem().isEmpty() ? "" : ": " + reply.getProblem())
                   + "; the cluster keeps retrying, see 'curvefs balance history'");
         }
         long now = System.nanoTime();
         String waiting = waitingMessage(reply);
         boolean isNews = !reply.getProblem().isEmpty() && !waiting.equals(reported);
-        if (now - Math.max(progress, reportedAt) > (isNews ? NEW_PROBLEM_NANOS : REMINDER_NANOS)) {
+        if ((isNews && now - Math.max(progress, reportedAt) > NEW_PROBLEM_NANOS)
+            || now - reportedAt > REMINDER_NANOS) {
           System.err.println((bar.isShown() ? "\n" : "") + waiting);
           reported = waiting;
           reportedAt = now;
         }
         bar.show(
             Math.max(0, replicas - reply.getReplicas()),
-            reply.getProblem().isEmpty() ? "replicas moved" : reply.getProblem());
+            reply.getProblem().isEmpty() ? copies.summaryOr("replicas moved") : reply.getProblem());
         TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
         reply = send(request);
       }
@@ -79,7 +83,8 @@ public record DrainProgressWatcher(AdminClient client, int id) {
             id,
             reply.getReplicas(),
             reply.getProblem().isEmpty()
-                ? "replicas are being copied; see 'curvefs balance status'"
+                ? new ReplicaCopyReport(reply.getCopiesList())
+                    .summaryOr("replicas are being copied; see 'curvefs balance status'")
                 : reply.getProblem());
   }
 

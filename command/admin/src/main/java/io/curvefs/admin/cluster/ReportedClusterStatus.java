@@ -92,7 +92,8 @@ public record ReportedClusterStatus(
    * @param id 0 if unknown because no leader reported it
    * @param leads the Raft groups that it leads, including the coordinator
    * @param groups number of groups of which it has a replica
-   * @param hasAllGroups whether it has applied entries of every group assigned to it
+   * @param hasAllGroups whether it has applied entries of every group assigned to it, and needs no
+   *     snapshot
    * @param behind log entries, over all groups, that other servers have applied and it has not
    * @param free free bytes on its data disk; null if not reported
    * @param coordinatorInfo the coordinator's information about it; null if there is none or the

@@ -11,10 +11,13 @@ import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.GroupLoad;
+import io.curvefs.proto.ReplicaCopy;
 import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -122,6 +125,34 @@ public final class ServerReports {
   public synchronized boolean hasReplica(int server, int group) {
     Report report = reports.get(server);
     return report != null && report.groups.containsKey(group);
+  }
+
+  /** Returns the snapshots that running servers are receiving, ordered by group. */
+  public synchronized List<ReplicaCopy> copies() {
+    long now = nanoTime.getAsLong();
+    List<ReplicaCopy> copies = new ArrayList<>();
+    reports.forEach(
+        (server, report) -> {
+          for (GroupLoad replica : report.groups.values()) {
+            if (replica.getSnapshots().getReceiving()
+                && now - report.at < REPORT_MAX_AGE.toNanos()) {
+              GroupLoad leader =
+                  loads.getOrDefault(replica.getGroup(), GroupLoad.getDefaultInstance());
+              long sent = leader.getSnapshots().getSentBytes();
+              long total = sent > 0 ? sent : leader.getDiskBytes();
+              copies.add(
+                  ReplicaCopy.newBuilder()
+                      .setGroup(replica.getGroup())
+                      .setServer(server)
+                      .setTotalBytes(Math.max(total, replica.getSnapshots().getReceivedBytes()))
+                      .setProgress(replica.getSnapshots())
+                      .build());
+            }
+          }
+        });
+    copies.sort(
+        Comparator.comparingInt(ReplicaCopy::getGroup).thenComparingInt(ReplicaCopy::getServer));
+    return copies;
   }
 
   /**
@@ -240,10 +271,13 @@ public final class ServerReports {
     long has = replica(member, group).getLastIndex();
     Report report = reports.get(leader);
     GroupLoad led = report == null ? null : report.before.get(group);
-    return has == 0 || (led != null && has < led.getLastIndex() - MAX_LAG_ENTRIES);
+    return has == 0
+        || replica(member, group).getSnapshots().getReceiving()
+        || (led != null && has < led.getLastIndex() - MAX_LAG_ENTRIES);
   }
 
-  private synchronized GroupLoad replica(int server, int group) {
+  /** Returns what a server last reported about its replica of a group, or an empty message. */
+  public synchronized GroupLoad replica(int server, int group) {
     Report report = reports.get(server);
     return report == null
         ? GroupLoad.getDefaultInstance()

@@ -47,6 +47,7 @@ final class BalanceReportBuilder {
             .setSpread(forecast.before().ratio())
             .setSpreadPlanned(forecast.after().ratio())
             .setGroupsPlanned(ClusterExpander.pendingGroups(picture, tables))
+            .addAllCopies(reign.reports().copies())
             .setRunning(progress.isRunning())
             .addAllFailed(progress.failed());
     Cluster cluster = tables.cluster();

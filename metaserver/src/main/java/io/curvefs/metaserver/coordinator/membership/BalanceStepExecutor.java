@@ -171,9 +171,12 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
         .forEach(step -> inFlight.put(step.group(), step));
     ClusterPlacementState picture = reign.reports().picture(tables, List.copyOf(inFlight.values()));
     Set<Integer> old = tables.serversWithout(ServerFeatures.BALANCE);
-    Set<RaftGroupId> frozenGroups =
-        new HashSet<>(
-            progress.groupsInBackoff(urgent(picture, BalanceLimitsHandler.policy(tables))));
+    Set<RaftGroupId> urgent = urgent(picture, BalanceLimitsHandler.policy(tables));
+    Set<RaftGroupId> frozenGroups = new HashSet<>(progress.groupsInBackoff(urgent));
+    reign.reports().copies().stream() // another leader would start the copy again
+        .map(copy -> new RaftGroupId(copy.getGroup()))
+        .filter(group -> !urgent.contains(group))
+        .forEach(frozenGroups::add);
     picture.groups().stream()
         .filter(group -> group.leader() != null && old.contains(group.leader().value()))
         .forEach(group -> frozenGroups.add(group.id()));

@@ -21,11 +21,13 @@ import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.EndMove;
+import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.MoveReplicaRequest;
 import io.curvefs.proto.ReconfigureGroupReply;
 import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.ReplicaMove;
 import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.SnapshotTraffic;
 import io.curvefs.runtime.rpc.Deadline;
 import java.io.IOException;
 import java.time.Duration;
@@ -74,6 +76,9 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
     private long lastProgressAt;
     private @Nullable CompletableFuture<ReconfigureGroupReply> response;
     private volatile String problem = "";
+
+    /** The bytes and entries that the new replica had at {@link #lastProgressAt}. */
+    private long received = -1;
 
     MoveProgress(long lastProgressAt) {
       this.lastProgressAt = lastProgressAt;
@@ -281,8 +286,8 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
       reply = coordinator.await(Objects.requireNonNull(progress.response), RESPONSE_TIMEOUT);
     } catch (ErrorCodeException e) {
       if (e.errorCode() == ErrorCode.BUSY) { // the membership change is in progress
-        progress.lastProgressAt = nanoTime.getAsLong();
-        progress.problem = "";
+        checkCopy(
+            move, reign.reports().replica(move.getAdd(), move.getGroup()), progress, isStalled);
       } else {
         progress.problem = String.valueOf(e.getMessage());
       }
@@ -307,6 +312,23 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
       return true;
     }
     return false;
+  }
+
+  /** Only what the new replica receives is progress. A server before 0.9 does not report that. */
+  private void checkCopy(
+      ReplicaMove move, GroupLoad replica, MoveProgress progress, boolean isStalled) {
+    SnapshotTraffic snapshot = replica.getSnapshots();
+    long received =
+        snapshot.getReceivedBytes() + snapshot.getVerifiedBytes() + replica.getLastIndex();
+    if (received != progress.received || !replica.hasSnapshots()) {
+      progress.received = received;
+      progress.lastProgressAt = nanoTime.getAsLong();
+      progress.problem = "";
+    } else if (isStalled) {
+      progress.problem =
+          "metaserver %d has received nothing of group %d for %d minutes: check its log, disk and network"
+              .formatted(move.getAdd(), move.getGroup(), STALL_TIMEOUT.toMinutes());
+    }
   }
 
   private void end(LeaderTerm reign, ReplicaMove move, String problem) throws IOException {

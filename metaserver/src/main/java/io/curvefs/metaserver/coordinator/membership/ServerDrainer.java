@@ -175,6 +175,7 @@ public final class ServerDrainer {
         reply(
             DrainServerReply.newBuilder()
                 .setReplicas((int) replicas(tables, id))
+                .addAllCopies(leaderTerm.reports().copies())
                 .setProblem(obstacle(leaderTerm, tables, id))));
   }
 

@@ -23,6 +23,7 @@ import io.curvefs.proto.RegisterServer;
 import io.curvefs.proto.ReplicaMove;
 import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
+import io.curvefs.proto.SnapshotTraffic;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
@@ -207,6 +208,38 @@ class ReplicaMoverTest {
           return coordinator.tables().runningMoves().isEmpty();
         });
     assertThat(end(1).getProblem()).contains("port 6701 is closed");
+  }
+
+  @Test
+  void a_busy_group_counts_as_progress_only_while_bytes_arrive() {
+    groups = change -> refuse(ErrorCode.BUSY, "it is changing its members");
+    receive(100);
+    ReplicaMove move = begin(1, 2, 4);
+    until(
+        () -> {
+          nanos.addAndGet(ReplicaMover.STALL_TIMEOUT.toNanos() / 2);
+          return moves
+              .withStallReason(move)
+              .getProblem()
+              .contains("4 has received nothing of group 1");
+        });
+
+    receive(200);
+    until(() -> moves.withStallReason(move).getProblem().isEmpty());
+    assertThat(coordinator.tables().runningMoves()).hasSize(1);
+  }
+
+  private void receive(long bytes) {
+    SnapshotTraffic.Builder copy =
+        SnapshotTraffic.newBuilder().setReceiving(true).setReceivedBytes(bytes);
+    coordinator
+        .leaderTerm()
+        .reports()
+        .add(
+            ServerHeartbeatRequest.newBuilder()
+                .setServer(ServerInfo.newBuilder().setId(4))
+                .addGroups(GroupLoad.newBuilder().setGroup(1).setSnapshots(copy))
+                .build());
   }
 
   @Test
