@@ -13,11 +13,12 @@ import org.jspecify.annotations.Nullable;
  * The writable handles of one file that a program still has. The kernel's release is the evidence
  * that none has a handle any more, because descriptors are inherited and duplicated.
  *
- * <p>After the loss of a session, a handle also counts as given up while the thread that last wrote
- * through it is being killed, as with a killed {@code wget -c}. That does not apply while the
- * thread that opened the handle, or the one that first wrote through it, is still running. For
- * example, when {@code timeout} kills a step of a script, the script's log continues, even if the
- * launcher that opened the log has exited. Thread-safe.
+ * <p>After the loss of a session, a handle also counts as given up while its owner is being killed,
+ * along with the thread that last wrote through it, as with a killed {@code wget -c}. Its owners
+ * are the thread that opened it and the one that first wrote through it. One of them must be being
+ * killed, and neither may be running. For example, when {@code timeout} kills a step of a script,
+ * the script's log continues, even if a launcher that has exited opened the log, and {@code date}
+ * wrote its first line. Thread-safe.
  */
 final class OpenWriters implements FileWriters {
   private final Map<Long, Handle> handles = new ConcurrentHashMap<>();
@@ -67,9 +68,12 @@ final class OpenWriters implements FileWriters {
 
   private boolean isKilled(Handle handle) {
     CallerThreads callers = threads.get();
+    int opener = handle.saved.opener();
+    int first = handle.saved.firstWriter();
     return callers.isKilled(handle.writer)
-        && !callers.isRunning(handle.saved.opener())
-        && !callers.isRunning(handle.saved.firstWriter());
+        && (callers.isKilled(opener) || callers.isKilled(first))
+        && !callers.isRunning(opener)
+        && !callers.isRunning(first);
   }
 
   @Override

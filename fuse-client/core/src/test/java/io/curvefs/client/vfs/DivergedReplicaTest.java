@@ -143,6 +143,7 @@ class DivergedReplicaTest {
     plantOwner(2, 1002);
     plantOwner(3, 1003);
     checkAndAwait(State.DIFFERS);
+    assertThat(stats(1).getIntegrityList()).anyMatch(replica -> replica.getDiffersMillis() > 0);
     assertThat(repairs()).containsExactly(0, 1, 0);
   }
 }

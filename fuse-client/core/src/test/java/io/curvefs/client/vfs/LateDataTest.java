@@ -433,10 +433,11 @@ class LateDataTest extends WritebackFixture {
   }
 
   @ParameterizedTest
-  @ValueSource(booleans = {false, true})
-  void after_its_launcher_has_exited_a_log_continues_only_if_its_first_writer_runs(
-      boolean hasScript) throws Exception {
+  @ValueSource(ints = {THREAD, SHELL, SHELL - 2}) // the last has exited, like a script's 'date'
+  void after_its_launcher_has_exited_a_log_continues_unless_its_first_writer_is_killed(
+      int firstWriter) throws Exception {
     int launcher = SHELL - 1;
+    boolean hasScript = firstWriter != THREAD;
     mount
         .vfs
         .handles()
@@ -454,7 +455,7 @@ class LateDataTest extends WritebackFixture {
             });
     long handle = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
     mount.vfs.handles().onOpened(handle, launcher);
-    mount.vfs.handles().onWrite(handle, hasScript ? SHELL : THREAD);
+    mount.vfs.handles().onWrite(handle, firstWriter);
     append(mount, handle, LATE);
     expireSession();
     finishElsewhere();
