@@ -58,7 +58,6 @@ public final class CheckCoordinator {
   private final Function<ServerInfo, CompletableFuture<HelloReply>> greet;
   private final LeaderClient leaders;
   private final Scheduler scheduler;
-  private final long startedNanos;
   private final Map<RaftGroupId, Long> requestedNanos = new HashMap<>();
 
   /** Each round compares with the replies to the previous one, so that it never waits. */
@@ -81,7 +80,6 @@ public final class CheckCoordinator {
     this.greet = greet;
     this.leaders = leaders;
     this.scheduler = leaders.scheduler();
-    this.startedNanos = scheduler.nanoTime();
   }
 
   /** Starts a check of a group that this server leads. The entry changes no row. */
@@ -129,7 +127,7 @@ public final class CheckCoordinator {
   }
 
   private boolean isSettled(WatchedReplica replica, ReplicaIntegrity own, List<ServerInfo> others) {
-    List<Long> theirs =
+    List<ReplicaIntegrity> theirs =
         others.stream()
             .map(server -> replies.get(server.getId()))
             .filter(reply -> reply != null && !reply.isCompletedExceptionally())
@@ -138,9 +136,8 @@ public final class CheckCoordinator {
                 one ->
                     one.getGroup() == own.getGroup() && one.getCheckIndex() == own.getCheckIndex())
             .filter(ReplicaIntegrity::hasDigest)
-            .map(ReplicaIntegrity::getDigest)
             .toList();
-    State outcome = compare(own.getDigest(), theirs, others.size() + 1);
+    State outcome = judge(own, theirs, others.size() + 1);
     if (outcome == State.DAMAGED) {
       replica.onDamage(
           "its rows at entry %d differ from those of the majority".formatted(own.getCheckIndex()));
@@ -148,6 +145,28 @@ public final class CheckCoordinator {
       replica.onCompared(own.getCheckIndex(), outcome);
     }
     return outcome == State.AGREES || outcome == State.DAMAGED;
+  }
+
+  /**
+   * Judges a replica by the reports of other members for the same entry. A member that was copied
+   * after a difference had been found only repeats the rows of its source, so it cannot outvote
+   * this replica.
+   */
+  static State judge(ReplicaIntegrity own, List<ReplicaIntegrity> others, int members) {
+    State outcome =
+        compare(
+            own.getDigest(), others.stream().map(ReplicaIntegrity::getDigest).toList(), members);
+    if (outcome != State.DAMAGED || own.getDiffersMillis() == 0) {
+      return outcome;
+    }
+    List<Long> independent =
+        others.stream()
+            .filter(other -> other.getCopiedMillis() < own.getDiffersMillis())
+            .map(ReplicaIntegrity::getDigest)
+            .toList();
+    return compare(own.getDigest(), independent, members) == State.DAMAGED
+        ? State.DAMAGED
+        : State.DIFFERS;
   }
 
   /**
@@ -177,7 +196,8 @@ public final class CheckCoordinator {
       RaftGroupId group = replica.group();
       long ageMillis = Math.abs(scheduler.millis() - replica.status().getCheckedMillis());
       if (ageMillis >= INTERVAL.toMillis()
-          && now - requestedNanos.getOrDefault(group, startedNanos) >= DELAY.toNanos()) {
+          && now - replica.startedNanos() >= DELAY.toNanos()
+          && now - requestedNanos.getOrDefault(group, replica.startedNanos()) >= DELAY.toNanos()) {
         requestedNanos.put(group, now);
         request =
             leaders

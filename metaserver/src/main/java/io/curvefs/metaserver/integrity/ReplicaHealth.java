@@ -93,6 +93,11 @@ public final class ReplicaHealth {
         .toList();
   }
 
+  /** Counts the replicas that differ, including those that are being checked again. */
+  public long countDiffering() {
+    return all().stream().filter(replica -> replica.getDiffersMillis() != 0).count();
+  }
+
   public long count(State state) {
     return all().stream().filter(replica -> replica.getState() == state).count();
   }

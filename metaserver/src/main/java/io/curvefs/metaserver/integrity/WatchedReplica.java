@@ -49,6 +49,7 @@ public final class WatchedReplica implements ReplicaWatcher {
   private final RaftGroupId group;
   private final Path file;
   private final Scheduler scheduler;
+  private final long startedNanos;
   private final CompletableFuture<RaftGroupReplica<?>> started = new CompletableFuture<>();
 
   /** The result of the last check that has ended. */
@@ -69,6 +70,7 @@ public final class WatchedReplica implements ReplicaWatcher {
     this.group = group;
     this.file = directory.resolve(FILE);
     this.scheduler = scheduler;
+    this.startedNanos = scheduler.nanoTime();
     this.result = read(file).toBuilder().setGroup(group.value()).build();
   }
 
@@ -104,7 +106,16 @@ public final class WatchedReplica implements ReplicaWatcher {
   }
 
   synchronized ReplicaIntegrity status() {
-    return running != null ? running : result;
+    return running == null
+        ? result
+        : running.toBuilder()
+            .setDiffersMillis(result.getDiffersMillis())
+            .setCopiedMillis(result.getCopiedMillis())
+            .build();
+  }
+
+  long startedNanos() {
+    return startedNanos;
   }
 
   /** Returns the index of the last check that was requested, even if that check has failed. */
@@ -139,6 +150,13 @@ public final class WatchedReplica implements ReplicaWatcher {
   public void onDamage(String problem) {
     if (!isStopped) {
       server.onDamage(this, problem);
+    }
+  }
+
+  @Override
+  public synchronized void onSnapshotLoad() {
+    if (!isStopped) {
+      record(result.toBuilder().setCopiedMillis(scheduler.millis()).build());
     }
   }
 
@@ -260,7 +278,8 @@ public final class WatchedReplica implements ReplicaWatcher {
   /** Records the outcome of comparing the digest of a check with those of the other members. */
   synchronized void onCompared(long index, State outcome) {
     if (!isStopped && result.getCheckIndex() == index && result.getState() != outcome) {
-      record(result.toBuilder().setState(outcome).build());
+      long differsMillis = outcome == State.DIFFERS ? scheduler.millis() : 0;
+      record(result.toBuilder().setState(outcome).setDiffersMillis(differsMillis).build());
       if (outcome == State.DIFFERS) {
         log.error(
             "the replicas of group {} differ at entry {}, and no majority agrees, so nothing is repaired; see 'Damaged data' in docs/operating/recover.md",

@@ -166,7 +166,7 @@ public final class ServerMetrics implements AutoCloseable {
 
   public void registerHealth(ReplicaHealth health) {
     gauge("curvefs.replicas.damaged", () -> health.count(ReplicaIntegrity.State.DAMAGED));
-    gauge("curvefs.replicas.differing", () -> health.count(ReplicaIntegrity.State.DIFFERS));
+    gauge("curvefs.replicas.differing", health::countDiffering);
     gauge("curvefs.replicas.repaired", () -> health.damaged().repairs().size());
     gauge("curvefs.replicas.check.age.seconds", health::checkAgeSeconds);
   }

@@ -313,6 +313,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     // JRaft never closes the reader of a received snapshot, which would keep it on disk for ever.
     try (reader) {
       if (reader.load().getLastIncludedIndex() > applied) { // at startup, the store may be newer
+        watcher.onSnapshotLoad();
         store.restore(Path.of(reader.getPath(), STATE));
         applied = storedIndex(store);
       }

@@ -82,6 +82,11 @@ final class ReplicaFiles extends DefaultJRaftServiceFactory {
     try {
       rows.checkpoint(checkpoint);
       RocksDbFiles.verify(checkpoint, onRead);
+    } catch (DamagedDataException e) { // the admin needs the file, not its temporary link
+      throw new DamagedDataException(
+          String.valueOf(e.getMessage())
+              .replace(checkpoint.toString(), directory.resolve(JRaftHost.STATE).toString()),
+          e);
     } finally {
       LocalFiles.deleteTree(checkpoint);
     }

@@ -21,6 +21,9 @@ public interface ReplicaWatcher {
     rows.close();
   }
 
+  /** Reports that a snapshot is about to replace the replica's rows. */
+  default void onSnapshotLoad() {}
+
   /**
    * Returns an index that another member has reported as committed, or 0. A leader needs all
    * committed entries, so the replica helps no candidate without it, not even itself. This matters

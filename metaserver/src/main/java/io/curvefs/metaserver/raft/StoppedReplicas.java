@@ -79,6 +79,13 @@ public final class StoppedReplicas implements AutoCloseable {
     return new Replica(group, directory);
   }
 
+  /** The end of a replica's state. Raft orders two of them by their terms first. */
+  public record LogPosition(long term, long index) {
+    public boolean isAfter(LogPosition other) {
+      return term != other.term ? term > other.term : index > other.index;
+    }
+  }
+
   /** One group's rows, Raft snapshot and log. */
   public final class Replica {
     private final Path directory;
@@ -158,6 +165,14 @@ public final class StoppedReplicas implements AutoCloseable {
       com.alipay.sofa.jraft.entity.LogEntry last =
           logEnd > snapshot.getLastIncludedIndex() ? entry(logEnd) : null;
       return last != null ? last.getId().getTerm() : Math.max(1, snapshot.getLastIncludedTerm());
+    }
+
+    /** Returns the last entry in a {@link #copyTo copy}, possibly with an earlier term. */
+    public LogPosition endOf(ReplicaRowStore copy) throws IOException {
+      long index = GroupStateMachine.storedIndex(copy);
+      com.alipay.sofa.jraft.entity.LogEntry last = entry(index);
+      long term = index >= snapshot.getLastIncludedIndex() ? snapshot.getLastIncludedTerm() : 0;
+      return new LogPosition(last != null ? last.getId().getTerm() : term, index);
     }
 
     /**

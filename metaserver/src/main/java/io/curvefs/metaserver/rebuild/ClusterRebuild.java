@@ -179,15 +179,32 @@ public final class ClusterRebuild implements AutoCloseable {
     List<Source> candidates = new ArrayList<>(Objects.requireNonNull(sources.get(group)));
     candidates.sort(Source.LATEST_FIRST);
     Path path = staging.resolve(Integer.toString(group));
+    GroupSource best = null;
+    StoppedReplicas.LogPosition reached = new StoppedReplicas.LogPosition(0, 0);
     for (Source source : candidates) {
-      try {
-        ReplicaRowStore rows = source.replica.copyTo(path, applier, memory);
-        stores.put(group, rows);
-        return new GroupSource(group, source.server, source.replica.lastChange(rows));
+      // A damaged log ends before its last index, and another replica may then have more.
+      if (best != null
+          && !new StoppedReplicas.LogPosition(source.term, source.replica.lastIndex())
+              .isAfter(reached)) {
+        break;
+      }
+      Path next = path.resolveSibling(group + ".next");
+      try (ReplicaRowStore rows = source.replica.copyTo(next, applier, memory)) {
+        StoppedReplicas.LogPosition end = source.replica.endOf(rows);
+        if (end.isAfter(reached)) {
+          reached = end;
+          best = new GroupSource(group, source.server, source.replica.lastChange(rows));
+          LocalFiles.deleteTree(path);
+          rows.checkpoint(path);
+        }
       } catch (DamagedDataException e) {
         damage.add(String.valueOf(e.getMessage()));
-        LocalFiles.deleteTree(path);
       }
+      LocalFiles.deleteTree(next);
+    }
+    if (best != null) {
+      stores.put(group, ReplicaRowStore.open(path, memory, problem -> {}));
+      return best;
     }
     throw new IOException(
         ("group %d is too damaged to be rebuilt (%s): add the data directories of other metaservers"

@@ -66,6 +66,10 @@ public record DamageMarker(Path directory) {
   public void setAside(String problem, long nowMillis) throws IOException {
     set(problem);
     List<SetAside> earlier = repairs();
+    if (!earlier.isEmpty()
+        && LocalFiles.list(directory).stream().allMatch(entry -> name(entry).startsWith(FILE))) {
+      return; // the server crashed after the last repair had moved everything
+    }
     for (SetAside repair : earlier) {
       repair.deleteFiles();
     }

@@ -9,11 +9,13 @@ import io.curvefs.metaserver.rebuild.ClusterRebuild;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.HelloReply;
 import io.curvefs.proto.HelloRequest;
+import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.ClientCredentials;
 import io.curvefs.runtime.rpc.RpcClient;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.time.WallClock;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -22,6 +24,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.rocksdb.RocksDB;
+import org.rocksdb.RocksIterator;
 
 /** After a power failure, founding servers with empty disks start before the others. */
 @Timeout(120)
@@ -88,6 +92,30 @@ class EmptyDiskBootTest {
     }
     assertThat(servers.data(3).resolve("rebuilding")).doesNotExist();
     assertThat(servers.data(3).resolve("restored")).doesNotExist();
+  }
+
+  @Test
+  void a_rebuild_prefers_a_sound_replica_to_one_whose_log_has_a_corrupt_entry() throws Exception {
+    formCluster(true);
+    stopAllAndLoseDisks(1);
+    LocalFiles.deleteTree(servers.data(3).resolve("groups/0/state"));
+    try (RocksDB logs = RocksDB.open(servers.data(3).resolve("groups/log").toString());
+        RocksIterator entries = logs.newIterator()) {
+      for (entries.seekToFirst(); entries.isValid(); entries.next()) {
+        byte[] key = entries.key();
+        if (key.length > Long.BYTES && ByteBuffer.wrap(key).getLong(key.length - Long.BYTES) == 2) {
+          byte[] entry = entries.value();
+          entry[0] ^= 1;
+          logs.put(key, entry);
+        }
+      }
+    }
+
+    try (DataDirectory survivor = DataDirectory.openStopped(servers.data(3));
+        DataDirectory other = DataDirectory.openStopped(servers.data(2));
+        ClusterRebuild rebuild = new ClusterRebuild(survivor, WallClock.SYSTEM)) {
+      assertThat(rebuild.prepare(List.of(other), rows -> {}).groups().get(0).server()).isEqualTo(2);
+    }
   }
 
   @Test

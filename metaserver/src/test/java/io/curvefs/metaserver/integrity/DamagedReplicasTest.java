@@ -93,6 +93,17 @@ class DamagedReplicasTest {
   }
 
   @Test
+  void a_repair_that_is_repeated_after_a_crash_keeps_the_files() throws IOException {
+    DamagedReplicas damaged = openOneOfThree();
+    damaged.mark(GROUP, "a bad block");
+    damaged.setAside(GROUP);
+
+    restart().setAside(GROUP);
+
+    assertThat(allRows()).containsExactly("first");
+  }
+
+  @Test
   void a_replica_stays_damaged_through_restarts_until_its_successor_has_started()
       throws IOException {
     openOneOfThree().mark(GROUP, "a bad block");

@@ -35,7 +35,11 @@ record ReportedIntegrity(List<ReplicaIntegrity> replicas, List<ReplicaRepair> re
   }
 
   List<Integer> differingGroups() {
-    return inState(ReplicaIntegrity.State.DIFFERS).stream()
+    return replicas.stream()
+        .filter(
+            replica ->
+                replica.getState() == ReplicaIntegrity.State.DIFFERS
+                    || replica.getDiffersMillis() != 0)
         .map(ReplicaIntegrity::getGroup)
         .toList();
   }
