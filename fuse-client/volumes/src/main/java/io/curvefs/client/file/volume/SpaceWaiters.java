@@ -28,6 +28,15 @@ final class SpaceWaiters {
   private final LongSupplier nanoTime;
   private final AtomicReference<@Nullable Failure> sharedFailure = new AtomicReference<>();
 
+  private volatile @Nullable CloseReport lastCloseReport;
+
+  /**
+   * A report of closed files to the metaservers, which is sent only when it might free space.
+   *
+   * @param effectiveAt the time by which those closes have taken effect
+   */
+  private record CloseReport(long sentAt, long effectiveAt) {}
+
   /**
    * The error with which a writer last gave up. Writers that started waiting before the cutoff
    * reuse it instead of sending their own requests.
@@ -56,15 +65,7 @@ final class SpaceWaiters {
     private final long begun = nanoTime.getAsLong();
     private final long end = begun + reclaimWaitMax.toNanos();
 
-    /**
-     * The time at which closed files were reported to the metaservers, which happens only when it
-     * might free space.
-     */
-    private long closesReportedAt;
-
-    /** The time by which those closes have taken effect. */
-    private @Nullable Long closesEffectiveAt;
-
+    private @Nullable CloseReport closeReport;
     private long pauseMillis = RETRY_MILLIS;
 
     /** The minimum number of blocks to request. */
@@ -84,15 +85,24 @@ final class SpaceWaiters {
       if (refusal != ErrorCode.SPACE_HELD_OPEN) {
         return false;
       }
-      if (closesEffectiveAt == null) {
-        // Report only once, because other processes close files continuously.
-        closesReportedAt = nanoTime.getAsLong();
-        boolean some = meta.reportClosedFiles();
-        closesEffectiveAt =
-            nanoTime.getAsLong()
-                + (some ? BlockReservationClient.CLOSE_PROPAGATION_DELAY.toNanos() : 0);
+      return nanoTime.getAsLong() - closeReport().effectiveAt < 0;
+    }
+
+    /**
+     * Reports closed files only once, because other processes close files continuously. Another
+     * writer's report serves too, if it was sent after this write began.
+     */
+    private CloseReport closeReport() {
+      CloseReport report = closeReport != null ? closeReport : lastCloseReport;
+      if (report == null || (closeReport == null && report.sentAt - begun <= 0)) {
+        long sentAt = nanoTime.getAsLong();
+        long delay =
+            meta.reportClosedFiles() ? BlockReservationClient.CLOSE_PROPAGATION_DELAY.toNanos() : 0;
+        report = new CloseReport(sentAt, nanoTime.getAsLong() + delay);
+        lastCloseReport = report;
       }
-      return nanoTime.getAsLong() - closesEffectiveAt < 0;
+      closeReport = report;
+      return report;
     }
 
     /**
@@ -103,7 +113,7 @@ final class SpaceWaiters {
     private long failureCutoff(ErrorCode last, long requestedAt) {
       return switch (last) {
         case SPACE_QUARANTINED -> requestedAt - reclaimWaitMax.toNanos();
-        case SPACE_HELD_OPEN -> closesReportedAt;
+        case SPACE_HELD_OPEN -> closeReport().sentAt;
         default -> requestedAt;
       };
     }
