@@ -111,6 +111,13 @@ class FullDiskLeadershipTest {
         .contains("the disks of servers 1 and 2 are full, so other servers lead all groups");
 
     setFull(1);
+    // Until the next heartbeats, the coordinator believes that server 1 still leads the group.
+    await(
+        () ->
+            run("balance", "status")
+                .out()
+                .lines()
+                .anyMatch(line -> line.matches(" +1 +3 +[1-3],.*")));
     Said refused = run("balance", "lead", 1, "--on", 1);
     assertThat(refused.exit()).isEqualTo(1);
     assertThat(refused.err()).contains("the disk of server 1 is full");

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.integrity;
 
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.node.DataDirectory;
+import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.ReplicaIntegrity;
@@ -93,8 +94,15 @@ public final class ReplicaHealth {
         .toList();
   }
 
+  public void registerMetrics(ServerMetrics metrics) {
+    metrics.gauge("curvefs.replicas.damaged", () -> count(State.DAMAGED));
+    metrics.gauge("curvefs.replicas.differing", this::countDiffering);
+    metrics.gauge("curvefs.replicas.repaired", () -> damaged.repairs().size());
+    metrics.gauge("curvefs.replicas.check.age.seconds", this::checkAgeSeconds);
+  }
+
   /** Counts the replicas that differ, including those that are being checked again. */
-  public long countDiffering() {
+  private long countDiffering() {
     return all().stream().filter(replica -> replica.getDiffersMillis() != 0).count();
   }
 

@@ -5,7 +5,6 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.InlineUploadQueues;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
-import io.curvefs.metaserver.integrity.ReplicaHealth;
 import io.curvefs.metaserver.raft.RaftGroupMetrics;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.ReplicaRaftProgress;
@@ -21,7 +20,6 @@ import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.proto.ReadRequest;
-import io.curvefs.proto.ReplicaIntegrity;
 import io.curvefs.runtime.metrics.GaugeTable;
 import io.curvefs.runtime.metrics.LatencyTimers;
 import io.curvefs.runtime.metrics.MeterValues;
@@ -162,13 +160,6 @@ public final class ServerMetrics implements AutoCloseable {
         logWrites.record(nanos, TimeUnit.NANOSECONDS);
       }
     };
-  }
-
-  public void registerHealth(ReplicaHealth health) {
-    gauge("curvefs.replicas.damaged", () -> health.count(ReplicaIntegrity.State.DAMAGED));
-    gauge("curvefs.replicas.differing", health::countDiffering);
-    gauge("curvefs.replicas.repaired", () -> health.damaged().repairs().size());
-    gauge("curvefs.replicas.check.age.seconds", health::checkAgeSeconds);
   }
 
   public void registerGroup(RaftGroupReplica<?> group) {

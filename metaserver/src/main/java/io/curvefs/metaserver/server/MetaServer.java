@@ -217,7 +217,7 @@ public final class MetaServer implements AutoCloseable {
             scheduler,
             resources.newPool("replica-check", 1),
             handshake.replicas());
-    metrics.registerHealth(health);
+    health.registerMetrics(metrics);
     metrics.gauge("curvefs.store.block.cache.bytes", host::blockCacheBytes);
     metrics.gauge("curvefs.server.format.version", host::formatVersion);
     Coordinator coordinator = new Coordinator(config.periods().session(), scheduler);

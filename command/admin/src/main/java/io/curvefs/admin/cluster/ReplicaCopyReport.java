@@ -69,6 +69,6 @@ public record ReplicaCopyReport(List<ReplicaCopy> copies) {
             .with("verified_bytes", copy.getProgress().getVerifiedBytes())
             .with("total_bytes", copy.getTotalBytes());
     Duration left = timeLeft(copy);
-    return left == null ? json : json.with("seconds_left", left.toSeconds());
+    return left == null ? json : json.with("remaining_seconds", left.toSeconds());
   }
 }

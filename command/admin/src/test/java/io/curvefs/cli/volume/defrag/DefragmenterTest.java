@@ -273,7 +273,7 @@ class DefragmenterTest {
     assertThat(extents(inode)).isEqualTo(1);
     assertThat(mount.namespace.freshAttributes(inode))
         .usingRecursiveComparison()
-        .ignoringFields("version", "dataVersion")
+        .ignoringFields("version", "dataVersion", "previousDataVersion")
         .isEqualTo(before);
     assertContent(inode, content);
 
