@@ -83,7 +83,7 @@ public final class WatchedReplica implements ReplicaWatcher {
         return ReplicaIntegrity.parseFrom(bytes);
       }
     } catch (IOException e) {
-      log.trace("{} has no result of a check", file);
+      log.trace("a replica has no result of a check");
     }
     return ReplicaIntegrity.getDefaultInstance();
   }
