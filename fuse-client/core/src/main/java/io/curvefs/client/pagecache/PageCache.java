@@ -324,6 +324,13 @@ public final class PageCache implements FileDataListener {
     if (!file.isNews(now)) {
       return;
     }
+    long appendedEnd = file.appended.end;
+    if (appendedEnd != 0 && now.length() > appendedEnd && !file.isExtended(now)) {
+      // An append has landed after another host's, so the kernel's length is too short. If a reply
+      // corrected it, the kernel would wait for a running read of the last page, and then zero the
+      // later appends that this read has returned. A notification zeroes nothing.
+      kernel.runIdle(() -> raise(file, now, true, false));
+    }
     if (file.isExtended(now) || !file.notifying.tryAcquire()) {
       kernel.runIdle(
           () -> {
