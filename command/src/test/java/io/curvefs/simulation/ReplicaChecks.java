@@ -4,16 +4,17 @@ import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.CheckReplicas;
+import io.curvefs.proto.HelloReply;
+import io.curvefs.proto.HelloRequest;
 import io.curvefs.proto.ReconfigureGroupReply;
 import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.ReplicaIntegrity;
 import io.curvefs.proto.ReplicaIntegrity.State;
-import io.curvefs.proto.ServerStatsReply;
-import io.curvefs.proto.ServerStatsRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.simulation.Simulation;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -63,10 +64,13 @@ record ReplicaChecks(Scenario scenario) {
     }
   }
 
-  /** Call it once all servers are ready. */
-  void requireNoAlarm() throws ErrorCodeException {
+  /** Call it once all servers are ready. It avoids their metrics, which differ between runs. */
+  void requireNoAlarm() throws IOException {
+    if (scenario.cluster().hasDamageMarker()) {
+      throw new AssertionError("a replica was marked as damaged, or repaired");
+    }
     for (HostPort server : scenario.cluster().addresses()) {
-      ServerStatsReply stats =
+      HelloReply hello =
           RpcFutures.await(
               scenario.simulation().driver(),
               scenario
@@ -74,17 +78,14 @@ record ReplicaChecks(Scenario scenario) {
                   .transport()
                   .call(
                       server,
-                      RpcMethod.STATS,
-                      ServerStatsRequest.getDefaultInstance(),
-                      ServerStatsReply.class,
+                      RpcMethod.HELLO,
+                      HelloRequest.getDefaultInstance(),
+                      HelloReply.class,
                       TIMEOUT));
       List<State> states =
-          stats.getIntegrityList().stream().map(ReplicaIntegrity::getState).toList();
-      if (stats.getRepairsCount() > 0
-          || states.contains(State.DAMAGED)
-          || states.contains(State.DIFFERS)) {
-        throw new AssertionError(
-            server + " reports damage: " + stats.getIntegrityList() + stats.getRepairsList());
+          hello.getIntegrityList().stream().map(ReplicaIntegrity::getState).toList();
+      if (states.contains(State.DAMAGED) || states.contains(State.DIFFERS)) {
+        throw new AssertionError(server + " reports damage: " + hello.getIntegrityList());
       }
       if (states.contains(State.AGREES)) {
         scenario.simulation().count("replicas.compared");

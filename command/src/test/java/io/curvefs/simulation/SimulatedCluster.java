@@ -149,4 +149,12 @@ public final class SimulatedCluster {
   public SimulatedRaft raft() {
     return raft;
   }
+
+  /** Returns whether any replica is marked as damaged, or has been repaired. */
+  boolean hasDamageMarker() throws IOException {
+    try (Stream<Path> paths = Files.walk(directory)) {
+      return paths.anyMatch(
+          path -> path.endsWith("damaged") && path.toString().contains("/groups/"));
+    }
+  }
 }
