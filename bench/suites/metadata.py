@@ -8,7 +8,8 @@ The rows of new processes have their first 10,000 operations. The others follow 
 CurveFS uses the compilers of a large host, unless CURVEFS_JAVA_FLAGS is set, even if it is empty.
 Its clusters run one after the other, and peers run beside the first.
 
-With --check, this checkout's servers check their replicas during each of its turns.
+With --check, each warm row is measured again while this checkout's servers check their replicas. A baseline
+repeats the row without a check.
 
 A bound is the rate at which the busiest thread would need a whole core. The state machines of one
 server count as one thread, as for a directory that many hosts share.
@@ -112,7 +113,7 @@ def add_options(parser: Parser) -> None:
     parser.count("--callers", 64, "threads of the rows with many callers", 2)
     parser.count("--files", 4000, f"files of a row, divided by {SERIAL_DIVISOR} where callers take turns", SERIAL_DIVISOR)
     parser.count("--warmup-changes", 80_000, "changes before the warm rows", 0)
-    parser.add_argument("--check", metavar="RATE", help="repeat 'cluster check --rate RATE' during the warm rows")
+    parser.add_argument("--check", metavar="RATE", help="measure the warm rows also during 'cluster check --rate RATE'")
     parser.parts("new", "private", "shared", "single")
 
 
@@ -133,9 +134,11 @@ def measure(bench: Fixture, targets: list[Target]) -> None:
             progress(f"warming up {target.name}: {done:,} of {options.warmup_changes:,} changes")
             private.churn(target.directory.root / f"warmup {done}")
     for target in bench.turns(targets):
+        for label, tree in chosen:
+            tree.measure(target, label)
         with checking(target.directory, options.check):
-            for label, tree in chosen:
-                tree.measure(target, label)
+            for label, tree in chosen if options.check else []:
+                tree.measure(target, f"{label}, during a check")
 
 
 def run(bench: Fixture) -> None:
