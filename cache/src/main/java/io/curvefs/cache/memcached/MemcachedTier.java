@@ -51,7 +51,9 @@ public final class MemcachedTier implements SharedCacheAccess, AutoCloseable {
   public static final int ITEM_BYTES_MIN = MemcachedPartLayout.BYTES + (1 << 10);
 
   /**
-   * Read-ahead completes blocks in bursts, so the queue may hold an eighth of the pool, to this.
+   * The most bytes to which {@link #storeQueue} grows for bursts. Read-ahead completes many blocks
+   * at once, so the queue may take an eighth of the page pool, up to this limit, if that is more
+   * than its configured size.
    */
   private static final long FILL_BURST_BYTES_MAX = 256L << 20;
 
