@@ -353,13 +353,16 @@ class FollowedLog(SharedLog):
 
 
 class Blocks(Workflow):
-    """A job continues a file at offsets, faster than the store takes it. Its next run trusts the progress that it has noted."""
+    """A job continues a file at offsets, faster than the store takes it. Its next run trusts the progress that it has noted.
 
-    COUNT = 12
+    Each block goes into an object of its own. A backlog of so many objects is committed in several steps, so the mount must
+    recognize its own first commit while it still holds the rest.
+    """
 
-    @staticmethod
-    def block(number):
-        return bytes([number + 1]) * MIB
+    COUNT, LENGTH, STRIDE = 24, MIB // 2, 4 * MIB
+
+    def block(self, number):
+        return bytes([number + 1]) * self.LENGTH
 
     def write(self, *steps):
         """Each step is a phase to await, and the number of blocks that are written by its end."""
@@ -368,7 +371,7 @@ class Blocks(Workflow):
             if phase:
                 await_phase(phase)
             for number in range(noted_count("done"), end):
-                assert os.pwrite(descriptor, self.block(number), number * MIB) == MIB
+                assert os.pwrite(descriptor, self.block(number), number * self.STRIDE) == self.LENGTH
                 note("done", number + 1)
         os.close(descriptor)
 
@@ -381,9 +384,11 @@ class Blocks(Workflow):
         self.write((None, self.COUNT))
 
     def verify(self):
-        data = read(path("blocks"))
-        wrong = [number for number in range(self.COUNT) if data[number * MIB : (number + 1) * MIB] != self.block(number)]
-        assert not wrong and len(data) == self.COUNT * MIB, f"the file has {len(data)} bytes, and the blocks {wrong} are wrong"
+        with open(path("blocks"), "rb") as file:
+            wrong = [n for n in range(self.COUNT) if os.pread(file.fileno(), self.LENGTH, n * self.STRIDE) != self.block(n)]
+            size = os.fstat(file.fileno()).st_size
+        end = (self.COUNT - 1) * self.STRIDE + self.LENGTH
+        assert not wrong and size == end, f"the file has {size} bytes, and the blocks {wrong} are wrong"
 
 
 class BusyLog(Workflow):
