@@ -44,7 +44,7 @@ public final class ObjectKeys {
 
   public static String block(DataObjectKey block) {
     HexFormat hex = HexFormat.of();
-    byte prefix = (byte) ((block.sliceId() * SCATTER) >>> 56);
+    byte prefix = (byte) directory(block.sliceId());
     return data(block.fsUuid())
         + hex.toHexDigits(prefix)
         + '/'
@@ -53,6 +53,11 @@ public final class ObjectKeys {
         + block.blockIndex()
         + '_'
         + block.blockLength();
+  }
+
+  /** Returns the number, 0 to 255, of the directory that holds a slice's blocks. */
+  public static int directory(long sliceId) {
+    return (int) ((sliceId * SCATTER) >>> 56);
   }
 
   /** Parses a block's key; empty if the string is not exactly such a key. */

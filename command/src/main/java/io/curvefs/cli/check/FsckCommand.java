@@ -4,12 +4,15 @@ import io.curvefs.admin.check.FsckReport;
 import io.curvefs.admin.check.GroupSpaceCheckResult;
 import io.curvefs.admin.check.ObjectIntegrityReport;
 import io.curvefs.admin.inspect.SessionlessFileSystemReader;
+import io.curvefs.admin.sort.SortSpace;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
+import io.curvefs.cli.support.TempDirOption;
 import java.io.IOException;
 import java.util.List;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /**
@@ -38,13 +41,16 @@ public final class FsckCommand extends FileSystemArgumentCommand {
               + " byte of every imported object.")
   private boolean read;
 
+  @Mixin private TempDirOption temporary;
+
   @Override
   public Integer call() throws IOException {
+    SortSpace space = temporary.sortSpace();
     FsckReport report;
     try (AdminClient client = connect()) {
       SessionlessFileSystemReader asked = new SessionlessFileSystemReader(client, name);
       if (!asked.routing().getFileSystem().hasVolumeStorage()) {
-        return printReport(ObjectIntegrityReport.of(asked, read));
+        return printReport(ObjectIntegrityReport.of(asked, read, space));
       }
       if (read) {
         throw new IOException(

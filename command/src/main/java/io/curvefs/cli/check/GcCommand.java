@@ -4,11 +4,13 @@ import io.curvefs.admin.check.LeakedObjectSweep;
 import io.curvefs.admin.check.ObjectCount;
 import io.curvefs.admin.inspect.SessionlessFileSystemReader;
 import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.sort.SortSpace;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.DurationFormat;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
+import io.curvefs.cli.support.TempDirOption;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.meta.session.MetaClient;
@@ -27,6 +29,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /** Finds and deletes leaked objects, which were uploaded but never committed to a file. */
@@ -74,6 +77,8 @@ public final class GcCommand extends FileSystemArgumentCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
 
+  @Mixin private TempDirOption temporary;
+
   private final List<String> keys = new ArrayList<>();
 
   /** The objects retained for one write-back journal. */
@@ -96,6 +101,7 @@ public final class GcCommand extends FileSystemArgumentCommand {
                   + " lose data that it is writing: use 1h or more, or --force if no such mount can exist")
               .formatted(age));
     }
+    SortSpace space = temporary.sortSpace();
     LeakedObjectSweep sweep;
     Collection<JournalRetention> journals;
     try (AdminClient client = connect();
@@ -111,7 +117,7 @@ public final class GcCommand extends FileSystemArgumentCommand {
                 options,
                 key -> leaked(key, bars),
                 bars::showTask);
-        run(sweep);
+        run(sweep, space);
         journals = journals(sweep, store);
       }
     }
@@ -123,9 +129,9 @@ public final class GcCommand extends FileSystemArgumentCommand {
     return 0;
   }
 
-  private void run(LeakedObjectSweep sweep) throws IOException {
+  private void run(LeakedObjectSweep sweep, SortSpace space) throws IOException {
     try {
-      sweep.run(Instant.now());
+      sweep.run(Instant.now(), space);
     } catch (IOException e) {
       if (!delete) {
         throw e;

@@ -2,6 +2,8 @@ package io.curvefs.admin.check;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.sort.SortSpace;
 import io.curvefs.cli.inspect.InspectionFixture;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.meta.namespace.NamespaceClient;
@@ -27,6 +29,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -149,7 +152,8 @@ class ImportedFileMaintenanceTest extends InspectionFixture {
   }
 
   @Test
-  void fsck_names_changed_missing_and_archived_objects_with_the_fix() throws IOException {
+  void fsck_names_changed_missing_and_archived_objects_with_the_fix(@TempDir Path temporary)
+      throws IOException {
     importMany(5);
     InodeId edited = imported("edited", random(9, 100));
     overwrite(edited, 0, random(10, 10));
@@ -167,10 +171,21 @@ class ImportedFileMaintenanceTest extends InspectionFixture {
         .contains("/f0: " + SOURCE + "f0 has changed since the import\n")
         .contains("edited has changed since the import; an import keeps files")
         .contains("curvefs import " + SOURCE + " MOUNT/ --delete");
-    try (SourceBuckets sources = reads.openSources()) {
-      SourceObjectCheck inPasses =
-          new SourceObjectCheck(reads, sources, false, TaskProgressListener.NONE);
-      assertThat(inPasses.run(2).stale()).isEqualTo(4);
+    for (long memory : List.of(Long.MAX_VALUE, 1L)) {
+      SortSpace space = new SortSpace(temporary, memory);
+      AtomicInteger scans = new AtomicInteger();
+      UncachedMetadataReader counted =
+          meddled((group, request) -> scans.addAndGet(scansChunks(request) ? 1 : 0));
+      dataset.s3.clearRequests();
+      try (SourceBuckets sources = reads.openSources();
+          SourceObjectCheck imports =
+              new SourceObjectCheck(counted, sources, false, space, TaskProgressListener.NONE)) {
+        new ObjectIntegrityCheck(counted, store, false, TaskProgressListener.NONE)
+            .run(space, imports::add);
+        assertThat(imports.finish().stale()).isEqualTo(4);
+      }
+      assertThat(scans).hasValue(3);
+      assertThat(objectReads()).isBetween(4L, 5L); // the sample may be one of the four
     }
 
     dataset.s3.beforeRequest(

@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.admin.check.LeakedObjectSweep.ObjectDisposition;
 import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.sort.OpenSpillFiles;
+import io.curvefs.admin.sort.SortSpace;
 import io.curvefs.cli.inspect.InspectionFixture;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.meta.MetaOptions;
@@ -25,6 +27,7 @@ import io.curvefs.objectstore.JournalClaimMarker;
 import io.curvefs.objectstore.JournalClaimingObjectStore;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStore;
+import io.curvefs.objectstore.testing.MemoryObjectStore;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
 import io.curvefs.proto.Extent;
@@ -33,6 +36,7 @@ import io.curvefs.proto.Slice;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
 import java.time.Duration;
 import java.time.Instant;
@@ -49,8 +53,12 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import tools.jackson.databind.JsonNode;
 
 /** What gc deletes, and above all what it does not. */
@@ -58,6 +66,12 @@ class LeakedObjectSweepTest extends InspectionFixture {
   private static final Duration DAY = Duration.ofDays(1);
 
   private final List<String> leaked = new ArrayList<>();
+  @TempDir private Path temporary;
+
+  /** Sorts on disk as soon as there are two records. */
+  private SortSpace tiny() {
+    return new SortSpace(temporary, 1);
+  }
 
   private LeakedObjectSweep sweep(
       UncachedMetadataReader through, boolean delete, String... lostJournals) {
@@ -73,7 +87,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
   private LeakedObjectSweep delete(UncachedMetadataReader through, String... lostJournals)
       throws IOException {
     LeakedObjectSweep sweep = sweep(through, true, lostJournals);
-    sweep.run(Instant.now());
+    sweep.run(Instant.now(), tiny());
     return sweep;
   }
 
@@ -102,7 +116,7 @@ class LeakedObjectSweepTest extends InspectionFixture {
   void young_objects_stay_also_when_the_clock_of_this_host_is_ahead() throws IOException {
     String young = leak(1);
     LeakedObjectSweep sweep = sweep(reads, true);
-    sweep.run(Instant.now().plus(Duration.ofDays(400)));
+    sweep.run(Instant.now().plus(Duration.ofDays(400)), tiny());
 
     assertThat(sweep.count(ObjectDisposition.YOUNG).objects()).isEqualTo(1);
     assertThat(stored()).containsExactly(young);
@@ -282,26 +296,129 @@ class LeakedObjectSweepTest extends InspectionFixture {
 
   @Test
   @Tag("extended")
-  void a_bucket_larger_than_its_memory_is_swept_in_runs() throws IOException {
+  void the_metadata_is_read_once_with_the_same_result_in_any_memory() throws IOException {
     List<String> lost = new ArrayList<>(leakIntoFirstDirectory());
     List<String> needed = new ArrayList<>();
     for (int i = 0; i < 6; i++) {
-      needed.addAll(keysOf(write(root, "file" + i, random(i, 50))));
+      InodeId file = write(root, "file" + i, random(i, 50));
+      cloneTo(file, root, "clone" + i);
+      needed.addAll(keysOf(file));
       lost.add(leak(1_000_000 + i));
+    }
+    for (int block = 0; block < 16; block++) { // their keys do not sort like their numbers
+      lost.add(
+          put(
+              ObjectKeys.block(uuid, SliceId.of(new SessionId(7), 2_000_000).value(), block, 9),
+              9));
     }
     mountAnew();
     age();
-    AtomicInteger scans = new AtomicInteger();
+    List<List<ReadRequest>> requests = new ArrayList<>();
 
-    sweep(
-            meddled(
-                (group, request) -> scans.addAndGet(group == 1 && scansChunks(request) ? 1 : 0)),
-            true)
-        .run(Instant.now(), 4);
+    for (long memory : List.of(Long.MAX_VALUE, 500L, 1L)) {
+      List<ReadRequest> sent = new ArrayList<>();
+      requests.add(sent);
+      LeakedObjectSweep sweep =
+          sweep(meddled((group, request) -> sent.add(request.build())), memory == 1);
+      sweep.run(Instant.now(), new SortSpace(temporary, memory));
 
-    assertThat(scans).hasValueGreaterThan(2);
-    assertThat(leaked).containsExactlyInAnyOrderElementsOf(lost);
+      assertThat(sent.stream().filter(each -> scansChunks(each.toBuilder()))).hasSize(3);
+      assertThat(leaked).containsExactlyInAnyOrderElementsOf(lost);
+      assertThat(sweep.count(ObjectDisposition.LEAKED).objects()).isEqualTo(lost.size());
+      assertThat(sweep.count(ObjectDisposition.USED)).isEqualTo(new ObjectCount(6, 300));
+    }
+
+    assertThat(requests).containsOnly(requests.get(0));
     assertThat(stored()).containsExactlyInAnyOrderElementsOf(needed);
+    assertThat(OpenSpillFiles.in(temporary)).isEmpty();
+  }
+
+  /** The second scan of the garbage precedes the first join, and the third the deletions. */
+  @ParameterizedTest
+  @ValueSource(ints = {2, 3})
+  void a_damaged_temporary_file_ends_it_without_deleting(int garbageScan) throws IOException {
+    write(root, "file", random(1, 50));
+    leak(1);
+    leak(2);
+    mountAnew();
+    age();
+    AtomicInteger scans = new AtomicInteger();
+    UncachedMetadataReader damaging =
+        meddled(
+            (group, request) -> {
+              if (group == 1
+                  && request.getScanChunks().getGarbage()
+                  && scans.incrementAndGet() == garbageScan) {
+                OpenSpillFiles.damage(temporary);
+              }
+            });
+
+    assertThatThrownBy(() -> delete(damaging)).hasMessageContaining("is damaged");
+    assertThat(stored()).hasSize(3);
+    assertThat(OpenSpillFiles.in(temporary)).isEmpty();
+  }
+
+  /** A clone that the scan has missed may be dropped under a hold during a long join. */
+  @Test
+  void what_becomes_garbage_before_the_check_for_clones_stays() throws IOException {
+    String held = leak(1);
+    leak(2);
+    age();
+    Slice.Builder slice =
+        Slice.newBuilder()
+            .setId(SliceId.of(new SessionId(7), 1).value())
+            .setLength(100)
+            .setBlocks(1);
+    AtomicBoolean isDropped = new AtomicBoolean();
+
+    LeakedObjectSweep sweep =
+        delete(
+            meddled(
+                (group, request) -> isDropped.compareAndSet(false, request.hasGetShared()),
+                (request, reply) ->
+                    request.getScanChunks().getGarbage() && isDropped.get()
+                        ? reply.toBuilder().addSlices(slice).build()
+                        : reply));
+
+    assertThat(sweep.count(ObjectDisposition.QUEUED).objects()).isEqualTo(1);
+    assertThat(stored()).containsExactly(held);
+  }
+
+  @Test
+  void more_leaked_objects_than_fit_in_a_request_are_each_deleted_once() throws IOException {
+    MemoryObjectStore bucket = new MemoryObjectStore();
+    List<String> needed = keysOf(write(root, "file", random(1, 50)));
+    mountAnew();
+    List<String> lost = new ArrayList<>();
+    for (int i = 0; i < 12_000; i++) {
+      long slice = SliceId.of(new SessionId(7), 1 + i / 13).value();
+      lost.add(ObjectKeys.block(uuid, slice, i % 13, 1));
+    }
+    for (String key : Stream.concat(needed.stream(), lost.stream()).toList()) {
+      bucket.putAndWait(key, List.of(ByteBuffer.allocate(1)));
+    }
+
+    LeakedObjectSweep sweep =
+        new LeakedObjectSweep(
+            reads,
+            bucket,
+            new LeakedObjectSweep.SweepOptions(DAY.negated(), true, Set.of()),
+            leaked::add,
+            TaskProgressListener.NONE);
+    sweep.run(Instant.now(), new SortSpace(temporary, 100_000));
+
+    assertThat(leaked.stream().sorted().toList()).isEqualTo(lost.stream().sorted().toList());
+    assertThat(sweep.count(ObjectDisposition.LEAKED).objects()).isEqualTo(lost.size());
+    assertThat(bucket.keys()).containsExactlyElementsOf(needed);
+  }
+
+  @Test
+  void the_temporary_directory_is_checked_at_the_start() {
+    for (String command : List.of("gc", "fsck")) {
+      assertThat(curvefs(command, fileSystem, "--temp-dir", temporary).exit()).isZero();
+      assertThat(curvefs(command, fileSystem, "--temp-dir", temporary.resolve("missing")).err())
+          .contains("missing is not a writable directory");
+    }
   }
 
   private LocalMount withJournal(
@@ -434,10 +551,10 @@ class LeakedObjectSweepTest extends InspectionFixture {
                     new LeakedObjectSweep.SweepOptions(Duration.ofDays(-1), true, Set.of());
                 LeakedObjectSweep sweep =
                     new LeakedObjectSweep(reads, store, all, key -> {}, TaskProgressListener.NONE);
-                sweep.run(Instant.now());
+                sweep.run(Instant.now(), tiny());
                 found +=
                     new ObjectIntegrityCheck(reads, store, true, TaskProgressListener.NONE)
-                        .run()
+                        .run(tiny(), chunk -> {})
                         .damaged();
               } while (!isOver.get());
               return found;

@@ -1,36 +1,48 @@
 package io.curvefs.admin.check;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.tuple;
 
 import io.curvefs.admin.check.ObjectIntegrityCheck.DamageKind;
-import io.curvefs.admin.inspect.ListedObjects;
 import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.sort.OpenSpillFiles;
+import io.curvefs.admin.sort.SortSpace;
 import io.curvefs.cli.inspect.InspectionFixture;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.id.InodeId;
-import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.S3ObjectStore;
 import io.curvefs.objectstore.testing.MemoryS3Server;
+import io.curvefs.proto.ReadRequest;
 import java.io.IOException;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.IntFunction;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 
 /** What fsck finds in a bucket, and what it does not mistake for damage. */
 class ObjectIntegrityCheckTest extends InspectionFixture {
+  @TempDir private Path temporary;
+
+  /** Sorts on disk as soon as there are two records. */
+  private SortSpace tiny() {
+    return new SortSpace(temporary, 1);
+  }
+
   private ObjectIntegrityCheck.BucketCheckResult check(UncachedMetadataReader through)
       throws IOException {
-    return new ObjectIntegrityCheck(through, store, true, TaskProgressListener.NONE).run();
+    return new ObjectIntegrityCheck(through, store, true, TaskProgressListener.NONE)
+        .run(tiny(), chunk -> {});
   }
 
   @Test
@@ -110,7 +122,9 @@ class ObjectIntegrityCheckTest extends InspectionFixture {
 
   private List<ObjectIntegrityCheck.DamagedObject> damages(ObjectStore bucket, boolean read)
       throws IOException {
-    return new ObjectIntegrityCheck(reads, bucket, read, TaskProgressListener.NONE).run().damages();
+    return new ObjectIntegrityCheck(reads, bucket, read, TaskProgressListener.NONE)
+        .run(tiny(), chunk -> {})
+        .damages();
   }
 
   /** Returns a store that takes its listings from one store and its objects from another. */
@@ -165,41 +179,60 @@ class ObjectIntegrityCheckTest extends InspectionFixture {
 
   @Test
   @Tag("extended")
-  void a_bucket_larger_than_its_memory_is_checked_in_runs_each_object_once() throws IOException {
+  void the_metadata_is_read_once_with_the_same_result_in_any_memory() throws IOException {
     leakIntoFirstDirectory();
     List<InodeId> broken = new ArrayList<>();
     for (int i = 0; i < 12; i++) {
       InodeId file = write(root, "file" + i, random(i, 50));
-      if (i % 2 == 0) {
-        broken.add(file);
+      InodeId clone = cloneTo(file, root, "clone" + i);
+      if (i % 3 == 0) {
         store.delete(keysOf(file));
+      } else if (i % 3 == 1) {
+        Files.write(fileOf(keysOf(file).get(0)), new byte[50]);
+      } else {
+        continue;
       }
+      broken.addAll(List.of(file, clone));
+    }
+    List<ObjectIntegrityCheck.BucketCheckResult> results = new ArrayList<>();
+    List<Integer> requests = new ArrayList<>();
+
+    for (long memory : List.of(Long.MAX_VALUE, 500L, 1L)) {
+      List<ReadRequest.Builder> sent = new CopyOnWriteArrayList<>();
+      results.add(
+          new ObjectIntegrityCheck(
+                  meddled((group, request) -> sent.add(request)),
+                  store,
+                  true,
+                  TaskProgressListener.NONE)
+              .run(new SortSpace(temporary, memory), chunk -> {}));
+      assertThat(sent.stream().filter(InspectionFixture::scansChunks)).hasSize(3);
+      requests.add(sent.size());
     }
 
-    ObjectIntegrityCheck.BucketCheckResult found =
-        new ObjectIntegrityCheck(reads, store, false, TaskProgressListener.NONE).run(2);
-
-    assertThat(found.files()).isEqualTo(12);
+    ObjectIntegrityCheck.BucketCheckResult found = results.get(0);
+    assertThat(results).containsOnly(found);
+    assertThat(requests).containsOnly(requests.get(0));
+    assertThat(found.files()).isEqualTo(24);
     assertThat(found.objects()).isEqualTo(12);
+    assertThat(found.bytesRead()).isEqualTo(8 * 50);
     assertThat(found.damages())
         .extracting(ObjectIntegrityCheck.DamagedObject::file)
         .containsExactlyInAnyOrderElementsOf(broken);
   }
 
   @Test
-  void many_objects_are_found_again_by_slice_block_and_length() {
-    ListedObjects<DamageKind> run = new ListedObjects<>(uuid, DamageKind.class);
-    IntFunction<DataObjectKey> key =
-        i -> new DataObjectKey(uuid, 1 + i / 16, i % 16, BLOCK - i % 3);
-    for (int i = 0; i < 5000; i++) {
-      run.add(key.apply(i), i, DamageKind.MISSING);
-      run.add(key.apply(i), i, DamageKind.CORRUPT);
-    }
-    for (int i = 0; i < 5000; i++) {
-      assertThat(run.find(key.apply(i))).isEqualTo(i);
-      assertThat(run.block(i)).isEqualTo(key.apply(i));
-    }
-    assertThat(run.marked(DamageKind.MISSING)).hasSize(5000);
-    assertThat(run.find(1, 0, 5)).isNegative();
+  void a_damaged_temporary_file_fails_the_check() throws IOException {
+    write(root, "file", random(1, 50));
+    leak(1);
+    UncachedMetadataReader damaging =
+        meddled(
+            (group, request) -> {
+              if (group == 1 && scansChunks(request)) {
+                OpenSpillFiles.damage(temporary);
+              }
+            });
+
+    assertThatThrownBy(() -> check(damaging)).hasMessageContaining("is damaged");
   }
 }

@@ -3,6 +3,7 @@ package io.curvefs.cli.backup;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.admin.check.LeakedObjectSweep;
+import io.curvefs.admin.sort.SortSpace;
 import io.curvefs.cli.inspect.InspectionFixture;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.id.InodeId;
@@ -80,7 +81,7 @@ class HeldObjectsTest extends InspectionFixture {
             new LeakedObjectSweep.SweepOptions(Duration.ofDays(1), true, Set.of()),
             key -> {},
             TaskProgressListener.NONE)
-        .run(Instant.now());
+        .run(Instant.now(), SortSpace.ofHost());
     assertThat(stored()).isEqualTo(backedUp);
 
     assertThat(curvefs("fs", "release-held", fileSystem).out()).contains("are being deleted");

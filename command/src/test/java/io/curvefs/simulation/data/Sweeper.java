@@ -3,6 +3,7 @@ package io.curvefs.simulation.data;
 import io.curvefs.admin.check.LeakedObjectSweep;
 import io.curvefs.admin.inspect.FileSystemMetadataClient;
 import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.sort.SortSpace;
 import io.curvefs.client.inspect.MetadataConnection;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.objectstore.JournalClaimMarker;
@@ -18,6 +19,7 @@ import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedMount;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.HashSet;
@@ -36,6 +38,7 @@ import java.util.stream.Collectors;
  */
 final class Sweeper {
   private static final Duration AGE = Duration.ofDays(1);
+  private static final SortSpace IN_MEMORY = new SortSpace(Path.of("unused"), Long.MAX_VALUE);
 
   private final Scenario scenario;
   private final ObjectChecker checker;
@@ -97,7 +100,7 @@ final class Sweeper {
                 AGE, true, haveWritersEnded ? claimingJournals() : Set.of()),
             key -> scenario.simulation().count("data.leaked-object-deleted"),
             TaskProgressListener.NONE)
-        .run(Instant.ofEpochSecond(mount.process().now().getSeconds()));
+        .run(Instant.ofEpochSecond(mount.process().now().getSeconds()), IN_MEMORY);
     scenario.simulation().count("data.sweep");
   }
 

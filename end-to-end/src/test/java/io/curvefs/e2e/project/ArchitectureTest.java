@@ -686,13 +686,13 @@ class ArchitectureTest {
   static final ArchRule onlyTheListerReadsPagesOfOtherBuckets =
       onlyCalledBy(PrefixListing.class, "list", "PrefixListing|ParallelLister");
 
-  /** Other code uses {@code find}, {@code listAll} or {@code BucketBatchLister}. */
+  /** Other code uses {@code find}, {@code listAll} or {@code BucketBlockLister}. */
   @ArchTest
   static final ArchRule onlyListedClassesReadPartOfAListing =
       onlyCalledBy(
           ObjectStore.class,
           "list",
-          "ObjectStore|BucketBatchLister|LeakedObjectSweep|BackupSearch|BackupHistory|BucketClientCache|BucketContentCheck|ReplicaCheck");
+          "ObjectStore|BucketBlockLister|LeakedObjectSweep|BackupSearch|BackupHistory|BucketClientCache|BucketContentCheck|ReplicaCheck");
 
   @ArchTest
   static final ArchRule packagesFormNoCycle =

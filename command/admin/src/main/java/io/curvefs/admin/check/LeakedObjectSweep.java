@@ -1,13 +1,16 @@
 package io.curvefs.admin.check;
 
-import io.curvefs.admin.inspect.BucketBatchLister;
-import io.curvefs.admin.inspect.ListedObjects;
+import io.curvefs.admin.check.ObjectRecord.Kind;
+import io.curvefs.admin.inspect.BucketBlockLister;
 import io.curvefs.admin.inspect.UncachedMetadataReader;
-import io.curvefs.cli.parallel.WorkerPool;
+import io.curvefs.admin.sort.ExternalSort;
+import io.curvefs.admin.sort.SortSpace;
 import io.curvefs.client.inspect.TaskProgressListener;
+import io.curvefs.client.inspect.UncachedInodeReader.ResultVisitor;
 import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.objectstore.BucketOwnership;
 import io.curvefs.objectstore.BucketProbe;
+import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.JournalClaimMarker;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
@@ -30,29 +33,33 @@ import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.Collections;
 import java.util.EnumMap;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Consumer;
-import java.util.function.IntFunction;
 import java.util.stream.Collectors;
-import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Finds objects that are not referenced and never will be, and optionally deletes them. It gathers
  * facts in the order that {@link ObjectDeletionPolicy#decide} requires, so it is safe while mounts
  * and metaservers are running. Not thread-safe; single use.
+ *
+ * <p>Invariant: an object is deleted only if it was listed before the sessions and the metadata
+ * were read, and no fact gathered since keeps it. An object without a reference looks leaked, so
+ * the sort must never lose a record: it fails instead, and deletions begin only after the listing
+ * has been joined with all references.
  */
 public final class LeakedObjectSweep {
-  private static final int THREADS = 8;
   private static final int SLICES_PER_REQUEST = 5000;
 
   /** The maximum number of attempts to query all groups without a concurrent clone. */
@@ -110,6 +117,9 @@ public final class LeakedObjectSweep {
   private final TaskProgressListener progress;
   private final Map<ObjectDisposition, ObjectCount> counts = new EnumMap<>(ObjectDisposition.class);
   private final Map<JournalClaimMarker, ObjectCount> claimed = new LinkedHashMap<>();
+  private final Map<Integer, JournalClaimMarker> claims = new HashMap<>();
+  private Set<Integer> liveSessions = Set.of();
+  private ObjectFacts ofBucket = ObjectFacts.of(ObjectFacts.Source.LISTING);
   private long foreign;
   private long deleted;
 
@@ -151,14 +161,9 @@ public final class LeakedObjectSweep {
    *
    * @param now the current time on this host
    */
-  public void run(Instant now) throws IOException {
-    run(now, BucketBatchLister.objectsMax(Runtime.getRuntime().maxMemory()));
-  }
-
-  void run(Instant now, int objectsMax) throws IOException {
+  public void run(Instant now, SortSpace space) throws IOException {
     requireSameFileSystem();
     requireClaims();
-    ObjectFacts ofBucket = ObjectFacts.of(ObjectFacts.Source.LISTING);
     if (options.delete) {
       String cluster = reads.reader().latestRouting().getClusterUuid();
       new BucketOwnership(store, fileSystem.getUuid(), cluster).requireNotRevoked();
@@ -174,16 +179,24 @@ public final class LeakedObjectSweep {
                     List.of(now, BucketProbe.storeTime(store, prefix, scheduler.random())))
                 : now)
             .minus(options.age);
-    try (WorkerPool threads = WorkerPool.forBucket(scheduler, THREADS)) {
-      BucketBatchLister runs =
-          new BucketBatchLister(store, fileSystem.getUuid(), threads, objectsMax, progress);
-      while (runs.hasNext()) {
-        sweep(
-            runs.next(Finding.class, item -> isOlder(item, old) ? Finding.OLD : Finding.YOUNG),
-            ofBucket,
-            old);
+    try (ExternalSort<ObjectRecord> all = ObjectRecord.newSort(space);
+        ExternalSort<ObjectRecord> unreferenced = ObjectRecord.newSort(space)) {
+      addListing(all, old);
+      liveSessions = liveSessions();
+      readClaims();
+      requireSameFileSystem();
+      addReferences(all);
+      readClaims();
+      join(all, "comparing objects", Finding.OLD, some -> checkClones(some, unreferenced));
+      requireSameFileSystem();
+      if (!unreferenced.isEmpty()) {
+        addGarbage(unreferenced);
+        join(
+            unreferenced,
+            options.delete ? "deleting objects" : "counting leaked objects",
+            Finding.NOT_CLONED,
+            options.delete ? some -> delete(some, old) : this::report);
       }
-      foreign = runs.foreign();
     }
     if (options.delete && !options.lostJournals.isEmpty()) {
       Set<Integer> live = liveSessions();
@@ -238,46 +251,115 @@ public final class LeakedObjectSweep {
     }
   }
 
-  private void sweep(ListedObjects<Finding> run, ObjectFacts ofBucket, Instant old)
+  private void addListing(ExternalSort<ObjectRecord> into, Instant old) throws IOException {
+    BucketBlockLister.forEachPage(
+        reads.reader().scheduler(),
+        store,
+        fileSystem.getUuid(),
+        progress,
+        page -> {
+          for (ObjectListPage.ListedObject item : page) {
+            Optional<DataObjectKey> block =
+                BucketBlockLister.block(fileSystem.getUuid(), item.key());
+            if (block.isPresent()) {
+              Kind kind = isOlder(item, old) ? Kind.LISTED : Kind.LISTED_YOUNG;
+              into.add(ObjectRecord.listed(block.get(), kind, item.bytes()));
+            } else {
+              foreign++;
+            }
+          }
+        });
+  }
+
+  /**
+   * Counts the listed objects that a known fact keeps, and passes on the others, as many at a time
+   * as fit in a request.
+   *
+   * @param unreferenced the finding of an old object without a reference
+   */
+  private void join(
+      ExternalSort<ObjectRecord> records,
+      String task,
+      Finding unreferenced,
+      ResultVisitor<List<ObjectRecord>> candidates)
       throws IOException {
-    Set<Integer> live = liveSessions();
-    Map<Integer, JournalClaimMarker> claims = claims();
-    requireSameFileSystem();
-    markReferenced(run);
-    claims.putAll(claims());
-    IntFunction<Verdict> verdicts =
-        at ->
-            ObjectDeletionPolicy.decide(
-                withFinding(ofBucket, run.mark(at))
-                    .with(Fact.SESSION_LIVE, live.contains(sessionOf(run, at)))
-                    .with(Fact.JOURNAL_CLAIM, claims.containsKey(sessionOf(run, at))));
-    markCloned(run, candidates(run, verdicts));
-    requireSameFileSystem();
-    if (options.delete) {
-      delete(run, verdicts, old);
-    } else {
-      for (int at : candidates(run, verdicts)) {
-        listener.accept(ObjectKeys.block(run.block(at)));
+    Join join = new Join(unreferenced, candidates);
+    records.drain(task, progress, join::add);
+    join.finish();
+  }
+
+  /** Judges each listed object once all of its records have arrived. */
+  private final class Join {
+    private final Finding unreferenced;
+    private final ResultVisitor<List<ObjectRecord>> next;
+    private final List<ObjectRecord> candidates = new ArrayList<>();
+    private @Nullable ObjectRecord listed;
+    private Finding finding;
+
+    Join(Finding unreferenced, ResultVisitor<List<ObjectRecord>> next) {
+      this.unreferenced = unreferenced;
+      this.next = next;
+      this.finding = unreferenced;
+    }
+
+    void add(ObjectRecord record) throws IOException {
+      if (listed == null || !listed.isSameObject(record)) {
+        judge();
+        listed = record.isReference() ? null : record;
+        finding = unreferenced;
+      }
+      finding =
+          switch (record.kind()) {
+            case LISTED, LISTED_IN_ARCHIVE -> finding;
+            case LISTED_YOUNG -> Finding.YOUNG;
+            case IN_GARBAGE -> finding == Finding.IN_FILE ? finding : Finding.IN_GARBAGE;
+            case IN_CHUNK, IN_SHARED_CHUNK -> Finding.IN_FILE;
+          };
+    }
+
+    private void judge() throws IOException {
+      if (listed == null) {
+        return;
+      }
+      Verdict verdict = verdict(listed, finding);
+      if (verdict.isFinalKeep()) {
+        tally(listed, verdict);
+        return;
+      }
+      candidates.add(listed);
+      if (candidates.size() == SLICES_PER_REQUEST) {
+        next.visit(candidates);
+        candidates.clear();
       }
     }
-    for (int at = 0; at < run.size(); at++) {
-      ObjectDisposition disposition = dispositionOf(verdicts.apply(at));
-      ObjectCount object = new ObjectCount(1, run.bytes(at));
-      counts.merge(disposition, object, ObjectCount::plus);
-      if (disposition == ObjectDisposition.JOURNAL) {
-        claimed.merge(
-            Objects.requireNonNull(claims.get(sessionOf(run, at))), object, ObjectCount::plus);
+
+    void finish() throws IOException {
+      judge();
+      if (!candidates.isEmpty()) {
+        next.visit(candidates);
       }
     }
   }
 
-  private static int sessionOf(ListedObjects<Finding> run, int at) {
-    return (int) (run.slice(at) >>> Integer.SIZE);
+  private Verdict verdict(ObjectRecord object, Finding finding) {
+    return ObjectDeletionPolicy.decide(
+        withFinding(ofBucket, finding)
+            .with(Fact.SESSION_LIVE, liveSessions.contains(sessionOf(object)))
+            .with(Fact.JOURNAL_CLAIM, claims.containsKey(sessionOf(object))));
   }
 
-  /** Returns the positions of the objects that no known fact keeps. */
-  private static int[] candidates(ListedObjects<Finding> run, IntFunction<Verdict> verdicts) {
-    return IntStream.range(0, run.size()).filter(at -> !verdicts.apply(at).isFinalKeep()).toArray();
+  private void tally(ObjectRecord listed, Verdict verdict) {
+    ObjectDisposition disposition = dispositionOf(verdict);
+    ObjectCount object = new ObjectCount(1, listed.value());
+    counts.merge(disposition, object, ObjectCount::plus);
+    if (disposition == ObjectDisposition.JOURNAL) {
+      claimed.merge(
+          Objects.requireNonNull(claims.get(sessionOf(listed))), object, ObjectCount::plus);
+    }
+  }
+
+  private static int sessionOf(ObjectRecord object) {
+    return (int) (object.slice() >>> Integer.SIZE);
   }
 
   /** Adds the facts that a finding implies once the scans have ended. */
@@ -326,55 +408,44 @@ public final class LeakedObjectSweep {
     return reads.reader().sessions().stream().map(Session::getId).collect(Collectors.toSet());
   }
 
-  private Map<Integer, JournalClaimMarker> claims() throws IOException {
-    Map<Integer, JournalClaimMarker> bySession = new HashMap<>();
+  private void readClaims() throws IOException {
     for (JournalClaimMarker claim : JournalClaimMarker.all(store, fileSystem.getUuid())) {
       if (!options.lostJournals.contains(claim.journal())) {
-        bySession.put(claim.session(), claim);
+        claims.put(claim.session(), claim);
       }
     }
-    return bySession;
   }
 
   /**
    * Scans the garbage before the chunks, because a compaction's output moves from there into a
    * chunk, and after them, because a backup may need objects that moved the other way.
    */
-  private void markReferenced(ListedObjects<Finding> run) throws IOException {
-    markGarbage(run);
+  private void addReferences(ExternalSort<ObjectRecord> into) throws IOException {
+    addGarbage(into);
     reads.scan(
         ScanChunks.newBuilder(),
         progress,
         page -> {
           for (ScannedChunk each : page.getScannedList()) {
-            Finding finding =
-                each.getHolder() == ScannedChunk.Holder.DELETED
-                    ? Finding.IN_GARBAGE
-                    : Finding.IN_FILE;
-            mark(run, ReferencedObjectSet.of(each.getChunk().getExtentsList()), finding);
+            Kind kind =
+                each.getHolder() == ScannedChunk.Holder.DELETED ? Kind.IN_GARBAGE : Kind.IN_CHUNK;
+            ObjectRecord.addReferences(
+                into, ReferencedObjectSet.of(each.getChunk().getExtentsList()), kind, 0, 0);
           }
         });
-    markGarbage(run);
+    addGarbage(into);
   }
 
-  private void markGarbage(ListedObjects<Finding> run) throws IOException {
+  private void addGarbage(ExternalSort<ObjectRecord> into) throws IOException {
+    long[] rows = {0};
     reads.scan(
         ScanChunks.newBuilder().setGarbage(true),
         page -> {
           ReferencedObjectSet garbage = new ReferencedObjectSet();
           page.getSlicesList().forEach(garbage::add);
-          mark(run, garbage, Finding.IN_GARBAGE);
-        });
-  }
-
-  private static void mark(
-      ListedObjects<Finding> run, ReferencedObjectSet objects, Finding finding) {
-    objects.forEach(
-        (slice, block, length) -> {
-          int at = run.find(slice, block, length);
-          if (at >= 0 && run.mark(at) != Finding.IN_FILE) {
-            run.mark(at, finding);
-          }
+          ObjectRecord.addReferences(into, garbage, Kind.IN_GARBAGE, 0, 0);
+          rows[0] += page.getRowsScanned();
+          progress.show("reading deletion queues", rows[0], 0);
         });
   }
 
@@ -382,25 +453,19 @@ public final class LeakedObjectSweep {
    * Rechecks shared objects: a clone may have moved a reference from an unscanned file to an
    * already scanned one.
    */
-  private void markCloned(ListedObjects<Finding> run, int[] leaked) throws IOException {
-    for (int first = 0; first < leaked.length; first += SLICES_PER_REQUEST) {
-      int[] some =
-          Arrays.copyOfRange(leaked, first, Math.min(leaked.length, first + SLICES_PER_REQUEST));
-      ReferencedObjectSet doubtful = new ReferencedObjectSet();
-      for (int at : some) {
-        doubtful.add(
-            Slice.newBuilder()
-                .setId(run.slice(at))
-                .setBlocks(1 << run.block(at).blockIndex())
-                .build());
+  private void checkClones(List<ObjectRecord> candidates, ExternalSort<ObjectRecord> notCloned)
+      throws IOException {
+    ReferencedObjectSet doubtful = new ReferencedObjectSet();
+    for (ObjectRecord object : candidates) {
+      doubtful.add(Slice.newBuilder().setId(object.slice()).setBlocks(1 << object.block()).build());
+    }
+    Map<Long, Integer> used = shared(doubtful.toSlices());
+    for (ObjectRecord object : candidates) {
+      if ((used.getOrDefault(object.slice(), 0) & (1 << object.block())) != 0) {
+        tally(object, verdict(object, Finding.IN_CLONE));
+      } else {
+        notCloned.add(object);
       }
-      Map<Long, Integer> used = shared(doubtful.toSlices());
-      for (int at : some) {
-        int blocks = used.getOrDefault(run.slice(at), 0);
-        boolean isCloned = (blocks & (1 << run.block(at).blockIndex())) != 0;
-        run.mark(at, isCloned ? Finding.IN_CLONE : Finding.NOT_CLONED);
-      }
-      progress.show("checking for clones", first + some.length, leaked.length);
     }
   }
 
@@ -436,43 +501,52 @@ public final class LeakedObjectSweep {
     return last;
   }
 
+  private void report(List<ObjectRecord> leaked) {
+    byKey(leaked)
+        .forEach(
+            (key, object) -> {
+              tally(object, verdict(object, Finding.NOT_CLONED));
+              listener.accept(key);
+            });
+  }
+
+  /** Keys differ from the records' order within a slice: block 10 precedes block 2. */
+  private NavigableMap<String, ObjectRecord> byKey(List<ObjectRecord> objects) {
+    NavigableMap<String, ObjectRecord> byKey = new TreeMap<>();
+    objects.forEach(one -> byKey.put(ObjectKeys.block(one.key(fileSystem.getUuid())), one));
+    return byKey;
+  }
+
   /**
    * Lists each object again just before deleting it, because a journal recovered after a crash
    * uploads its blocks again under the same keys and then commits them.
    */
-  private void delete(ListedObjects<Finding> run, IntFunction<Verdict> verdicts, Instant old)
-      throws IOException {
-    int[] leaked = candidates(run, verdicts);
-    int next = 0;
-    while (next < leaked.length) {
-      String first = ObjectKeys.block(run.block(leaked[next]));
+  private void delete(List<ObjectRecord> leaked, Instant old) throws IOException {
+    NavigableMap<String, ObjectRecord> left = byKey(leaked);
+    while (!left.isEmpty()) {
+      String first = left.firstKey();
       String directory = first.substring(0, first.lastIndexOf('/') + 1);
       ObjectListPage page =
-          store.list(directory, first.substring(0, first.lastIndexOf('_')), BucketBatchLister.PAGE);
-      Map<String, ObjectListPage.ListedObject> found = new HashMap<>();
-      page.objects().forEach(item -> found.put(item.key(), item));
-      String last = page.next();
-      List<String> toDelete = new ArrayList<>();
-      for (int begun = next; next < leaked.length; next++) {
-        String key = ObjectKeys.block(run.block(leaked[next]));
-        if (next > begun
-            && (!key.startsWith(directory) || (last != null && key.compareTo(last) > 0))) {
-          break;
-        }
-        ObjectListPage.ListedObject item = found.get(key);
-        if (item == null) {
-          run.mark(leaked[next], Finding.GONE);
-        } else {
-          run.mark(leaked[next], isOlder(item, old) ? Finding.STILL_OLD : Finding.UPLOADED_AGAIN);
-        }
-        if (verdicts.apply(leaked[next]).allowsDeletion()) {
-          toDelete.add(key);
-        }
+          store.list(directory, first.substring(0, first.lastIndexOf('_')), BucketBlockLister.PAGE);
+      Map<String, Finding> found = new HashMap<>();
+      for (ObjectListPage.ListedObject item : page.objects()) {
+        found.put(item.key(), isOlder(item, old) ? Finding.STILL_OLD : Finding.UPLOADED_AGAIN);
       }
+      String last = Objects.requireNonNullElse(page.next(), directory + Character.MAX_VALUE);
+      Map<String, ObjectRecord> covered = left.headMap(Collections.max(List.of(first, last)), true);
+      List<String> toDelete = new ArrayList<>();
+      covered.forEach(
+          (key, object) -> {
+            Verdict verdict = verdict(object, found.getOrDefault(key, Finding.GONE));
+            tally(object, verdict);
+            if (verdict.allowsDeletion()) {
+              toDelete.add(key);
+            }
+          });
+      covered.clear();
       store.delete(toDelete);
       deleted += toDelete.size();
       toDelete.forEach(listener);
-      progress.show("deleting objects", next, leaked.length);
     }
   }
 }

@@ -1,12 +1,15 @@
 package io.curvefs.admin.check;
 
-import io.curvefs.admin.inspect.BucketBatchLister;
+import io.curvefs.admin.check.ObjectRecord.Kind;
+import io.curvefs.admin.inspect.BucketBlockLister;
 import io.curvefs.admin.inspect.FileObjectRange;
-import io.curvefs.admin.inspect.ListedObjects;
 import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.sort.ExternalSort;
+import io.curvefs.admin.sort.SortSpace;
 import io.curvefs.cli.parallel.OrderedTasks;
 import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.client.inspect.TaskProgressListener;
+import io.curvefs.client.inspect.UncachedInodeReader.ResultVisitor;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectKeys;
@@ -19,27 +22,30 @@ import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.slice.InlineBlocks;
+import io.curvefs.slice.ReferencedObjectSet;
+import io.curvefs.slice.VisibleExtents;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.Arrays;
+import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.locks.LockSupport;
-import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Verifies that every object referenced by a file is in the bucket or inline, and intact. An object
  * counts as damaged only if its file references it both before and after the bucket reported the
- * problem, so concurrent writes, deletions and compactions cause no false alarms. Not thread-safe;
- * single use.
+ * problem, so concurrent writes, deletions and compactions cause no false alarms. It lists the
+ * bucket once, reads the chunks once, and joins the two by sorting. Not thread-safe; single use.
  */
 public final class ObjectIntegrityCheck {
   /** The maximum number of damaged objects that are listed individually. All are counted. */
@@ -47,6 +53,9 @@ public final class ObjectIntegrityCheck {
 
   private static final int THREADS = 16;
   private static final int SUSPECTS_MAX = 1000;
+
+  /** The most references that wait for the reads of their objects. */
+  private static final int PENDING_MAX = 4096;
 
   /** A clone is rolled back within this time if its source lost its objects concurrently. */
   private static final Duration CLONE_ROLLBACK_TIME = Duration.ofSeconds(1);
@@ -94,17 +103,6 @@ public final class ObjectIntegrityCheck {
       List<DamagedObject> damages,
       boolean hasImports) {}
 
-  private enum ObjectCheckState {
-    LISTED,
-    NEEDED,
-    /** Listed in an archive storage class. Only a read tells whether it has been restored. */
-    LISTED_IN_ARCHIVE,
-    NEEDED_IN_ARCHIVE,
-    GONE,
-    CORRUPT,
-    ARCHIVED
-  }
-
   private record SuspectObject(
       InodeId file,
       int index,
@@ -120,7 +118,8 @@ public final class ObjectIntegrityCheck {
   private record RecheckResult(
       SuspectObject suspect, @Nullable DamageKind problem, long foundBytes) {}
 
-  private record ObjectReadResult(int at, ObjectCheckState state) {}
+  private record PendingReference(
+      ObjectRecord reference, CompletableFuture<ObjectReadability> state) {}
 
   private final UncachedMetadataReader reads;
   private final ObjectStore store;
@@ -129,6 +128,10 @@ public final class ObjectIntegrityCheck {
   private final TaskProgressListener progress;
   private final List<SuspectObject> suspects = new ArrayList<>();
   private final List<DamagedObject> damages = new ArrayList<>();
+
+  /** The idle buffers for reads, which grow to one per thread. */
+  private final BlockingQueue<ByteBuffer> buffers = new LinkedBlockingQueue<>();
+
   private long files;
   private long objects;
   private long bytes;
@@ -151,124 +154,142 @@ public final class ObjectIntegrityCheck {
     this.progress = progress;
   }
 
-  public BucketCheckResult run() throws IOException {
-    return run(BucketBatchLister.objectsMax(Runtime.getRuntime().maxMemory()));
-  }
-
-  BucketCheckResult run(int objectsMax) throws IOException {
-    try (WorkerPool threads = WorkerPool.forBucket(Scheduler.SYSTEM, THREADS)) {
-      BucketBatchLister runs = new BucketBatchLister(store, fsUuid, threads, objectsMax, progress);
-      while (runs.hasNext()) {
-        String after = runs.lastKey();
-        ListedObjects<ObjectCheckState> run =
-            runs.next(
-                ObjectCheckState.class,
-                item ->
-                    item.archived() && !readsBytes
-                        ? ObjectCheckState.LISTED_IN_ARCHIVE
-                        : ObjectCheckState.LISTED);
-        compare(run, after, runs.hasNext() ? runs.lastKey() : null, threads);
-        if (!(readsBytes ? readAll(run, threads) : probeArchived(run, threads))) {
-          findOwners(run, threads);
-        }
-      }
+  /**
+   * Runs the check.
+   *
+   * @param importedChunks receives the chunks with imported extents, which need no second scan
+   */
+  public BucketCheckResult run(SortSpace space, ResultVisitor<ScannedChunk> importedChunks)
+      throws IOException {
+    try (ExternalSort<ObjectRecord> records = ObjectRecord.newSort(space);
+        WorkerPool threads = WorkerPool.forBucket(Scheduler.SYSTEM, THREADS)) {
+      addListing(records);
+      addReferences(records, importedChunks);
+      Join join = new Join(threads);
+      records.drain(readsBytes ? "reading objects" : "comparing objects", progress, join::add);
+      join.finish();
     }
     return new BucketCheckResult(
         files, objects, bytes, bytesRead, damaged, List.copyOf(damages), hasImports);
   }
 
-  /**
-   * Compares a batch of listed objects with the metadata.
-   *
-   * @param after the batch covers the keys after this one
-   * @param last up to and including this one; null for all remaining keys
-   */
-  private void compare(
-      ListedObjects<ObjectCheckState> run, String after, @Nullable String last, WorkerPool threads)
-      throws IOException {
-    scan(
-        threads,
-        (chunk, object) -> {
-          int at = run.find(object);
-          if (at < 0) {
-            String key = ObjectKeys.block(object);
-            if (key.compareTo(after) > 0 && (last == null || key.compareTo(last) <= 0)) {
-              count(object);
-              suspect(chunk, object, null);
-            }
-          } else if (run.bytes(at) != object.blockLength()) {
-            count(object);
-            suspect(chunk, object, null);
-          } else if (run.mark(at) == ObjectCheckState.LISTED) {
-            count(object);
-            run.mark(at, ObjectCheckState.NEEDED);
-          } else if (run.mark(at) == ObjectCheckState.LISTED_IN_ARCHIVE) {
-            count(object);
-            run.mark(at, ObjectCheckState.NEEDED_IN_ARCHIVE);
-          }
-        });
-  }
-
-  private void findOwners(ListedObjects<ObjectCheckState> run, WorkerPool threads)
-      throws IOException {
-    scan(
-        threads,
-        (chunk, object) -> {
-          int at = run.find(object);
-          if (at >= 0) {
-            switch (run.mark(at)) {
-              case GONE -> suspect(chunk, object, null);
-              case CORRUPT -> suspect(chunk, object, DamageKind.CORRUPT);
-              case ARCHIVED -> suspect(chunk, object, DamageKind.ARCHIVED);
-              default -> {} // no read has failed
+  private void addListing(ExternalSort<ObjectRecord> into) throws IOException {
+    BucketBlockLister.forEachPage(
+        Scheduler.SYSTEM,
+        store,
+        fsUuid,
+        progress,
+        page -> {
+          for (ObjectListPage.ListedObject item : page) {
+            Optional<DataObjectKey> block = BucketBlockLister.block(fsUuid, item.key());
+            if (block.isPresent()) {
+              Kind kind = item.archived() ? Kind.LISTED_IN_ARCHIVE : Kind.LISTED;
+              into.add(ObjectRecord.listed(block.get(), kind, item.bytes()));
             }
           }
         });
   }
 
-  private void count(DataObjectKey object) {
-    objects++;
-    bytes += object.blockLength();
-  }
-
-  private void suspect(ScannedChunk chunk, DataObjectKey object, @Nullable DamageKind readProblem) {
-    suspects.add(
-        new SuspectObject(
-            new InodeId(chunk.getInode()),
-            chunk.getIndex(),
-            chunk.getChunk().getShared(),
-            object,
-            readProblem));
-  }
-
-  /** Visits each object that is needed to read a chunk. */
-  private void scan(WorkerPool threads, BiConsumer<ScannedChunk, DataObjectKey> visitor)
+  /** Adds a reference to each object that is needed to read a chunk. */
+  private void addReferences(
+      ExternalSort<ObjectRecord> into, ResultVisitor<ScannedChunk> importedChunks)
       throws IOException {
     reads.reader().latestRouting();
     Map<Integer, Long> lastFiles = new HashMap<>(); // by partition
-    files = 0;
     reads.scan(
         ScanChunks.newBuilder(),
         progress,
         page -> {
           for (ScannedChunk chunk : page.getScannedList()) {
-            if (chunk.getHolder() != ScannedChunk.Holder.DELETED) {
-              Long last =
-                  lastFiles.put(new InodeId(chunk.getInode()).partition(), chunk.getInode());
-              files += last != null && last == chunk.getInode() ? 0 : 1;
-              hasImports |=
-                  chunk.getChunk().getExtentsList().stream().anyMatch(Extent::hasImported);
-              FileObjectRange.of(fsUuid, chunk.getIndex(), chunk.getChunk()).stream()
-                  .map(FileObjectRange::object)
-                  .distinct()
-                  .forEach(object -> visitor.accept(chunk, object));
+            if (chunk.getHolder() == ScannedChunk.Holder.DELETED) {
+              continue;
             }
-            if (suspects.size() >= SUSPECTS_MAX) {
-              confirmSuspects(threads);
+            Long last = lastFiles.put(new InodeId(chunk.getInode()).partition(), chunk.getInode());
+            files += last != null && last == chunk.getInode() ? 0 : 1;
+            List<Extent> extents = chunk.getChunk().getExtentsList();
+            if (extents.stream().anyMatch(Extent::hasImported)) {
+              hasImports = true;
+              importedChunks.visit(chunk);
             }
+            ObjectRecord.addReferences(
+                into,
+                ReferencedObjectSet.of(
+                    extents.size() == 1 ? extents : VisibleExtents.of(extents).flattened()),
+                chunk.getChunk().getShared() ? Kind.IN_SHARED_CHUNK : Kind.IN_CHUNK,
+                chunk.getInode(),
+                chunk.getIndex());
           }
         });
-    confirmSuspects(threads);
+  }
+
+  /** Inspects each referenced object once, and applies the result to all of its references. */
+  private final class Join {
+    private final WorkerPool threads;
+    private final Deque<PendingReference> pending = new ArrayDeque<>();
+    private @Nullable ObjectRecord listed;
+
+    Join(WorkerPool threads) {
+      this.threads = threads;
+    }
+
+    void add(ObjectRecord record) throws IOException {
+      if (!record.isReference()) {
+        listed = record;
+        return;
+      }
+      PendingReference last = pending.peekLast();
+      pending.add(
+          new PendingReference(
+              record,
+              last != null && last.reference.isSameObject(record) ? last.state : inspect(record)));
+      if (pending.size() > PENDING_MAX) {
+        settle(pending.remove());
+      }
+    }
+
+    private CompletableFuture<ObjectReadability> inspect(ObjectRecord object) {
+      objects++;
+      bytes += object.length();
+      if (listed == null || !listed.isSameObject(object) || listed.value() != object.length()) {
+        return CompletableFuture.completedFuture(ObjectReadability.MISSING);
+      }
+      if (readsBytes) {
+        bytesRead += object.length();
+        return threads.submit(() -> read(object.key(fsUuid)));
+      }
+      return listed.kind() == Kind.LISTED_IN_ARCHIVE
+          ? threads.submit(() -> ObjectReadability.of(store, object.key(fsUuid)))
+          : CompletableFuture.completedFuture(ObjectReadability.READABLE);
+    }
+
+    private void settle(PendingReference next) throws IOException {
+      switch (threads.await(next.state)) {
+        case READABLE -> {}
+        case MISSING -> suspect(next.reference, null); // the recheck finds the cause
+        case CORRUPT -> suspect(next.reference, DamageKind.CORRUPT);
+        case ARCHIVED -> suspect(next.reference, DamageKind.ARCHIVED);
+      }
+      if (suspects.size() >= SUSPECTS_MAX) {
+        confirmSuspects(threads);
+      }
+    }
+
+    void finish() throws IOException {
+      while (!pending.isEmpty()) {
+        settle(pending.remove());
+      }
+      confirmSuspects(threads);
+    }
+  }
+
+  private void suspect(ObjectRecord reference, @Nullable DamageKind readProblem) {
+    suspects.add(
+        new SuspectObject(
+            new InodeId(reference.value()),
+            reference.chunk(),
+            reference.kind() == Kind.IN_SHARED_CHUNK,
+            reference.key(fsUuid),
+            readProblem));
   }
 
   /** Rechecks each suspect object in the bucket, and then whether its file still references it. */
@@ -340,75 +361,17 @@ public final class ObjectIntegrityCheck {
     }
   }
 
-  /** Reads all referenced objects, and returns whether they are intact. */
-  private boolean readAll(ListedObjects<ObjectCheckState> run, WorkerPool threads)
-      throws IOException {
-    int[] needed = run.marked(ObjectCheckState.NEEDED);
-    long before = bytesRead;
-    long total = Arrays.stream(needed).mapToLong(run::bytes).sum();
-    BlockingQueue<ByteBuffer> buffers = new LinkedBlockingQueue<>();
-    OrderedTasks<ObjectReadResult> line =
-        new OrderedTasks<>(
-            threads,
-            read -> {
-              run.mark(read.at, read.state);
-              bytesRead += run.bytes(read.at);
-              progress.show("reading KiB", (bytesRead - before) >> 10, total >> 10);
-            });
-    for (int at : needed) {
-      DataObjectKey object = run.block(at);
-      line.add(() -> new ObjectReadResult(at, read(object, buffers)));
-    }
-    line.finish();
-    return run.marked(ObjectCheckState.NEEDED).length == needed.length;
-  }
-
-  /** Reads a byte of each referenced object in an archive class; returns whether all succeed. */
-  private boolean probeArchived(ListedObjects<ObjectCheckState> run, WorkerPool threads)
-      throws IOException {
-    int[] archived = run.marked(ObjectCheckState.NEEDED_IN_ARCHIVE);
-    long[] probed = {0};
-    OrderedTasks<ObjectReadResult> line =
-        new OrderedTasks<>(
-            threads,
-            read -> {
-              run.mark(read.at, read.state);
-              progress.show("checking archived objects", ++probed[0], archived.length);
-            });
-    for (int at : archived) {
-      DataObjectKey object = run.block(at);
-      line.add(() -> new ObjectReadResult(at, readInto(object, ByteBuffer.allocate(1))));
-    }
-    line.finish();
-    return Arrays.stream(archived).allMatch(at -> run.mark(at) == ObjectCheckState.NEEDED);
-  }
-
-  /**
-   * Reads one object and verifies its checksum.
-   *
-   * @param buffers the pool of idle buffers, which grows to one per thread
-   */
-  private ObjectCheckState read(DataObjectKey object, BlockingQueue<ByteBuffer> buffers)
-      throws IOException {
+  /** Reads one object and verifies its checksum. */
+  private ObjectReadability read(DataObjectKey object) throws IOException {
     int length = object.blockLength();
     ByteBuffer buffer = buffers.poll();
     if (buffer == null || buffer.capacity() < length) {
       buffer = ByteBuffer.allocate(length);
     }
     try {
-      return readInto(object, buffer.slice(0, length));
+      return ObjectReadability.of(store, object, buffer.slice(0, length));
     } finally {
       buffers.add(buffer);
     }
-  }
-
-  /** Fills the buffer from the start of the object. */
-  private ObjectCheckState readInto(DataObjectKey object, ByteBuffer into) throws IOException {
-    return switch (ObjectReadability.of(store, object, into)) {
-      case READABLE -> ObjectCheckState.NEEDED;
-      case MISSING -> ObjectCheckState.GONE;
-      case CORRUPT -> ObjectCheckState.CORRUPT;
-      case ARCHIVED -> ObjectCheckState.ARCHIVED;
-    };
   }
 }

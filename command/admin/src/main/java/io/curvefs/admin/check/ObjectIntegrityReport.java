@@ -3,6 +3,7 @@ package io.curvefs.admin.check;
 import io.curvefs.admin.inspect.InodeWithPaths;
 import io.curvefs.admin.inspect.SessionlessFileSystemReader;
 import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.sort.SortSpace;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.cli.terminal.ProgressLine;
 import io.curvefs.client.text.ByteSize;
@@ -29,34 +30,25 @@ public record ObjectIntegrityReport(
     SourceObjectCheckReport imports,
     PendingFilesReport pending,
     boolean wereRead) {
-  public static ObjectIntegrityReport of(SessionlessFileSystemReader reader, boolean read)
-      throws IOException {
+  public static ObjectIntegrityReport of(
+      SessionlessFileSystemReader reader, boolean read, SortSpace space) throws IOException {
     UncachedMetadataReader reads = new UncachedMetadataReader(reader);
     try (ObjectStore store = reader.openBucket("its space allocation is checked instead");
-        ProgressLine bars = new ProgressLine()) {
+        ProgressLine bars = new ProgressLine();
+        SourceBuckets sources = reads.openSources();
+        SourceObjectCheck imports =
+            new SourceObjectCheck(reads, sources, read, space, bars::showTask)) {
       ObjectIntegrityCheck.BucketCheckResult findings =
-          new ObjectIntegrityCheck(reads, store, read, bars::showTask).run();
+          new ObjectIntegrityCheck(reads, store, read, bars::showTask).run(space, imports::add);
       List<Long> damaged =
           findings.damages().stream().map(each -> each.file().value()).distinct().toList();
       return new ObjectIntegrityReport(
           reads.fileSystem().getName(),
           findings,
           InodeWithPaths.all(reads, damaged, bars::showTask),
-          SourceObjectCheckReport.of(
-              reads,
-              findings.hasImports()
-                  ? checkSources(reads, read, bars)
-                  : SourceObjectCheck.SourceCheckResult.NO_IMPORTS,
-              bars::showTask),
+          SourceObjectCheckReport.of(reads, imports.finish(), bars::showTask),
           PendingFilesReport.of(reads, bars::showTask),
           read);
-    }
-  }
-
-  private static SourceObjectCheck.SourceCheckResult checkSources(
-      UncachedMetadataReader reads, boolean read, ProgressLine bars) throws IOException {
-    try (SourceBuckets sources = reads.openSources()) {
-      return new SourceObjectCheck(reads, sources, read, bars::showTask).run();
     }
   }
 

@@ -22,16 +22,19 @@ import java.util.Objects;
  * inconsistent, unless it has been removed.
  *
  * @param lost the files whose journal is not mounted, sorted by path
+ * @param omitted the lost files after the first {@link ObjectIntegrityCheck#DAMAGES_MAX}
  * @param mounts the mount that wrote each of them, by inode
  */
-record PendingFilesReport(long uploading, List<InodeWithPaths> lost, Map<Long, String> mounts) {
+record PendingFilesReport(
+    long uploading, List<InodeWithPaths> lost, long omitted, Map<Long, String> mounts) {
   static PendingFilesReport of(UncachedMetadataReader reads, TaskProgressListener progress)
       throws IOException {
     if (reads.fileSystem().getWriteBack() == FileSystem.WriteBack.UNUSED) {
-      return new PendingFilesReport(0, List.of(), Map.of());
+      return new PendingFilesReport(0, List.of(), 0, Map.of());
     }
     Map<Long, String> mounts = new HashMap<>();
     long[] uploading = {0};
+    long[] omitted = {0};
     reads.scan(
         reads.groups(),
         after -> ReadRequest.newBuilder().setListPending(ListPending.newBuilder().setAfter(after)),
@@ -40,16 +43,23 @@ record PendingFilesReport(long uploading, List<InodeWithPaths> lost, Map<Long, S
             if (file.getNlink() == 0) {
               continue;
             }
+            String mount = null;
             for (PendingWrite mark : file.getPendingList()) {
               if (page.getLostWritersList().contains(mark.getWriter())) {
-                mounts.put(file.getId(), PendingWrites.location(mark));
+                mount = PendingWrites.location(mark);
               }
             }
-            uploading[0] += mounts.containsKey(file.getId()) ? 0 : 1;
+            if (mount == null) {
+              uploading[0]++;
+            } else if (mounts.size() < ObjectIntegrityCheck.DAMAGES_MAX) {
+              mounts.put(file.getId(), mount);
+            } else {
+              omitted[0]++;
+            }
           }
         });
     return new PendingFilesReport(
-        uploading[0], InodeWithPaths.all(reads, mounts.keySet(), progress), mounts);
+        uploading[0], InodeWithPaths.all(reads, mounts.keySet(), progress), omitted[0], mounts);
   }
 
   private String mountOf(InodeWithPaths file) {
@@ -61,7 +71,8 @@ record PendingFilesReport(long uploading, List<InodeWithPaths> lost, Map<Long, S
         .with("uploading_files", uploading)
         .with(
             "lost_files",
-            lost.stream().map(file -> file.toJson().with("mount", mountOf(file))).toList());
+            lost.stream().map(file -> file.toJson().with("mount", mountOf(file))).toList())
+        .with("lost_files_omitted", omitted);
   }
 
   void printFindings() {
@@ -69,6 +80,9 @@ record PendingFilesReport(long uploading, List<InodeWithPaths> lost, Map<Long, S
         file ->
             System.out.printf(
                 "%s: was not uploaded from %s%n", file, TerminalEscaper.escape(mountOf(file))));
+    if (omitted > 0) {
+      System.out.printf("and %d more%n", omitted);
+    }
     if (uploading > 0) {
       System.out.printf("files that write-back mounts are still uploading: %d%n", uploading);
     }
@@ -79,7 +93,7 @@ record PendingFilesReport(long uploading, List<InodeWithPaths> lost, Map<Long, S
       System.out.printf(
           "'%s' is NOT consistent: files whose write-back journal is not mounted: %d. Mount it"
               + " again, or use 'curvefs writeback resume' or 'curvefs writeback discard'%n",
-          fileSystem, lost.size());
+          fileSystem, lost.size() + omitted);
     }
   }
 }

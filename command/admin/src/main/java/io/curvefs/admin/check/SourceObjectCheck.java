@@ -1,19 +1,21 @@
 package io.curvefs.admin.check;
 
+import com.google.protobuf.ByteString;
 import io.curvefs.admin.check.ImportedObjectVerifier.Reference;
 import io.curvefs.admin.check.ImportedObjectVerifier.SourceFindings;
 import io.curvefs.admin.check.ImportedObjectVerifier.StaleObject;
 import io.curvefs.admin.inspect.UncachedMetadataReader;
+import io.curvefs.admin.sort.SortSpace;
 import io.curvefs.client.inspect.SourceObjectRange;
 import io.curvefs.client.inspect.TaskProgressListener;
-import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.id.InodeId;
 import io.curvefs.objectstore.s3.SourceBuckets;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportedObject;
-import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
+import java.io.Closeable;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -26,7 +28,7 @@ import java.util.Set;
  * use.
  */
 final class SourceObjectCheck
-    implements ImportedObjectVerifier.ImportedFileSet<SourceObjectCheck.FirstChunk> {
+    implements ImportedObjectVerifier.ImportedFileSet<SourceObjectCheck.FirstChunk>, Closeable {
   /**
    * The result of the check.
    *
@@ -40,9 +42,7 @@ final class SourceObjectCheck
       long bytes,
       long stale,
       List<StaleObject<FirstChunk>> staleObjects,
-      Map<Integer, String> unreadableSources) {
-    static final SourceCheckResult NO_IMPORTS = new SourceCheckResult(0, 0, 0, List.of(), Map.of());
-  }
+      Map<Integer, String> unreadableSources) {}
 
   /** The first chunk of a file that references an object. */
   record FirstChunk(InodeId id, int index) {}
@@ -51,10 +51,8 @@ final class SourceObjectCheck
   private record ScannedFile(long inode, Set<ImportedObject> objects) {}
 
   private final UncachedMetadataReader reads;
-  private final SourceBuckets sources;
-  private final boolean readsAll;
-  private final TaskProgressListener progress;
-  private long objects;
+  private final ImportedObjectVerifier<FirstChunk> verifier;
+  private final Map<Integer, ScannedFile> byPartition = new HashMap<>();
   private long bytes;
 
   /**
@@ -64,58 +62,17 @@ final class SourceObjectCheck
       UncachedMetadataReader reads,
       SourceBuckets sources,
       boolean readsAll,
+      SortSpace space,
       TaskProgressListener progress) {
     this.reads = reads;
-    this.sources = sources;
-    this.readsAll = readsAll;
-    this.progress = progress;
+    this.verifier = new ImportedObjectVerifier<>(this, sources, readsAll, space, progress);
   }
 
-  SourceCheckResult run() throws IOException {
-    return run(ImportedObjectVerifier.objectsPerPass());
-  }
-
-  SourceCheckResult run(int objectsPerPass) throws IOException {
-    SourceFindings<FirstChunk> found =
-        new ImportedObjectVerifier<>(this, sources, progress).run(readsAll, objectsPerPass);
-    return new SourceCheckResult(
-        objects, bytes, found.stale(), found.staleObjects(), found.unreadableSources());
-  }
-
-  @Override
-  public FileSystem fileSystem() {
-    return reads.fileSystem();
-  }
-
-  @Override
-  public long count() throws IOException {
-    return reads.count();
-  }
-
-  /** Also recomputes the totals. */
-  @Override
-  public void scan(String task, UncachedInodeReader.ResultVisitor<Reference<FirstChunk>> visitor)
-      throws IOException {
-    Map<Integer, ScannedFile> byPartition = new HashMap<>();
-    objects = 0;
-    bytes = 0;
-    reads.scan(
-        ScanChunks.newBuilder(),
-        (ignoredTask, done, total) -> progress.show(task, done, total),
-        page -> {
-          for (ScannedChunk chunk : page.getScannedList()) {
-            if (chunk.getHolder() == ScannedChunk.Holder.NAMED) {
-              visit(chunk, byPartition, visitor);
-            }
-          }
-        });
-  }
-
-  private void visit(
-      ScannedChunk chunk,
-      Map<Integer, ScannedFile> byPartition,
-      UncachedInodeReader.ResultVisitor<Reference<FirstChunk>> visitor)
-      throws IOException {
+  /** Adds a chunk. The chunks of a partition must arrive in the order of a scan. */
+  void add(ScannedChunk chunk) throws IOException {
+    if (chunk.getHolder() != ScannedChunk.Holder.NAMED) {
+      return;
+    }
     InodeId id = new InodeId(chunk.getInode());
     ScannedFile file = byPartition.get(id.partition());
     if (file == null || file.inode != id.value()) {
@@ -125,10 +82,45 @@ final class SourceObjectCheck
     for (SourceObjectRange range : SourceObjectRange.of(chunk.getIndex(), chunk.getChunk())) {
       bytes += range.length();
       if (file.objects.add(range.object())) {
-        objects++;
-        visitor.visit(new Reference<>(new FirstChunk(id, chunk.getIndex()), range.object()));
+        verifier.add(new FirstChunk(id, chunk.getIndex()), range.object());
       }
     }
+  }
+
+  SourceCheckResult finish() throws IOException {
+    reads.reader().latestRouting(); // sources may have been added during the scan
+    SourceFindings<FirstChunk> found = verifier.finish();
+    return new SourceCheckResult(
+        verifier.references(),
+        bytes,
+        found.stale(),
+        found.staleObjects(),
+        found.unreadableSources());
+  }
+
+  @Override
+  public void close() throws IOException {
+    verifier.close();
+  }
+
+  @Override
+  public FileSystem fileSystem() {
+    return reads.fileSystem();
+  }
+
+  @Override
+  public ByteString encode(FirstChunk file) {
+    return ByteString.copyFrom(
+        ByteBuffer.allocate(Long.BYTES + Integer.BYTES)
+            .putLong(file.id.value())
+            .putInt(file.index)
+            .flip());
+  }
+
+  @Override
+  public FirstChunk decode(ByteString file) {
+    ByteBuffer fields = file.asReadOnlyByteBuffer();
+    return new FirstChunk(new InodeId(fields.getLong()), fields.getInt());
   }
 
   @Override

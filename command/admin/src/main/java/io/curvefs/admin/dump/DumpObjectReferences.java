@@ -1,8 +1,9 @@
 package io.curvefs.admin.dump;
 
-import io.curvefs.admin.inspect.BucketBatchLister;
+import io.curvefs.admin.inspect.BucketBlockLister;
 import io.curvefs.cli.parallel.OrderedTasks;
 import io.curvefs.cli.parallel.WorkerPool;
+import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectListPage;
@@ -142,10 +143,11 @@ public final class DumpObjectReferences {
     hasReadSample = false;
     try (WorkerPool threads = WorkerPool.forBucket(scheduler, READ_THREADS)) {
       OrderedTasks<CheckedObject> reads = new OrderedTasks<>(threads, this::mark);
-      BucketBatchLister.forEachPage(
+      BucketBlockLister.forEachPage(
           scheduler,
           store,
           uuid,
+          TaskProgressListener.NONE,
           page -> {
             for (ObjectListPage.ListedObject item : page) {
               check(item, store, reads);

@@ -3,10 +3,9 @@ package io.curvefs.admin.dump;
 import com.google.protobuf.ByteString;
 import io.curvefs.admin.check.ImportedObjectVerifier;
 import io.curvefs.admin.check.ImportedObjectVerifier.Reference;
-import io.curvefs.admin.check.ImportedObjectVerifier.SourceFindings;
 import io.curvefs.admin.fs.SourceMovePlan;
+import io.curvefs.admin.sort.SortSpace;
 import io.curvefs.cli.terminal.ProgressLine;
-import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
 import io.curvefs.objectstore.s3.SourceBuckets;
@@ -31,7 +30,6 @@ public final class DumpedImports implements ImportedObjectVerifier.ImportedFileS
   private final Map<Integer, String> uncheckedSources;
 
   private final ProgressLine progress = new ProgressLine();
-  private long objects;
 
   private DumpedImports(
       CheckedDump dump, FileSystem fileSystem, Map<Integer, String> uncheckedSources) {
@@ -68,18 +66,19 @@ public final class DumpedImports implements ImportedObjectVerifier.ImportedFileS
   }
 
   private ImportedFileReport run() throws IOException {
-    SourceFindings<ByteString> findings = new SourceFindings<>(0, List.of(), Map.of());
     try (progress;
         SourceBuckets sources =
             new SourceBuckets(
-                this::fileSystem, S3ConnectionLimits.DEFAULTS, new ObjectStoreMetrics())) {
+                this::fileSystem, S3ConnectionLimits.DEFAULTS, new ObjectStoreMetrics());
+        ImportedObjectVerifier<ByteString> verifier =
+            new ImportedObjectVerifier<>(
+                this, sources, false, SortSpace.ofHost(), progress::showTask)) {
       if (dump.hasImports()) {
-        findings =
-            new ImportedObjectVerifier<>(this, sources, progress::showTask)
-                .run(false, ImportedObjectVerifier.objectsPerPass());
+        addReferences(verifier);
       }
+      return new ImportedFileReport(
+          fileSystem, verifier.references(), verifier.finish(), uncheckedSources);
     }
-    return new ImportedFileReport(fileSystem, objects, findings, uncheckedSources);
   }
 
   @Override
@@ -88,15 +87,17 @@ public final class DumpedImports implements ImportedObjectVerifier.ImportedFileS
   }
 
   @Override
-  public long count() {
-    return dump.totals().files();
+  public ByteString encode(ByteString path) {
+    return path;
   }
 
   @Override
-  public void scan(String task, UncachedInodeReader.ResultVisitor<Reference<ByteString>> visitor)
-      throws IOException {
+  public ByteString decode(ByteString path) {
+    return path;
+  }
+
+  private void addReferences(ImportedObjectVerifier<ByteString> verifier) throws IOException {
     Set<ImportedObject> ofFile = new HashSet<>();
-    objects = 0;
     dump.read(
         entry -> {
           if (entry instanceof DumpEntry.InodeEntry) {
@@ -104,13 +105,12 @@ public final class DumpedImports implements ImportedObjectVerifier.ImportedFileS
           } else if (entry instanceof DumpEntry.ExtentsEntry extents) {
             for (ImportedObject object : checkedObjects(extents)) {
               if (ofFile.add(object)) {
-                objects++;
-                visitor.visit(new Reference<>(entry.path(), object));
+                verifier.add(entry.path(), object);
               }
             }
           }
         },
-        inodes -> progress.showTask(task, inodes, dump.totals().inodes()));
+        inodes -> progress.showTask("reading metadata", inodes, dump.totals().inodes()));
   }
 
   private List<ImportedObject> checkedObjects(DumpEntry.ExtentsEntry extents) {
