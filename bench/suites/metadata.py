@@ -9,7 +9,8 @@ CurveFS uses the compilers of a large host, unless CURVEFS_JAVA_FLAGS is set, ev
 Its clusters run one after the other, and peers run beside the first.
 
 With --check, each warm row is measured again while this checkout's servers check their replicas. A baseline
-repeats the row without a check.
+repeats the row without a check. The file systems first get --check-files, so that one check lasts for a turn:
+on a small host, the start of the command's JVM would cost more than the check.
 
 A bound is the rate at which the busiest thread would need a whole core. The state machines of one
 server count as one thread, as for a directory that many hosts share.
@@ -18,6 +19,7 @@ server count as one thread, as for a directory that many hosts share.
 import contextlib
 import os
 import threading
+import time
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -30,10 +32,13 @@ from harness.host import HOME, progress
 from harness.options import Parser, assignment, at_least
 from harness.workloads import Item, Load, make_parents
 
-SMOKE = "--files=64 --warmup-changes=0 --clusters 1 --check=100M"
+from suites.recovery import build_tree
+
+SMOKE = "--files=64 --warmup-changes=0 --clusters 1 --check=100M --check-files=100"
 FIRST_FILES = 2000  # five operations each
 PHASES = {"create": "create", "stat": "stat", "rename": "rename", "remove": "unlink"}
 SERIAL_DIVISOR = 8
+COMMAND_START_SECONDS = 2
 JVM_THREADS = "C1 Compiler", "C2 Compiler", "VM Thread", "GC Thread", "G1 "
 
 
@@ -86,18 +91,19 @@ class Tree:
 
 
 @contextlib.contextmanager
-def checking(directory: Directory, rate: str | None) -> Iterator[None]:
+def checking(directory: Directory, rate: str) -> Iterator[None]:
     """Repeats 'cluster check' if the directory is a mount of this checkout. Fails if a check finds damage."""
     done = threading.Event()
 
     def repeat() -> None:
-        if rate and isinstance(directory, Mount) and directory.cluster.program == HOME / "bin/curvefs":
+        if isinstance(directory, Mount) and directory.cluster.program == HOME / "bin/curvefs":
             while not done.is_set():
                 directory.cluster.curvefs("cluster", "check", "--rate", rate)
 
     with ThreadPoolExecutor(1) as pool:
         checks = pool.submit(repeat)
         try:
+            time.sleep(COMMAND_START_SECONDS)
             yield
         finally:
             done.set()
@@ -114,6 +120,7 @@ def add_options(parser: Parser) -> None:
     parser.count("--files", 4000, f"files of a row, divided by {SERIAL_DIVISOR} where callers take turns", SERIAL_DIVISOR)
     parser.count("--warmup-changes", 80_000, "changes before the warm rows", 0)
     parser.add_argument("--check", metavar="RATE", help="measure the warm rows also during 'cluster check --rate RATE'")
+    parser.count("--check-files", 600_000, "files that the check reads")
     parser.parts("new", "private", "shared", "single")
 
 
@@ -130,14 +137,17 @@ def measure(bench: Fixture, targets: list[Target]) -> None:
     }
     chosen = [trees[part] for part in trees if part in options.only]
     for target in targets if chosen else []:
+        if options.check and isinstance(target.directory, Mount):
+            build_tree(bench, target.directory, options.check_files)
         for done in range(0, options.warmup_changes, 4 * options.files):
             progress(f"warming up {target.name}: {done:,} of {options.warmup_changes:,} changes")
             private.churn(target.directory.root / f"warmup {done}")
     for target in bench.turns(targets):
         for label, tree in chosen:
             tree.measure(target, label)
+    for target in bench.turns(targets) if options.check else []:
         with checking(target.directory, options.check):
-            for label, tree in chosen if options.check else []:
+            for label, tree in chosen:
                 tree.measure(target, f"{label}, during a check")
 
 
