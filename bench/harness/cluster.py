@@ -105,12 +105,14 @@ class Cluster(System):
         self.restart()
         self.servers[0].wait_until(lambda: not auth or any(self.directory.glob("config/curvefs/tokens.d/cluster*")))
 
+    def launch(self, words: Iterable[object]) -> Process:
+        return self.host.start("metaserver", self.program, "metaserver", *words, env=self.env)
+
     def restart(self) -> None:
         """Kills and starts the metaservers. Returns when each group has a leader, which has replayed its log."""
         for server in self.servers:
             server.stop()
-        command = self.program, "metaserver"
-        self.servers = [self.host.start("metaserver", *command, *words, env=self.env) for words in self.commands]
+        self.servers = [self.launch(words) for words in self.commands]
         leader = re.compile(r"group (\d+): became leader")
         self.servers[0].wait_until(
             lambda: len({group for server in self.servers for group in leader.findall(server.logged())}) >= RAFT_GROUPS
@@ -173,11 +175,15 @@ class Mount(Directory):
         os.getxattr(self.root, f"curvefs.drop_caches.{'memory' if only_memory else 1}")
 
 
-def server_counters(port: int) -> Counter[str]:
-    """Returns the requests by operation, the lease polls, the proposed Raft entries, the log writes and the groups led."""
+def metrics_page(port: int) -> str:
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
         connection.request("GET", "/metrics")
-        page = connection.getresponse().read().decode()
+        return connection.getresponse().read().decode()
+
+
+def server_counters(port: int) -> Counter[str]:
+    """Returns the requests by operation, the lease polls, the proposed Raft entries, the log writes and the groups led."""
+    page = metrics_page(port)
     counters: Counter[str] = Counter()
     for pattern in (
         r'server_requests_seconds_count\S*operation="(\w+)"',

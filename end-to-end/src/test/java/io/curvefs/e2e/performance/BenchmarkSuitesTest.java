@@ -152,6 +152,7 @@ class BenchmarkSuitesTest {
         "bucket-import",
         "cached-opens",
         "ceilings",
+        "disk-replacement",
         "first-files",
         "footprint",
         "fresh-reads",
