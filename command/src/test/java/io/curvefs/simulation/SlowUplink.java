@@ -12,11 +12,11 @@ import java.util.concurrent.ExecutionException;
 import java.util.function.Supplier;
 
 /** Delays each PUT inside its process, so that a crash in the meantime prevents it. */
-final class SlowUplink extends ForwardingObjectStore {
+public final class SlowUplink extends ForwardingObjectStore {
   private final SimulatedProcess process;
   private final Supplier<Duration> delays;
 
-  SlowUplink(ObjectStore store, SimulatedProcess process, Supplier<Duration> delays) {
+  public SlowUplink(ObjectStore store, SimulatedProcess process, Supplier<Duration> delays) {
     super(store);
     this.process = process;
     this.delays = delays;

@@ -54,6 +54,10 @@ public final class SimulatedKernel implements Kernel {
     return requests;
   }
 
+  KernelInode inode(InodeId file) {
+    return inodes.get(file);
+  }
+
   long attributeVersion() {
     return attributeVersion;
   }

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -42,6 +43,9 @@ final class CachedFile {
    * hold the lock of the page that the notification is waiting for.
    */
   final Semaphore notifying;
+
+  /** The reads that have locked their pages but are not recorded yet, so that appends pass them. */
+  final AtomicInteger waitingReads = new AtomicInteger();
 
   private final MappedWriteCommitter mappedWrites;
 
@@ -236,6 +240,17 @@ final class CachedFile {
   /** Whether another host has extended the file beyond the length that the kernel was given. */
   synchronized boolean isExtended(Attributes now) {
     return now.dataVersion() > version && now.length() > length;
+  }
+
+  /**
+   * Whether the kernel's length is too short although the file is not {@linkplain #isExtended
+   * extended}, because this mount's last append has landed after another host's.
+   */
+  synchronized boolean isAppendMoved(Attributes now) {
+    long appendedEnd = appended.end;
+    return appendedEnd != 0
+        && now.length() > appendedEnd
+        && (length == UNKNOWN || (now.dataVersion() == version && now.length() > length));
   }
 
   /** Returns whether a reply with these attributes would change the recorded length or version. */

@@ -301,6 +301,7 @@ public final class PageCache implements FileDataListener {
     CachedFile file = files.get(now.id());
     return file != null
         && (file.isExtended(now)
+            || file.isAppendMoved(now)
             || file.exposedPage(now, kernel.pageBytes()) != CachedFile.UNKNOWN);
   }
 
@@ -321,15 +322,9 @@ public final class PageCache implements FileDataListener {
       return;
     }
     dropExposedPage(file, now);
+    protectLaterAppends(file, now);
     if (!file.isNews(now)) {
       return;
-    }
-    long appendedEnd = file.appended.end;
-    if (appendedEnd != 0 && now.length() > appendedEnd && !file.isExtended(now)) {
-      // An append has landed after another host's, so the kernel's length is too short. If a reply
-      // corrected it, the kernel would wait for a running read of the last page, and then zero the
-      // later appends that this read has returned. A notification zeroes nothing.
-      kernel.runIdle(() -> raise(file, now, true, false));
     }
     if (file.isExtended(now) || !file.notifying.tryAcquire()) {
       kernel.runIdle(
@@ -340,6 +335,26 @@ public final class PageCache implements FileDataListener {
     }
     file.onReply(now);
     file.notifying.release();
+  }
+
+  /**
+   * Keeps a reply from raising the kernel's length of a file that is being appended to. The kernel
+   * would wait for a running read of the last page, and then zero that page from the reply's length
+   * on. Old kernels let appends complete meanwhile, so readers would get zeros in their place.
+   */
+  private void protectLaterAppends(CachedFile file, Attributes now) {
+    long appendedEnd = file.appended.end;
+    if (file.isAppendMoved(now)) {
+      // A notification zeroes nothing. It makes the kernel discard the reply, and keep its pages.
+      kernel.runIdle(
+          () -> {
+            dropPages(file.inode, appendedEnd);
+            raise(file, now, true, false);
+          });
+    } else if (appendedEnd != 0 && now.length() >= appendedEnd && file.waitingReads.get() > 0) {
+      // The reply could overtake that of the last append, which has the same length.
+      invalidateAttributes(file.inode);
+    }
   }
 
   /**
@@ -438,11 +453,17 @@ public final class PageCache implements FileDataListener {
   public void beforeRead(
       CachedHandle handle, FileIo data, long id, long offset, int bytes, AttributeSource committed)
       throws IOException {
-    boolean hasWaited = data.commitAppends(offset + bytes);
-    while (hasWaited && offset < committed.get().length()) {
-      hasWaited = data.commitAppends(offset + bytes);
+    CachedFile file = handle.file();
+    file.waitingReads.incrementAndGet();
+    try {
+      boolean hasWaited = data.commitAppends(offset + bytes);
+      while (hasWaited && offset < committed.get().length()) {
+        hasWaited = data.commitAppends(offset + bytes);
+      }
+      file.beforeRead(id, offset, bytes);
+    } finally {
+      file.waitingReads.decrementAndGet();
     }
-    handle.file().beforeRead(id, offset, bytes);
   }
 
   /**

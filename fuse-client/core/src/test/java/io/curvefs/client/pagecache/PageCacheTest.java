@@ -123,6 +123,22 @@ class PageCacheTest {
     assertThat(handle.file().appended.resetIfTooLong(kernel, 4)).isFalse();
   }
 
+  /** The kernel discards the reply after a notification, and so drops no page itself. */
+  @Test
+  void the_padded_page_of_an_inherited_appender_is_dropped_before_the_length_grows() {
+    cache.release(handle);
+    cache.open(FILE, null, null).file().appended.end = 10;
+    cache.beforeReply(at(2, 20));
+    assertThat(sent).containsExactly("drop", "raise 20");
+  }
+
+  @Test
+  void a_listing_leaves_the_length_after_a_moved_append_to_a_lookup() {
+    handle.file().appended.end = 10;
+    assertThat(cache.exposesPadding(at(1, 10))).isFalse();
+    assertThat(cache.exposesPadding(at(1, 20))).isTrue();
+  }
+
   @Test
   void a_truncate_during_the_drop_is_not_undone() {
     kernel.onDropPages =

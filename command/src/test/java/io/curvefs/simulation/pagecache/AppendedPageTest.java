@@ -1,0 +1,144 @@
+package io.curvefs.simulation.pagecache;
+
+import static io.curvefs.simulation.pagecache.KernelInode.PAGE;
+import static java.nio.charset.StandardCharsets.US_ASCII;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.client.pagecache.PageCacheContract.Flags;
+import io.curvefs.client.vfs.Vfs;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
+import io.curvefs.simulation.DataMount;
+import io.curvefs.simulation.ScriptedCluster;
+import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.SlowUplink;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.time.Duration;
+import org.junit.jupiter.api.Test;
+
+/**
+ * A reply that raises the kernel's length makes it zero the rest of the last page, as soon as a
+ * read has filled that page. Linux 6.1 lets appends complete meanwhile, and would zero those.
+ */
+class AppendedPageTest {
+  private static final Duration STEP = Duration.ofMillis(200);
+  private static final Duration UPLOAD = Duration.ofSeconds(1);
+
+  private SimulatedKernel kernel;
+  private SimulatedKernel otherKernel;
+  private InodeId log;
+  private Descriptor appender;
+  private Descriptor reader;
+  private Vfs vfs;
+  private Step beforeNextRequest = () -> {};
+
+  @FunctionalInterface
+  private interface Step {
+    void run() throws IOException;
+  }
+
+  @Test
+  void a_stat_after_a_moved_append_zeroes_no_later_append() {
+    run(
+        () -> {
+          try (Descriptor other = otherKernel.open(log, Flags.O_WRONLY_APPEND, false)) {
+            other.pwrite(0, bytes("bb"));
+          }
+          kernel.process.pause(Duration.ofSeconds(2)); // the cached attributes expire
+          beforeNextRequest = this::stat; // raises the length after the append has its offset
+          appender.pwrite(0, bytes("cc"));
+
+          assertThat(lastPageAfter(this::stat)).isEqualTo("aabbccdd");
+        });
+  }
+
+  @Test
+  void a_stat_that_overtakes_the_reply_to_an_append_zeroes_no_later_append() {
+    run(
+        () -> {
+          appender.pwrite(0, bytes("bb"));
+
+          String page =
+              lastPageAfter(
+                  () -> {
+                    kernel.requests().write(log, appender, PAGE + 4, bytes("cc"));
+                    start(this::stat);
+                    kernel.inode(log).onWritten(PAGE + 6);
+                  });
+
+          assertThat(page).isEqualTo("aabbccdd");
+        });
+  }
+
+  /** Starts with a log of one page and two bytes, none of which is cached. */
+  private void run(Step scenario) {
+    ScriptedCluster.run(
+        1,
+        cluster -> {
+          log = cluster.create(InodeId.ROOT, "log", FileType.REGULAR);
+          SimulatedMount here = cluster.mount(cluster.simulation.driver(), true);
+          kernel = new SimulatedKernel(here.process(), true, this::receiveRequest);
+          vfs = new DataMount(withSlowUploads(here), kernel).vfs();
+          SimulatedMount there = cluster.mount(cluster.simulation.driver(), true);
+          Vfs otherVfs = new DataMount(there).vfs();
+          otherKernel = new SimulatedKernel(there.process(), true, () -> otherVfs);
+
+          appender = kernel.open(log, Flags.O_WRONLY_APPEND, false);
+          appender.pwrite(0, bytes("a".repeat(PAGE + 2)));
+          appender.fsync();
+          reader = kernel.open(log, Flags.O_RDONLY, false);
+          scenario.run();
+        });
+  }
+
+  private static SimulatedMount withSlowUploads(SimulatedMount mount) {
+    return new SimulatedMount(
+        mount.process(),
+        mount.meta(),
+        mount.namespace(),
+        new SlowUplink(mount.store(), mount.process(), () -> UPLOAD),
+        mount.admin(),
+        mount.registry());
+  }
+
+  private Vfs receiveRequest() {
+    Step step = beforeNextRequest;
+    beforeNextRequest = () -> {};
+    try {
+      step.run();
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+    return vfs;
+  }
+
+  /**
+   * Runs a step and appends "dd", while a read of the last page waits for an upload. A slow read of
+   * the first page keeps the kernel from dropping the last one after it has zeroed it.
+   */
+  private String lastPageAfter(Step step) throws IOException {
+    start(() -> reader.pread(PAGE, 1));
+    beforeNextRequest = () -> kernel.process.pause(UPLOAD.multipliedBy(20));
+    start(() -> reader.pread(0, 1));
+    start(step);
+    kernel.process.pause(STEP);
+    appender.pwrite(0, bytes("dd"));
+    kernel.process.pause(UPLOAD.multipliedBy(10));
+    return new String(reader.pread(PAGE, 8), US_ASCII);
+  }
+
+  /** Lets a step run in a thread of its own, until it ends or waits for an upload. */
+  private void start(Step step) {
+    kernel.process.spawn(step::run);
+    kernel.process.pause(STEP.dividedBy(2));
+  }
+
+  private void stat() throws IOException {
+    kernel.fetchAttributes(log, () -> kernel.requests().getattr(log));
+  }
+
+  private static byte[] bytes(String text) {
+    return text.getBytes(US_ASCII);
+  }
+}
