@@ -344,6 +344,9 @@ public final class JRaftHost implements RaftHost {
     raft.setSyncMeta(true);
     raft.setEnableLogEntryChecksum(true);
     raft.setMaxByteCountPerRpc(SNAPSHOT_PIECE_BYTES);
+    // A member that catches up refuses more than this. The leader would read the rest from its log
+    // again after each refusal, under a lock for which the group's reads wait.
+    raft.setMaxReplicatorInflightMsgs(JRaftNode.UNAPPLIED_BYTES_MAX / raft.getMaxBodySize());
     raft.setReadOnlyOptions(ReadOnlyOption.ReadOnlySafe);
     raft.setElectionHeartbeatFactor(HEARTBEATS_PER_ELECTION_TIMEOUT);
     options.setRaftOptions(raft);

@@ -38,7 +38,7 @@ final class JRaftNode extends NodeImpl {
   private static final int SILENT_ELECTIONS_MAX = 15;
 
   /** The limit on the entries in memory that a member has received while it catches up. */
-  private static final long UNAPPLIED_BYTES_MAX = 16 << 20;
+  static final int UNAPPLIED_BYTES_MAX = 16 << 20;
 
   /** What an entry takes in memory besides its data. */
   private static final int ENTRY_OVERHEAD_BYTES = 256;

@@ -9,7 +9,11 @@ import ch.qos.logback.classic.spi.ILoggingEvent;
 import ch.qos.logback.core.read.ListAppender;
 import com.alipay.sofa.jraft.NodeManager;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import com.google.protobuf.ByteString;
+import com.google.protobuf.UnknownFieldSet;
 import io.curvefs.metaserver.store.RowStoreFailedException;
+import io.curvefs.proto.AdmitSession;
+import io.curvefs.proto.LogEntry;
 import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.NotLeaderException;
@@ -22,6 +26,7 @@ import java.net.ServerSocket;
 import java.net.SocketTimeoutException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -44,6 +49,9 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
 
   /** The server whose disk fails; null: none. */
   private volatile @Nullable Server broken;
+
+  /** The server that takes a while to apply each entry; null: none. */
+  private volatile @Nullable Server slow;
 
   @Override
   protected Scheduler scheduler() {
@@ -69,6 +77,9 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
   protected void beforeApply(Server server) {
     if (broken == server) {
       throw new RowStoreFailedException(directory, new IOException("no disk"));
+    }
+    if (slow == server) {
+      scheduler().pause(Duration.ofMillis(5));
     }
   }
 
@@ -175,6 +186,45 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
     Path snapshots =
         directory.resolve(directoryName("server", follower.address)).resolve(JRaftHost.SNAPSHOT);
     assertThat(LocalFiles.list(snapshots)).hasSize(1);
+  }
+
+  /** Adds 1 in each of at least this many entries, which are padded to a size, whoever leads. */
+  private void addBacklog(int entries, int entryBytes) {
+    UnknownFieldSet.Field padding =
+        UnknownFieldSet.Field.newBuilder()
+            .addLengthDelimited(ByteString.copyFrom(new byte[entryBytes]))
+            .build();
+    LogEntry entry =
+        LogEntry.newBuilder()
+            .setAdmitSession(AdmitSession.newBuilder().setSession(1))
+            .setUnknownFields(UnknownFieldSet.newBuilder().addField(9999, padding).build())
+            .build();
+    for (Server leader = leader(); sum(leader) < entries; leader = leader()) {
+      CompletableFuture<?>[] batch = new CompletableFuture<?>[(512 << 10) / entryBytes];
+      for (int i = 0; i < batch.length; i++) {
+        batch[i] = leader.group.propose(entry, leader.term.get());
+      }
+      CompletableFuture.allOf(batch).exceptionally(deposed -> null).join();
+    }
+  }
+
+  @Test
+  void a_member_receives_a_backlog_no_faster_than_it_applies_it() throws Exception {
+    List<HostPort> members = start(3);
+    Server follower = servers.get((servers.indexOf(leader()) + 1) % servers.size());
+    follower.stop();
+    addBacklog(800, 64 << 10);
+
+    slow = follower;
+    follower.start(members);
+    long unappliedMax = 0;
+    while (sum(follower) < 800) {
+      ReplicaRaftProgress position = follower.group.position();
+      unappliedMax = Math.max(unappliedMax, position.lastIndex() - position.appliedIndex());
+      pause();
+    }
+
+    assertThat(unappliedMax * (64 << 10)).isLessThan(18 << 20);
   }
 
   /** A follower, and the heartbeat that it handles on the calling thread. */
