@@ -10,6 +10,7 @@ import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.BackupRead;
 import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;
+import io.curvefs.proto.BackupStandby;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Target;
@@ -34,7 +35,8 @@ import org.slf4j.LoggerFactory;
  * Takes snapshots of the Raft groups that this server leads and serves their rows. A group's rows
  * do not change between the responses to HOLD and RESUME. If every group has responded to HOLD
  * before any receives RESUME, the snapshots therefore form one consistent state of the cluster.
- * Because the client may crash, a group is paused for at most {@link #HELD_MAX}. Thread-safe.
+ * Because the client may crash, a group is paused for at most {@link #HELD_MAX}. A follower can
+ * keep the same rows as a standby (see {@link FrozenGroup}). Thread-safe.
  */
 public final class BackupService implements AutoCloseable {
   /** Maximum time that a group is paused, during which client writes wait. */
@@ -94,6 +96,10 @@ public final class BackupService implements AutoCloseable {
             hold(key, request.getHold())
                 .frozen
                 .thenApply(reply -> reply.toBuilder().setServer(self).build());
+        case STANDBY -> {
+          standBy(key, request.getStandby());
+          yield CompletableFuture.completedFuture(BackupReply.getDefaultInstance());
+        }
         case RESUME -> find(key).resume();
         case READ -> {
           GroupView view = find(key);
@@ -165,11 +171,28 @@ public final class BackupService implements AutoCloseable {
     if (present != null) {
       return present; // retried request
     }
-    requireRoom(key.group, hold.getPurpose());
+    requireRoom(key.group, hold.getPurpose(), /* isStandby= */ false);
     long millis = hold.getPauseMillisMax();
     Duration pauseMax =
         millis > 0 && millis < HELD_MAX.toMillis() ? Duration.ofMillis(millis) : HELD_MAX;
     GroupView view = GroupView.begin(raft, hold.getPurpose(), pauseMax, nanoTime);
+    register(key, view);
+    timer.schedule(this::expireAbandoned, pauseMax.toNanos(), TimeUnit.NANOSECONDS);
+    return view;
+  }
+
+  private synchronized void standBy(ViewKey key, BackupStandby standby) throws ErrorCodeException {
+    RaftGroupReplica<?> raft = groups.apply(key.group);
+    if (raft != null && !views.containsKey(key)) {
+      requireRoom(key.group, standby.getPurpose(), /* isStandby= */ true);
+      register(key, GroupView.standBy(raft, standby, nanoTime));
+    }
+    if (!views.containsKey(key)) {
+      throw GroupView.lost(key.group);
+    }
+  }
+
+  private void register(ViewKey key, GroupView view) {
     views.put(key, view);
     view.frozen.whenComplete(
         (reply, failure) -> {
@@ -177,16 +200,16 @@ public final class BackupService implements AutoCloseable {
             views.remove(key, view);
           }
         });
-    timer.schedule(this::expireAbandoned, pauseMax.toNanos(), TimeUnit.NANOSECONDS);
-    return view;
   }
 
-  private void requireRoom(RaftGroupId group, BackupHold.Purpose purpose)
+  /** Standbys are counted separately, so that abandoned ones never prevent a backup. */
+  private void requireRoom(RaftGroupId group, BackupHold.Purpose purpose, boolean isStandby)
       throws ErrorCodeException {
     boolean isSnapshot = purpose == BackupHold.Purpose.SNAPSHOT;
     long open =
         views.entrySet().stream()
             .filter(view -> view.getKey().group.equals(group) && view.getValue().purpose == purpose)
+            .filter(view -> view.getValue().isStandby == isStandby)
             .count();
     if (open >= (isSnapshot ? SNAPSHOTS_MAX : BACKUPS_MAX)) {
       throw new ErrorCodeException(

@@ -10,19 +10,14 @@ import io.curvefs.proto.Partition;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.IOException;
-import java.io.OutputStream;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.zip.Deflater;
-import java.util.zip.GZIPOutputStream;
 
 /**
  * Streams one backup to a bucket with bounded memory. Call {@link #add} for all rows, {@link
  * #finish}, then {@link #publish}. Not thread-safe.
  */
 public final class BucketBackupWriter implements AutoCloseable {
-  private static final int BUFFER_BYTES = 1 << 16;
-
   private final BucketBackups bucket;
   private final String name;
   private final BucketBackupRows allowList;
@@ -30,7 +25,7 @@ public final class BucketBackupWriter implements AutoCloseable {
   private final ByteString settings;
   private final BackupManifest.Builder manifest = BackupManifest.newBuilder();
   private final PartOutputStream parts;
-  private final FastGzipStream gzip;
+  private final ParallelGzipStream gzip;
   private final BackupWriter writer;
   private boolean mayBePublished;
   private boolean isPublished;
@@ -45,7 +40,7 @@ public final class BucketBackupWriter implements AutoCloseable {
     settings = ByteString.copyFrom(RowKeys.fileSystem(fileSystem));
     manifest.setHeader(header).setPartBytes(PartOutputStream.PART_BYTES);
     parts = new PartOutputStream(scheduler, bucket, name);
-    gzip = new FastGzipStream(parts);
+    gzip = new ParallelGzipStream(scheduler, parts);
     writer = new BackupWriter(gzip, header);
   }
 
@@ -102,23 +97,11 @@ public final class BucketBackupWriter implements AutoCloseable {
   /** Withdraws an unpublished backup. The parts stay if a delayed manifest may still arrive. */
   @Override
   public void close() throws IOException {
-    gzip.releaseDeflater();
+    gzip.close();
     if (!mayBePublished) {
       parts.abort();
     } else if (!isPublished) {
       bucket.store().delete(List.of(bucket.manifestKey(name)));
-    }
-  }
-
-  private static final class FastGzipStream extends GZIPOutputStream {
-    FastGzipStream(OutputStream out) throws IOException {
-      super(out, BUFFER_BYTES);
-      def.setLevel(Deflater.BEST_SPEED);
-    }
-
-    /** Unlike {@link #close}, writes nothing. */
-    void releaseDeflater() {
-      def.end();
     }
   }
 }

@@ -17,6 +17,7 @@ import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.BackupRead;
 import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRow;
+import io.curvefs.proto.BackupStandby;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.ResolveView;
@@ -32,8 +33,9 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One Raft group's rows in one view. Pauses the group from its creation until {@link #resume} or
- * {@link #close}. Thread-safe; reads run in parallel, and the last one frees a closed view.
+ * One Raft group's rows in one view. On the leader, it pauses the group from its creation until
+ * {@link #resume} or {@link #close}. A standby on a follower pauses nothing. Thread-safe; reads run
+ * in parallel, and the last one frees a closed view.
  */
 final class GroupView {
   /** A view that is not used for this long is released. */
@@ -45,6 +47,7 @@ final class GroupView {
   private static final long ANY_LOG_INDEX = 1;
 
   final BackupHold.Purpose purpose;
+  final boolean isStandby;
 
   /** Completes once the rows are frozen. */
   final CompletableFuture<BackupReply> frozen = new CompletableFuture<>();
@@ -55,7 +58,7 @@ final class GroupView {
   private final LongSupplier nanoTime;
 
   @GuardedBy("this")
-  private boolean isPaused = true;
+  private boolean isPaused;
 
   @GuardedBy("this")
   private boolean isClosed;
@@ -79,12 +82,15 @@ final class GroupView {
   private GroupView(
       RaftGroupReplica<?> raft,
       BackupHold.Purpose purpose,
-      Duration pauseMax,
+      boolean isStandby,
+      Duration lifetime,
       LongSupplier nanoTime) {
     this.raft = raft;
+    this.isStandby = isStandby;
+    this.isPaused = !isStandby;
     this.purpose = purpose;
     this.nanoTime = nanoTime;
-    this.expiresAt = nanoTime.getAsLong() + pauseMax.toNanos();
+    this.expiresAt = nanoTime.getAsLong() + lifetime.toNanos();
   }
 
   static GroupView begin(
@@ -92,7 +98,7 @@ final class GroupView {
       BackupHold.Purpose purpose,
       Duration pauseMax,
       LongSupplier nanoTime) {
-    GroupView view = new GroupView(raft, purpose, pauseMax, nanoTime);
+    GroupView view = new GroupView(raft, purpose, /* isStandby= */ false, pauseMax, nanoTime);
     raft.pauseProposals()
         .whenComplete(
             (drained, failure) -> {
@@ -104,6 +110,29 @@ final class GroupView {
               }
             });
     return view;
+  }
+
+  /** Freezes a follower's rows when it has applied the same entries as the leader's view. */
+  static GroupView standBy(RaftGroupReplica<?> raft, BackupStandby standby, LongSupplier nanoTime) {
+    GroupView view =
+        new GroupView(raft, standby.getPurpose(), /* isStandby= */ true, IDLE_MAX, nanoTime);
+    CompletableFuture<RowSnapshot> reached = raft.freezeRowsAt(standby.getAppliedIndex());
+    view.frozen.whenComplete((reply, failure) -> reached.cancel(false));
+    reached.whenComplete(
+        (rows, failure) -> {
+          if (failure == null) {
+            view.adopt(rows);
+            view.frozen.complete(BackupReply.getDefaultInstance());
+          } else {
+            view.close();
+          }
+        });
+    return view;
+  }
+
+  private synchronized void adopt(RowSnapshot frozenRows) {
+    rows = frozenRows;
+    freeIfUnused();
   }
 
   static ErrorCodeException lost(RaftGroupId group) {
@@ -125,6 +154,7 @@ final class GroupView {
     rows = purpose == BackupHold.Purpose.SNAPSHOT ? raft.freezeRowsForLookups() : raft.freezeRows();
     return BackupReply.newBuilder()
         .setTerm(term)
+        .setAppliedIndex(rows.appliedIndex())
         .setEstimatedRows(raft.storeStats().rows())
         .build();
   }
@@ -170,12 +200,16 @@ final class GroupView {
   <T> T read(BackupService.Read<RowSnapshot, T> read) throws ErrorCodeException {
     RowSnapshot pinned;
     synchronized (this) {
-      if (isClosed || rows == null) {
+      if (isClosed) {
         throw lost(raft.id());
+      }
+      renew();
+      if (rows == null) {
+        throw new ErrorCodeException(
+            ErrorCode.BUSY, "this replica of group " + raft.id() + " is still catching up");
       }
       pinned = rows;
       readers++;
-      renew();
     }
     try {
       return read.apply(pinned);

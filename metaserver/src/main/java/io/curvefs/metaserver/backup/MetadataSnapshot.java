@@ -1,18 +1,19 @@
 package io.curvefs.metaserver.backup;
 
-import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import static io.curvefs.metaserver.backup.FrozenGroup.RPC_TIMEOUT;
+import static io.curvefs.metaserver.backup.FrozenGroup.await;
+import static io.curvefs.metaserver.backup.FrozenGroup.backOff;
+
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.store.RowKeys;
-import io.curvefs.proto.BackupDone;
 import io.curvefs.proto.BackupHeader;
 import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.BackupRead;
 import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;
-import io.curvefs.proto.BackupResume;
 import io.curvefs.proto.BackupRow;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Decision;
@@ -27,7 +28,6 @@ import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.ViewReply;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.runtime.rpc.LeaderClient;
-import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.rpc.RpcTransport;
@@ -42,8 +42,8 @@ import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Semaphore;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -59,12 +59,15 @@ public final class MetadataSnapshot implements AutoCloseable {
 
   private static final Duration ELECTION_TIMEOUT = Duration.ofSeconds(15);
 
-  private static final Duration RPC_TIMEOUT = Duration.ofSeconds(5);
+  /** The longest time that an unresponsive follower adds to the pause. */
+  private static final Duration STANDBY_TIMEOUT = Duration.ofMillis(100);
 
-  /** Timeout for one batch of rows from a busy server. */
-  private static final Duration READ_TIMEOUT = Duration.ofSeconds(30);
+  private static final Duration RENEWAL_INTERVAL = Duration.ofSeconds(20);
 
-  private static final int READ_ATTEMPTS_MAX = 4;
+  /** A parsed page takes up to a tenth of this, and a server runs up to four backups. */
+  private static final long HEAP_BYTES_PER_PAGE = 48 << 20;
+
+  private static final int PAGES_IN_FLIGHT_MAX = 16;
   private static final int ATTEMPTS_MAX = 5;
 
   private static final Comparator<ByteString> KEY_ORDER =
@@ -75,11 +78,11 @@ public final class MetadataSnapshot implements AutoCloseable {
   private final BackupHold hold;
   private final long number;
 
-  /** Groups with rows that have not been read yet. */
-  private final Queue<SnapshotReadCursor> cursors = new ArrayDeque<>();
+  /** The groups that were frozen and have not been released. */
+  private final List<FrozenGroup> frozen = new CopyOnWriteArrayList<>();
 
-  /** The groups that were snapshotted. */
-  private final List<SnapshotReadCursor> frozen = new CopyOnWriteArrayList<>();
+  /** The releases of the groups that have been read. */
+  private final List<CompletableFuture<?>> releases = new CopyOnWriteArrayList<>();
 
   /** Releases a command's snapshot on exit, instead of letting it expire on the servers. */
   private Runnable removeExitHook = () -> {};
@@ -89,7 +92,9 @@ public final class MetadataSnapshot implements AutoCloseable {
   private BackupHeader header = BackupHeader.getDefaultInstance();
 
   /** The read position in one group's snapshot. */
-  private record SnapshotReadCursor(int group, ServerInfo server, ByteString after) {}
+  private record Cursor(FrozenGroup group, ByteString after) {}
+
+  private record PageInFlight(FrozenGroup group, FrozenGroup.Call call) {}
 
   @FunctionalInterface
   public interface RowConsumer {
@@ -268,14 +273,37 @@ public final class MetadataSnapshot implements AutoCloseable {
                     .anyMatch(status -> status.getFileSystem().getSourcesCount() > 0))
             .build();
     pauseGroups(routing.getGroupsList().stream().map(GroupInfo::getId).toList());
-    List<CompletableFuture<BackupReply>> going = new ArrayList<>();
-    for (SnapshotReadCursor part : cursors) {
-      going.add(send(part, request(part.group).setResume(BackupResume.getDefaultInstance())));
+    if (hold.getPurpose() != BackupHold.Purpose.SNAPSHOT) { // mounts read only from the leaders
+      addStandbys(routing);
     }
+    List<CompletableFuture<BackupReply>> going = frozen.stream().map(FrozenGroup::resume).toList();
     for (CompletableFuture<BackupReply> one : going) {
       await(scheduler, one);
     }
     writePause = Duration.ofNanos(scheduler.nanoTime() - begun);
+  }
+
+  /** Runs during the pause, so that no follower is past its leader's index yet. */
+  private void addStandbys(Routing routing) throws IOException {
+    List<CompletableFuture<?>> asked = new ArrayList<>();
+    for (FrozenGroup group : frozen) {
+      for (ServerInfo server : routing.getServersList()) {
+        if (mayBeMember(routing, group.id, server.getId())) {
+          asked.add(group.addStandby(server, hold.getPurpose()));
+        }
+      }
+    }
+    CompletableFuture<Boolean> answered =
+        CompletableFuture.allOf(asked.toArray(CompletableFuture<?>[]::new)).thenApply(all -> true);
+    await(scheduler, scheduler.completeOnTimeout(answered, false, STANDBY_TIMEOUT));
+  }
+
+  private static boolean mayBeMember(Routing routing, int group, int server) {
+    if (group == 0) {
+      return routing.getCoordinatorsCount() == 0 || routing.getCoordinatorsList().contains(server);
+    }
+    return routing.getGroupsList().stream()
+        .anyMatch(info -> info.getId() == group && info.getServersList().contains(server));
   }
 
   private void pauseGroups(List<Integer> groups) throws IOException {
@@ -289,10 +317,7 @@ public final class MetadataSnapshot implements AutoCloseable {
       try {
         BackupReply reply = await(scheduler, asked.get(i));
         int group = groups.get(i);
-        SnapshotReadCursor part =
-            new SnapshotReadCursor(group, reply.getServer(), ByteString.EMPTY);
-        cursors.add(part);
-        frozen.add(part);
+        frozen.add(new FrozenGroup(source.rpc, number, group, reply));
         estimatedRows += reply.getEstimatedRows();
         more.addGroups(group).setTerm(Math.max(more.getTerm(), reply.getTerm()));
       } catch (IOException e) {
@@ -309,21 +334,6 @@ public final class MetadataSnapshot implements AutoCloseable {
     return BackupRequest.newBuilder().setGroup(group).setNumber(number);
   }
 
-  private CompletableFuture<BackupReply> send(
-      SnapshotReadCursor part, BackupRequest.Builder request) {
-    return send(part, request, RPC_TIMEOUT);
-  }
-
-  private CompletableFuture<BackupReply> send(
-      SnapshotReadCursor part, BackupRequest.Builder request, Duration timeout) {
-    return source.rpc.call(
-        LeaderClient.address(part.server),
-        RpcMethod.BACKUP,
-        request.build(),
-        BackupReply.class,
-        timeout);
-  }
-
   public BackupHeader header() {
     return header;
   }
@@ -337,43 +347,68 @@ public final class MetadataSnapshot implements AutoCloseable {
     return writePause;
   }
 
-  /**
-   * Delivers all rows, reading the groups round-robin so that no group's snapshot expires on its
-   * server.
-   */
+  /** Delivers all rows, like {@link #read(List, RowConsumer)}. */
   public void read(RowConsumer rows) throws IOException {
     read(List.of(ByteString.EMPTY), rows);
   }
 
   /**
-   * Delivers the rows whose keys start with one of the prefixes. They are filtered here too,
-   * because older metaservers ignore the prefixes.
+   * Delivers the rows whose keys start with one of the prefixes. Call it once. Several groups are
+   * read at a time, but the consumer runs on the calling thread, and gets each group's rows once
+   * and in key order. The rows are filtered here too, because older metaservers ignore the
+   * prefixes.
    */
   public void read(List<ByteString> prefixes, RowConsumer rows) throws IOException {
-    while (!cursors.isEmpty()) {
-      SnapshotReadCursor part = cursors.element();
-      BackupRead.Builder read =
-          BackupRead.newBuilder()
-              .setAfter(part.after)
-              .addAllPrefixes(prefixes)
-              .setKnowsMovedSources(true)
-              .setKnowsPending(true);
-      BackupReply reply = call(part, request(part.group).setRead(read));
-      rows.take(
-          part.group,
-          reply.getRowsList().stream().filter(row -> isWanted(row.getKey(), prefixes)).toList());
+    Queue<Cursor> waiting = new ArrayDeque<>();
+    frozen.forEach(group -> waiting.add(new Cursor(group, ByteString.EMPTY)));
+    Queue<PageInFlight> inFlight = new ArrayDeque<>();
+    requestPages(waiting, inFlight, prefixes);
+    long renewedAt = scheduler.nanoTime();
+    while (!inFlight.isEmpty()) {
+      PageInFlight page = inFlight.remove();
+      BackupReply reply = page.group.finish(page.call);
       ByteString after =
           reply.getLast()
               ? null
               : resumeKey(reply.getRows(reply.getRowsCount() - 1).getKey(), prefixes);
       if (after != null) {
-        cursors.add(new SnapshotReadCursor(part.group, part.server, after));
-      } else if (hold.getPurpose() != BackupHold.Purpose.SNAPSHOT || part.group == 0) {
-        scheduler.join(release(part)); // no mount will read it
-        frozen.removeIf(other -> other.group == part.group);
+        waiting.add(new Cursor(page.group, after));
+      } else if (hold.getPurpose() != BackupHold.Purpose.SNAPSHOT || page.group.id == 0) {
+        releases.add(page.group.release()); // no mount will read it
+        frozen.remove(page.group);
       }
-      cursors.remove();
+      requestPages(waiting, inFlight, prefixes);
+      if (scheduler.nanoTime() - renewedAt >= RENEWAL_INTERVAL.toNanos()) {
+        renewedAt = scheduler.nanoTime();
+        frozen.forEach(FrozenGroup::renew);
+      }
+      rows.take(
+          page.group.id,
+          reply.getRowsList().stream().filter(row -> isWanted(row.getKey(), prefixes)).toList());
     }
+  }
+
+  private void requestPages(
+      Queue<Cursor> waiting, Queue<PageInFlight> inFlight, List<ByteString> prefixes) {
+    int pagesMax = pagesInFlightMax(scheduler.cores(), Runtime.getRuntime().maxMemory());
+    while (inFlight.size() < pagesMax && !waiting.isEmpty()) {
+      Cursor next = waiting.remove();
+      BackupRead.Builder read =
+          BackupRead.newBuilder()
+              .setAfter(next.after)
+              .addAllPrefixes(prefixes)
+              .setKnowsMovedSources(true)
+              .setKnowsPending(true);
+      inFlight.add(
+          new PageInFlight(
+              next.group, next.group.start(next.group.request().setRead(read).build())));
+    }
+  }
+
+  /** Returns the number of groups that are read at a time. */
+  static int pagesInFlightMax(int cores, long heapBytes) {
+    long affordable = Math.min(cores, heapBytes / HEAP_BYTES_PER_PAGE);
+    return (int) Math.max(2, Math.min(affordable, PAGES_IN_FLIGHT_MAX));
   }
 
   /**
@@ -395,11 +430,11 @@ public final class MetadataSnapshot implements AutoCloseable {
             .setId(number)
             .setTime(header.getTime())
             .setPauseNanos(writePause.toNanos());
-    for (SnapshotReadCursor part : frozen) {
-      BackupReply reply = call(part, request(part.group).setResolve(resolve));
+    for (FrozenGroup group : frozen) {
+      BackupReply reply = group.finish(group.start(group.request().setResolve(resolve).build()));
       view.addGroupsBuilder()
-          .setGroup(part.group)
-          .setServer(part.server)
+          .setGroup(group.id)
+          .setServer(group.leader)
           .setInlineBlocks(reply.getInlineBlocks());
     }
     return view;
@@ -439,65 +474,16 @@ public final class MetadataSnapshot implements AutoCloseable {
     return prefix.substring(0, end).concat(ByteString.copyFrom(lower));
   }
 
-  private BackupReply call(SnapshotReadCursor part, BackupRequest.Builder request)
-      throws IOException {
-    for (int attempt = 1; ; attempt++) {
-      try {
-        return await(scheduler, send(part, request, READ_TIMEOUT));
-      } catch (ErrorCodeException e) {
-        if (!RpcErrors.isTransient(e) || attempt == READ_ATTEMPTS_MAX) {
-          throw new IOException(
-              "reading group " + part.group + " failed; run the command again: " + e.getMessage(),
-              e);
-        }
-        backOff(source.rpc.scheduler(), attempt);
-      }
-    }
-  }
-
-  private static void backOff(Scheduler scheduler, int attempt) throws ErrorCodeException {
-    scheduler.pause(Duration.ofSeconds(attempt));
-    if (Thread.currentThread().isInterrupted()) {
-      throw new ErrorCodeException(ErrorCode.EINTR);
-    }
-  }
-
-  @CanIgnoreReturnValue
-  private static <T> T await(Scheduler scheduler, CompletableFuture<T> reply)
-      throws ErrorCodeException {
-    try {
-      return scheduler.await(reply);
-    } catch (ExecutionException e) {
-      Throwable cause = RpcErrors.unwrap(e);
-      if (cause instanceof ErrorCodeException rejected) {
-        throw rejected;
-      }
-      if (cause instanceof NotLeaderException) {
-        throw new ErrorCodeException(ErrorCode.WRONG_STATE, "a leader has changed: try again");
-      }
-      throw new IllegalStateException(cause);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      throw new ErrorCodeException(ErrorCode.EINTR);
-    }
-  }
-
-  /** Best effort; the server expires the snapshot if the request is lost. */
-  private CompletableFuture<?> release(SnapshotReadCursor part) {
-    return send(part, request(part.group).setDone(BackupDone.getDefaultInstance()))
-        .exceptionally(failure -> BackupReply.getDefaultInstance());
-  }
-
   /** Releases all groups without blocking. Thread-safe. */
   public CompletableFuture<?> release() {
     return CompletableFuture.allOf(
-        frozen.stream().map(this::release).toArray(CompletableFuture<?>[]::new));
+        Stream.concat(frozen.stream().map(FrozenGroup::release), releases.stream())
+            .toArray(CompletableFuture<?>[]::new));
   }
 
   @Override
   public void close() {
     scheduler.join(release());
-    cursors.clear();
     removeExitHook.run();
   }
 }

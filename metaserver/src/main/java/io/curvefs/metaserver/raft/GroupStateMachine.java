@@ -52,6 +52,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   private final RaftGroupMetrics metrics;
   private final ReplicaWatcher watcher;
   private final Consumer<String> fatal;
+  private final FreezePoints freezePoints;
 
   /** The latest term in which this server led or followed. */
   private volatile long newestTerm;
@@ -118,6 +119,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     this.metrics = metrics;
     this.applied = storedIndex(store);
     this.flushed = applied;
+    this.freezePoints = new FreezePoints(() -> store.snapshot(false));
   }
 
   /** The index of the last entry whose rows are in a store. */
@@ -143,6 +145,10 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
   /** The term in which this server leads; negative while it does not. */
   synchronized long leaderTerm() {
     return term;
+  }
+
+  FreezePoints freezePoints() {
+    return freezePoints;
   }
 
   long newestTerm() {
@@ -220,9 +226,11 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
             metrics.applied(entry.getBodyCase());
           }
           last = index;
-          if (entry.hasCheck()) {
+          if (entry.hasCheck() || freezePoints.includes(index)) {
             write(rows, index);
             rows = new WriteSet(store.writerView());
+          }
+          if (entry.hasCheck()) {
             watcher.onCheck(index, entry.getCheck(), store.snapshot(false));
           }
         }
@@ -255,6 +263,7 @@ final class GroupStateMachine<O> extends StateMachineAdapter {
     rows.put(RowKeys.appliedIndex(), ByteBuffer.allocate(8).putLong(last).array());
     store.write(rows);
     applied = last;
+    freezePoints.written(last);
     flushIfDue();
   }
 

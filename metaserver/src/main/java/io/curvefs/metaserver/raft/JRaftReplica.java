@@ -118,6 +118,11 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
   }
 
   @Override
+  public CompletableFuture<RowSnapshot> freezeRowsAt(long index) {
+    return machine.freezePoints().request(index);
+  }
+
+  @Override
   public CompletableFuture<O> propose(LogEntry entry, long term) {
     RaftProposal<O> proposal = new RaftProposal<>(entry);
     Task task = new Task(ByteBuffer.wrap(entry.toByteArray()), proposal, term);

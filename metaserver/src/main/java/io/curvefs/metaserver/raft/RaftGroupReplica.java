@@ -48,6 +48,15 @@ public interface RaftGroupReplica<O> extends AutoCloseable {
   RowSnapshot freezeRowsForLookups();
 
   /**
+   * Like {@link #freezeRows}, at the moment when an entry is the last that this replica has
+   * applied.
+   *
+   * @return a future that the caller cancels if it stops waiting, and whose continuations must not
+   *     block; fails with WRONG_STATE if the replica has applied a later entry
+   */
+  CompletableFuture<RowSnapshot> freezeRowsAt(long index);
+
+  /**
    * Appends an entry to the log.
    *
    * @param term the term in which the entry was planned; it is rejected in any other term, so that

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.store;
 
+import java.nio.ByteBuffer;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -10,6 +11,12 @@ public interface RowSnapshot extends RowView, AutoCloseable {
    * RowStoreClosedException}.
    */
   boolean isReadable();
+
+  /** Returns the index of the last log entry whose effects are in these rows, or 0. */
+  default long appliedIndex() {
+    byte[] stored = get(RowKeys.appliedIndex());
+    return stored == null ? 0 : ByteBuffer.wrap(stored).getLong();
+  }
 
   @Override
   default List<Row> scan(byte[] prefix, byte @Nullable [] after, int limit) {

@@ -7,6 +7,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.service.ViewReader;
 import io.curvefs.metaserver.store.RowKeys;
+import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.BackupDone;
@@ -15,6 +16,7 @@ import io.curvefs.proto.BackupRead;
 import io.curvefs.proto.BackupReply;
 import io.curvefs.proto.BackupRequest;
 import io.curvefs.proto.BackupResume;
+import io.curvefs.proto.BackupStandby;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.ListDirectory;
 import io.curvefs.proto.LogEntry;
@@ -145,6 +147,42 @@ class BackupServiceTest {
     }
     assertThatThrownBy(() -> take(8, BackupHold.Purpose.AUTOMATIC))
         .hasMessageContaining("16 other backups");
+    take(7, BackupHold.Purpose.MANUAL);
+  }
+
+  private void standBy(long number, long index) throws Exception {
+    ask(request(number).setStandby(BackupStandby.newBuilder().setAppliedIndex(index)));
+  }
+
+  private long appliedIndex() {
+    try (RowSnapshot rows = group.group().raft().freezeRows()) {
+      return rows.appliedIndex();
+    }
+  }
+
+  @Test
+  void a_standby_pauses_nothing_and_serves_only_the_rows_at_its_index() throws Exception {
+    admit(1).join();
+    long index = appliedIndex() + 1;
+    standBy(7, index);
+    assertThatThrownBy(() -> isFrozen(1)).hasMessageContaining("catching up");
+
+    admit(2).join();
+    admit(3).join();
+    standBy(7, index); // a retry
+
+    assertThat(isFrozen(2)).isTrue();
+    assertThat(isFrozen(3)).isFalse();
+    assertThatThrownBy(() -> standBy(8, index)).hasMessageContaining("try again");
+  }
+
+  @Test
+  void standbys_are_limited_and_do_not_crowd_out_backups() throws Exception {
+    admit(1).join();
+    for (int i = 0; i < BackupService.BACKUPS_MAX; i++) {
+      standBy(100 + i, appliedIndex());
+    }
+    assertThatThrownBy(() -> standBy(8, appliedIndex())).hasMessageContaining("16 other backups");
     take(7, BackupHold.Purpose.MANUAL);
   }
 

@@ -32,6 +32,7 @@ import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.Iterator;
 import java.util.List;
@@ -130,7 +131,7 @@ class BucketBackupsTest {
             });
     Thread writer = new Thread(written);
     writer.start();
-    while (writer.isAlive() && writer.getState() != Thread.State.WAITING) {
+    while (writer.isAlive() && !waitsForUpload(writer)) {
       writer.join(10);
     }
     assertThat(store.held(Operation.PUT)).isEqualTo(PartOutputStream.PUTS_MAX);
@@ -139,6 +140,16 @@ class BucketBackupsTest {
     written.get();
     assertThat(bucket.list().get(0).parts()).hasSize(PartOutputStream.PUTS_MAX + 2);
     assertThat(read()).isEqualTo(rows);
+  }
+
+  /** The writer also waits for the compression. */
+  private static boolean waitsForUpload(Thread writer) {
+    return Arrays.stream(writer.getStackTrace())
+            .anyMatch(
+                frame ->
+                    frame.getClassName().equals(PartOutputStream.class.getName())
+                        && frame.getMethodName().equals("await"))
+        && writer.getState() == Thread.State.WAITING;
   }
 
   @Test

@@ -514,6 +514,32 @@ public abstract class ReplicatedLogContract {
     }
   }
 
+  @Test
+  void every_member_freezes_the_same_rows_at_an_index_also_within_a_batch() throws Exception {
+    start(3);
+    Server leader = leader();
+    await(leader.propose(1));
+    long index;
+    try (RowSnapshot rows = leader.group.freezeRows()) {
+      index = rows.appliedIndex() + 3;
+    }
+    List<CompletableFuture<RowSnapshot>> frozen =
+        servers.stream().map(server -> server.group.freezeRowsAt(index)).toList();
+
+    for (var outcome : Stream.of(2, 3, 4, 5, 6, 7).map(leader::propose).toList()) {
+      await(outcome);
+    }
+
+    for (CompletableFuture<RowSnapshot> one : frozen) {
+      try (RowSnapshot rows = await(one)) {
+        assertThat(numbers(rows.scan(ODD, null, 10))).containsExactly(1, 2, 3, 4);
+      }
+    }
+    assertThatThrownBy(() -> await(leader.group.freezeRowsAt(index)))
+        .hasMessageContaining("already past");
+    await(leader.group.freezeRowsAt(index + 3)).close();
+  }
+
   private static List<Integer> numbers(List<Row> rows) {
     return rows.stream().map(row -> Byte.toUnsignedInt(row.value()[0])).toList();
   }

@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.simulation;
 
+import io.curvefs.metaserver.raft.FreezePoints;
 import io.curvefs.metaserver.raft.LeadershipListener;
 import io.curvefs.metaserver.raft.RaftGroupMetrics;
 import io.curvefs.metaserver.raft.ReplicaWatcher;
@@ -34,6 +35,7 @@ final class ReplicaStateMachine<O> {
   private final LogEntryApplier<O> applier;
   private final RaftGroupMetrics metrics;
   private final ReplicaWatcher watcher;
+  private final FreezePoints freezePoints;
   private final Queue<Runnable> queue = new ArrayDeque<>();
 
   /** This replica's committed proposals that are not applied yet, by index. */
@@ -57,6 +59,11 @@ final class ReplicaStateMachine<O> {
     this.store = store;
     this.applier = applier;
     this.metrics = metrics;
+    this.freezePoints = new FreezePoints(store::snapshot);
+  }
+
+  FreezePoints freezePoints() {
+    return freezePoints;
   }
 
   long leaderTerm() {
@@ -129,9 +136,12 @@ final class ReplicaStateMachine<O> {
         continue;
       }
       O result = apply(entry, index, rows);
-      if (entry.hasCheck()) {
+      if (entry.hasCheck() || freezePoints.includes(index)) {
         store.write(index, rows);
+        freezePoints.written(index);
         rows = new WriteSet(store);
+      }
+      if (entry.hasCheck()) {
         watcher.onCheck(index, entry.getCheck(), store.snapshot());
       }
       CompletableFuture<O> outcome = outcomes.remove(index);
@@ -142,6 +152,7 @@ final class ReplicaStateMachine<O> {
       }
     }
     store.write(last, rows);
+    freezePoints.written(last);
     log.recordApplied(store.checkpoint());
     proposed.forEach(entry -> group.runHooks(Step.APPLIED, entry, process));
     replies.addAll(queue); // the replies precede all later steps

@@ -225,6 +225,11 @@ final class SimulatedReplica<O> implements RaftGroupReplica<O> {
   }
 
   @Override
+  public CompletableFuture<RowSnapshot> freezeRowsAt(long index) {
+    return machine.freezePoints().request(index);
+  }
+
+  @Override
   public CompletableFuture<O> propose(LogEntry entry, long term) {
     CompletableFuture<O> outcome = new CompletableFuture<>();
     gate.submit(outcome, () -> append(new Proposal.Command(entry, outcome), term));
