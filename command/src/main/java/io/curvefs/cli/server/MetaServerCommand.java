@@ -8,6 +8,7 @@ import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.server.MetaServer;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.runtime.metrics.MetricsEndpoint;
+import io.curvefs.runtime.metrics.UsableMemory;
 import io.curvefs.runtime.rpc.HostPort;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
@@ -126,8 +127,10 @@ public final class MetaServerCommand implements Callable<Integer> {
   @Option(
       names = "--block-cache-mib",
       paramLabel = "MIB",
-      description = "Memory for caching metadata read from disk. Default: 256")
-  private long blockCacheMib = MetaServerConfig.BLOCK_CACHE_BYTES_DEFAULT >> 20;
+      description =
+          "Memory for caching metadata, with its indexes and filters. Default: an eighth of the"
+              + " memory, and at least 256")
+  private @Nullable Long blockCacheMib;
 
   @Option(
       names = "--write-buffer-mib",
@@ -222,7 +225,9 @@ public final class MetaServerCommand implements Callable<Integer> {
                     .toList(),
                 zone,
                 groups,
-                blockCacheMib << 20,
+                blockCacheMib == null
+                    ? MetaServerConfig.defaultBlockCacheBytes(UsableMemory.bytes())
+                    : blockCacheMib << 20,
                 writeBufferMib << 20,
                 RaftSettings.DEFAULT
                     .withElectionMillis(electionMillis)

@@ -24,7 +24,8 @@ import java.util.regex.Pattern;
  * @param zone the server's failure domain, or empty for none; a group's replicas are placed in
  *     different zones
  * @param dataGroups the number of data groups created when the cluster is formed, 1 to 1000
- * @param blockCacheBytes the cache size for rows read from disk, shared by all groups
+ * @param blockCacheBytes the cache size for rows, indexes and filters read from disk, shared by all
+ *     groups
  * @param writeBufferBytes the buffer size for unflushed rows, shared by all groups
  * @param raft the Raft settings
  * @param access the authentication settings
@@ -45,9 +46,9 @@ public record MetaServerConfig(
     LeasePeriods periods) {
 
   public static final int DATA_GROUPS_DEFAULT = 3;
-  public static final long BLOCK_CACHE_BYTES_DEFAULT = 256L << 20;
   public static final long WRITE_BUFFER_BYTES_DEFAULT = 128L << 20;
 
+  private static final long BLOCK_CACHE_BYTES_DEFAULT_MIN = 256L << 20;
   private static final int DATA_GROUPS_MAX = 1000;
   private static final Pattern ZONE = Pattern.compile("[A-Za-z0-9._:/-]{0,32}");
   private static final List<String> ANY_HOST = List.of("0.0.0.0", "::", "0:0:0:0:0:0:0:0");
@@ -83,6 +84,11 @@ public record MetaServerConfig(
       throw new IllegalArgumentException(
           "--groups must be 1 to " + DATA_GROUPS_MAX + ", not " + dataGroups);
     }
+  }
+
+  /** Returns the default size of the block cache, which takes memory only as it fills. */
+  public static long defaultBlockCacheBytes(long usableMemoryBytes) {
+    return Math.max(BLOCK_CACHE_BYTES_DEFAULT_MIN, usableMemoryBytes / 8);
   }
 
   private static void requireReachable(ServerId id, HostPort own, int peers) {

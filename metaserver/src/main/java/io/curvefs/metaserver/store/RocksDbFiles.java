@@ -7,6 +7,8 @@ import java.nio.file.Path;
 import java.util.HashSet;
 import java.util.Set;
 import java.util.function.LongConsumer;
+import org.rocksdb.BlockBasedTableConfig;
+import org.rocksdb.BloomFilter;
 import org.rocksdb.LiveFileMetaData;
 import org.rocksdb.Options;
 import org.rocksdb.RocksDB;
@@ -71,7 +73,11 @@ public final class RocksDbFiles {
   public static void verify(Path checkpoint, LongConsumer onRead) throws IOException {
     verifyManifest(checkpoint);
     for (Path table : tables(checkpoint)) {
-      try (Options options = new Options();
+      // verifyChecksum() skips the partitions of a filter. With a filter policy, open() reads them.
+      try (BloomFilter filter = new BloomFilter();
+          Options options =
+              new Options()
+                  .setTableFormatConfig(new BlockBasedTableConfig().setFilterPolicy(filter));
           SstFileReader reader = new SstFileReader(options)) {
         reader.open(table.toString());
         reader.verifyChecksum();

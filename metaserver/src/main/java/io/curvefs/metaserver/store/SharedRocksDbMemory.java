@@ -10,6 +10,7 @@ import org.rocksdb.BloomFilter;
 import org.rocksdb.Cache;
 import org.rocksdb.CompressionType;
 import org.rocksdb.Env;
+import org.rocksdb.IndexType;
 import org.rocksdb.LRUCache;
 import org.rocksdb.NativeLibraryLoader;
 import org.rocksdb.Options;
@@ -18,11 +19,25 @@ import org.rocksdb.WriteBufferManager;
 
 /**
  * Memory shared by all stores of a process. Thread-safe. Close it only after all stores are closed.
+ *
+ * <p>The indexes and Bloom filters of the tables are partitioned, and RocksDB always reads
+ * partitions through the block cache. If they do not fit, a lookup reads a few more small blocks.
+ * Only their top levels, about a hundredth of their size, stay outside the cache.
+ *
+ * <p>{@code cache_index_and_filter_blocks} must stay off. It would also move the unpartitioned
+ * filters of tables from release 0.8 into the cache, where every miss would read megabytes. Level 0
+ * is not pinned, because a table stays pinned when it moves to another level without being
+ * rewritten.
  */
 public final class SharedRocksDbMemory implements AutoCloseable {
   private static final int BLOCK_BYTES = 16 << 10;
   private static final int BLOOM_BITS_PER_KEY = 10;
   private static final int BACKGROUND_JOBS = 2;
+  private static final int PARTITION_BYTES = 4 << 10;
+  private static final int AUTOMATIC_SHARD_BITS = -1;
+
+  /** The part of the cache in which blocks of rows cannot displace indexes and filters. */
+  private static final double HIGH_PRIORITY_SHARE = 0.75;
 
   /** Enough for the rows of the entries between two flushes. */
   private static final int MEMTABLE_FILTER_BYTES = 32 << 10;
@@ -45,11 +60,17 @@ public final class SharedRocksDbMemory implements AutoCloseable {
   /**
    * Creates the shared caches.
    *
-   * @param blockCacheBytes the limit for blocks read from disk, across all stores
+   * @param blockCacheBytes the limit for rows, indexes and filters read from disk, across all
+   *     stores
    * @param writeBufferBytes the limit for unflushed rows, across all stores
    */
   public SharedRocksDbMemory(long blockCacheBytes, long writeBufferBytes) {
-    blockCache = new LRUCache(blockCacheBytes);
+    blockCache =
+        new LRUCache(
+            blockCacheBytes,
+            AUTOMATIC_SHARD_BITS,
+            /* strictCapacityLimit= */ false,
+            HIGH_PRIORITY_SHARE);
     writeBuffers = new WriteBufferManager(writeBufferBytes, blockCache);
     flushPolicy = new FlushPolicy(writeBufferBytes / 2); // the rest is for flushes in progress
   }
@@ -93,7 +114,11 @@ public final class SharedRocksDbMemory implements AutoCloseable {
         new BlockBasedTableConfig()
             .setBlockCache(blockCache)
             .setBlockSize(BLOCK_BYTES)
-            .setFilterPolicy(bloomFilter));
+            .setFilterPolicy(bloomFilter)
+            .setIndexType(IndexType.kTwoLevelIndexSearch)
+            .setPartitionFilters(true)
+            .setMetadataBlockSize(PARTITION_BYTES)
+            .setCacheIndexAndFilterBlocksWithHighPriority(true));
     return options;
   }
 
