@@ -130,7 +130,8 @@ public final class ObjectDeletionPolicy {
    *   <li>{@code QUEUED}, {@code FILE_REFERENCE}, and {@code QUEUED} again: the output of a
    *       compaction moves from a garbage row to a chunk, and a held object the other way.
    *   <li>{@code CLONE_REFERENCE}: only a clone can move a reference to a chunk already scanned.
-   *       Then {@code QUEUED} once more, because that clone may have been dropped under a hold.
+   *       Then {@code QUEUED} once more, because that clone may have been dropped under a hold, and
+   *       {@code CLONE_REFERENCE} once more, because a snapshot may have cloned that garbage.
    *   <li>{@code UPLOADED_AGAIN}, last: a recovered journal uploads its blocks under the same keys
    *       and then commits them.
    * </ol>

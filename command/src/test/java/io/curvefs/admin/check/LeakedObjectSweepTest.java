@@ -7,6 +7,7 @@ import io.curvefs.admin.check.LeakedObjectSweep.ObjectDisposition;
 import io.curvefs.admin.inspect.UncachedMetadataReader;
 import io.curvefs.admin.sort.OpenSpillFiles;
 import io.curvefs.admin.sort.SortSpace;
+import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.inspect.InspectionFixture;
 import io.curvefs.client.inspect.TaskProgressListener;
 import io.curvefs.client.meta.MetaOptions;
@@ -30,7 +31,11 @@ import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.testing.MemoryObjectStore;
 import io.curvefs.proto.ChunkExtents;
 import io.curvefs.proto.CommitExtents;
+import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.Extent;
+import io.curvefs.proto.HoldChange;
+import io.curvefs.proto.ObjectHold;
+import io.curvefs.proto.PlaceHold;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Slice;
 import java.io.IOException;
@@ -382,6 +387,69 @@ class LeakedObjectSweepTest extends InspectionFixture {
 
     assertThat(sweep.count(ObjectDisposition.QUEUED).objects()).isEqualTo(1);
     assertThat(stored()).containsExactly(held);
+  }
+
+  /** The garbage row of a removed file names no slices, so no scan of the garbage finds them. */
+  @Test
+  void a_clone_that_the_scan_missed_stays_if_it_is_removed_under_a_hold() throws IOException {
+    InodeId scanned = directoryIn(1);
+    InodeId unscanned = directoryIn(3);
+    AtomicReference<InodeId> file = new AtomicReference<>(write(unscanned, "file", random(1, 500)));
+    List<String> held = keysOf(file.get());
+    mountAnew();
+    leak(1);
+    age();
+    AtomicBoolean isRemoved = new AtomicBoolean();
+
+    delete(
+        meddled(
+            (group, request) -> {
+              if (group == 3 && scansChunks(request)) {
+                file.set(cloneTo(file.get(), scanned, "clone"));
+                removeForGood(unscanned, "file");
+              } else if (request.hasGetShared() && !isRemoved.getAndSet(true)) {
+                placeHold();
+                mount.meta.opens().reportNow();
+                vfs.entries().unlink(scanned, name("clone"));
+                awaitThat(() -> reads.inodes(List.of(file.get().value())).isEmpty());
+              }
+            }));
+
+    assertThat(stored()).isEqualTo(held);
+  }
+
+  private void placeHold() throws IOException {
+    HoldChange.Builder change =
+        HoldChange.newBuilder()
+            .setFileSystem(reads.fileSystem().getId())
+            .setPlace(PlaceHold.newBuilder().setKind(ObjectHold.Kind.MANUAL_BACKUP).setNonce(1));
+    client.callCoordinator(
+        CoordinateRequest.newBuilder().setChangeHolds(change), AdminClient.DEFAULT_TIMEOUT);
+  }
+
+  /** A snapshot clones from its view, and the collector then removes the garbage row. */
+  @Test
+  void what_moves_from_the_garbage_to_a_snapshot_during_the_join_stays() throws IOException {
+    String needed = leak(1);
+    leak(2);
+    age();
+    Slice.Builder slice =
+        Slice.newBuilder().setId(SliceId.of(new SessionId(7), 1).value()).setBlocks(1);
+    AtomicInteger garbageScans = new AtomicInteger();
+
+    delete(
+        meddled(
+            (group, request) -> {
+              if (group == 1 && request.getScanChunks().getGarbage()) {
+                garbageScans.incrementAndGet();
+              }
+            },
+            (request, reply) ->
+                request.hasGetShared() && garbageScans.get() == 3
+                    ? reply.toBuilder().addSlices(slice).build()
+                    : reply));
+
+    assertThat(stored()).containsExactly(needed);
   }
 
   @Test

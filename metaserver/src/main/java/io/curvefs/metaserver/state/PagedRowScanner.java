@@ -204,7 +204,12 @@ public final class PagedRowScanner {
         });
   }
 
+  /**
+   * Unless a file is excepted, removed files count until the collector has taken their chunks: a
+   * hold may need their objects, and their garbage rows name no slices.
+   */
   public ReadReply shared(GetShared get) throws ErrorCodeException {
+    long except = get.getExceptInode();
     requireAtMost(SLICES_MAX, get.getSlicesCount(), "slices");
     ParticipateReply answer =
         SharedSliceIndex.findReferenced(
@@ -213,10 +218,12 @@ public final class PagedRowScanner {
                 .setFileSystem(fileSystem)
                 .addAllSlices(get.getSlicesList())
                 .build(),
-            get.getExceptInode());
+            inode ->
+                except == 0
+                    || (inode != except && SharedSliceIndex.exists(rows, fileSystem, inode)));
     return ReadReply.newBuilder()
         .addAllSlices(answer.getUsedList())
-        .addAllSlices(get.getExceptInode() == 0 ? queuedOrRetained(get.getSlicesList()) : List.of())
+        .addAllSlices(except == 0 ? queuedOrRetained(get.getSlicesList()) : List.of())
         .setLastSharing(answer.getLastSharing())
         .build();
   }

@@ -13,6 +13,7 @@ import java.nio.ByteBuffer;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.function.LongPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -72,20 +73,23 @@ public final class SharedSliceIndex {
    * their index rows still exist.
    */
   public static ParticipateReply findReferenced(RowView rows, GetSharedSlices request) {
-    return findReferenced(rows, request, 0);
+    return findReferenced(rows, request, inode -> exists(rows, request.getFileSystem(), inode));
   }
 
-  /**
-   * Like {@link #findReferenced(RowView, GetSharedSlices)}, and ignores one more file; 0 for none.
-   */
-  static ParticipateReply findReferenced(RowView rows, GetSharedSlices request, long exceptInode) {
+  static boolean exists(RowView rows, int fileSystem, long inode) {
+    return rows.get(RowKeys.inode(fileSystem, inode)) != null;
+  }
+
+  /** Reports which blocks the chosen inodes reference, be they removed or not. */
+  static ParticipateReply findReferenced(
+      RowView rows, GetSharedSlices request, LongPredicate inodes) {
     int fileSystem = request.getFileSystem();
     // read first, so that later sharing is detected
     byte[] last = rows.get(RowKeys.lastSharing(fileSystem));
     ParticipateReply.Builder reply =
         ParticipateReply.newBuilder().setLastSharing(lastSharing(last));
     for (Slice slice : request.getSlicesList()) {
-      int used = used(rows, fileSystem, slice, exceptInode);
+      int used = used(rows, fileSystem, slice, inodes);
       if (used != 0) {
         reply.addUsed(slice.toBuilder().setBlocks(used));
       }
@@ -93,7 +97,7 @@ public final class SharedSliceIndex {
     return reply.build();
   }
 
-  private static int used(RowView rows, int fileSystem, Slice slice, long exceptInode) {
+  private static int used(RowView rows, int fileSystem, Slice slice, LongPredicate inodes) {
     byte[] prefix = RowKeys.sharedSlice(fileSystem, slice.getId());
     int used = 0;
     byte[] after = null;
@@ -101,8 +105,7 @@ public final class SharedSliceIndex {
     for (int limit = 2; ; limit = ROWS_PER_SCAN) {
       List<RowView.Row> some = rows.scan(prefix, after, limit);
       for (RowView.Row row : some) {
-        long inode = RowKeys.inodeOfSharedSlice(row.key());
-        if (inode != exceptInode && rows.get(RowKeys.inode(fileSystem, inode)) != null) {
+        if (inodes.test(RowKeys.inodeOfSharedSlice(row.key()))) {
           used |= row.parse(Slice.parser()).getBlocks() & slice.getBlocks();
         }
         if (used == slice.getBlocks()) {

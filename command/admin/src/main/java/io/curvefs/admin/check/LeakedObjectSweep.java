@@ -187,15 +187,23 @@ public final class LeakedObjectSweep {
       requireSameFileSystem();
       addReferences(all);
       readClaims();
-      join(all, "comparing objects", Finding.OLD, some -> checkClones(some, unreferenced));
+      join(
+          all,
+          "comparing objects",
+          some -> {
+            for (ObjectRecord object : withoutClones(some)) {
+              unreferenced.add(object);
+            }
+          });
       requireSameFileSystem();
       if (!unreferenced.isEmpty()) {
         addGarbage(unreferenced);
         join(
             unreferenced,
             options.delete ? "deleting objects" : "counting leaked objects",
-            Finding.NOT_CLONED,
-            options.delete ? some -> delete(some, old) : this::report);
+            options.delete
+                ? some -> delete(withoutClones(some), old)
+                : some -> report(withoutClones(some)));
       }
     }
     if (options.delete && !options.lostJournals.isEmpty()) {
@@ -274,39 +282,31 @@ public final class LeakedObjectSweep {
   /**
    * Counts the listed objects that a known fact keeps, and passes on the others, as many at a time
    * as fit in a request.
-   *
-   * @param unreferenced the finding of an old object without a reference
    */
   private void join(
-      ExternalSort<ObjectRecord> records,
-      String task,
-      Finding unreferenced,
-      ResultVisitor<List<ObjectRecord>> candidates)
+      ExternalSort<ObjectRecord> records, String task, ResultVisitor<List<ObjectRecord>> candidates)
       throws IOException {
-    Join join = new Join(unreferenced, candidates);
+    Join join = new Join(candidates);
     records.drain(task, progress, join::add);
     join.finish();
   }
 
   /** Judges each listed object once all of its records have arrived. */
   private final class Join {
-    private final Finding unreferenced;
     private final ResultVisitor<List<ObjectRecord>> next;
     private final List<ObjectRecord> candidates = new ArrayList<>();
     private @Nullable ObjectRecord listed;
-    private Finding finding;
+    private Finding finding = Finding.OLD;
 
-    Join(Finding unreferenced, ResultVisitor<List<ObjectRecord>> next) {
-      this.unreferenced = unreferenced;
+    Join(ResultVisitor<List<ObjectRecord>> next) {
       this.next = next;
-      this.finding = unreferenced;
     }
 
     void add(ObjectRecord record) throws IOException {
       if (listed == null || !listed.isSameObject(record)) {
         judge();
         listed = record.isReference() ? null : record;
-        finding = unreferenced;
+        finding = Finding.OLD;
       }
       finding =
           switch (record.kind()) {
@@ -450,16 +450,16 @@ public final class LeakedObjectSweep {
   }
 
   /**
-   * Rechecks shared objects: a clone may have moved a reference from an unscanned file to an
-   * already scanned one.
+   * Counts the candidates that a clone references, and returns the others. A clone may have moved a
+   * reference from an unscanned file to an already scanned one, and a snapshot from the garbage.
    */
-  private void checkClones(List<ObjectRecord> candidates, ExternalSort<ObjectRecord> notCloned)
-      throws IOException {
+  private List<ObjectRecord> withoutClones(List<ObjectRecord> candidates) throws IOException {
     ReferencedObjectSet doubtful = new ReferencedObjectSet();
     for (ObjectRecord object : candidates) {
       doubtful.add(Slice.newBuilder().setId(object.slice()).setBlocks(1 << object.block()).build());
     }
     Map<Long, Integer> used = shared(doubtful.toSlices());
+    List<ObjectRecord> notCloned = new ArrayList<>();
     for (ObjectRecord object : candidates) {
       if ((used.getOrDefault(object.slice(), 0) & (1 << object.block())) != 0) {
         tally(object, verdict(object, Finding.IN_CLONE));
@@ -467,6 +467,7 @@ public final class LeakedObjectSweep {
         notCloned.add(object);
       }
     }
+    return notCloned;
   }
 
   /**
