@@ -120,7 +120,7 @@ public final class MetaServerCommand implements Callable<Integer> {
       names = "--groups",
       paramLabel = "N",
       description =
-          "Number of Raft data groups in a new cluster. Default: "
+          "Number of Raft data groups in a new cluster. More are added as it grows. Default: "
               + MetaServerConfig.DATA_GROUPS_DEFAULT)
   private int groups = MetaServerConfig.DATA_GROUPS_DEFAULT;
 

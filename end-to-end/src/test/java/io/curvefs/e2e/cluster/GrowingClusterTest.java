@@ -1,5 +1,7 @@
 package io.curvefs.e2e.cluster;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Checkout;
@@ -7,6 +9,7 @@ import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Daemon;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Storage;
 import io.curvefs.e2e.fixture.WorkUnderWay;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceRequest;
@@ -22,6 +25,8 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Metaservers come, go, move and die while a mount works: it sees no error, and loses nothing. */
 @Timeout(1200)
@@ -73,6 +78,40 @@ class GrowingClusterTest {
   private static boolean hasReplicas(Cluster cluster, int server) throws IOException {
     return balance(cluster).getGroupsList().stream()
         .anyMatch(group -> group.getServersList().contains(server));
+  }
+
+  @ParameterizedTest
+  @ValueSource(ints = {1, 3})
+  void inodes_add_groups_and_a_running_mount_uses_them(int servers) throws Exception {
+    try (Cluster cluster = new Cluster(servers, List.of(), "-Dcurvefs.group_inodes_max=100")) {
+      cluster.createFileSystem(Storage.BUCKET, "train");
+      Mount mount = cluster.mount("train");
+      Shell.bash(mount.root(), "mkdir old; touch old/{1..300}");
+      Await.until(
+          "groups to be planned or added",
+          SOON,
+          () -> balance(cluster).getGroupsPlanned() > 0 || balance(cluster).getGroupsCount() > 4);
+
+      cluster.balanceAndWait();
+
+      Await.until(
+          "new directories in each new group",
+          SOON,
+          () -> {
+            Shell.bash(mount.root(), "echo data > $(mktemp -d new-XXXXXX)/file; sleep 0.5");
+            return balance(cluster).getGroupsList().stream()
+                .filter(group -> group.getGroup() > 3)
+                .allMatch(group -> group.getInodes() > 0);
+          });
+      BalanceReply grown = balance(cluster);
+      assertThat(grown.getGroupsPlanned()).isZero();
+      assertThat(grown.getGroupsList())
+          .hasSize(1 + 6)
+          .allMatch(group -> group.getServersCount() == servers);
+      mount.dropCaches();
+      assertThat(Shell.bash(mount.root(), "cat new-*/file").lines()).containsOnly("data");
+      cluster.fsck("train").ok();
+    }
   }
 
   /** Data of a commit that users have: see the scripts beside it. */

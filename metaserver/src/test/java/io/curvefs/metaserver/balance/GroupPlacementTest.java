@@ -16,9 +16,12 @@ import java.util.Random;
 import java.util.Set;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 class GroupPlacementTest {
   private static final BalanceThresholds LIMITS = BalanceThresholds.DEFAULT;
+  private static final long INODES_MAX = 1000;
 
   private final List<ServerView> servers = new ArrayList<>();
   private final List<GroupView> groups = new ArrayList<>();
@@ -50,7 +53,8 @@ class GroupPlacementTest {
   }
 
   private List<List<ServerId>> choose() {
-    return GroupPlacement.choose(new ClusterPlacementState(servers, groups, List.of()), LIMITS);
+    return GroupPlacement.choose(
+        new ClusterPlacementState(servers, groups, List.of()), LIMITS, INODES_MAX);
   }
 
   /** Forms what is to be formed until there is enough. */
@@ -78,6 +82,47 @@ class GroupPlacementTest {
     server(5, "", false, Duration.ofMinutes(1));
     server(6, "", false, Duration.ofMinutes(1), Duration.ZERO);
     firstGroups(3);
+
+    assertThat(choose()).isEmpty();
+  }
+
+  private void setInodes(long inodes) {
+    GroupView old = groups.get(1);
+    groups.set(
+        1,
+        new GroupView(
+            old.id(), old.members(), old.leader(), Set.of(), new ReplicaCost(0, inodes, 0)));
+  }
+
+  @ParameterizedTest
+  @CsvSource({"2999, 3", "3000, 6", "5999, 6", "6000, 12", "12000, 24", "1000000000, 24"})
+  void three_servers_double_their_groups_with_the_inodes_up_to_a_limit(long inodes, int expected) {
+    servers(3);
+    firstGroups(3);
+    setInodes(inodes);
+
+    assertThat(
+            GroupPlacement.countMissing(
+                new ClusterPlacementState(servers, groups, List.of()), LIMITS, INODES_MAX))
+        .isEqualTo(expected - 3);
+    assertThat(grow()).hasSize(expected - 3).allMatch(group -> group.members().size() == 3);
+  }
+
+  @Test
+  void a_single_server_gains_groups_too() {
+    servers(1);
+    IntStream.rangeClosed(0, 1).forEach(id -> group(List.of(new ServerId(1)), true));
+    setInodes(INODES_MAX);
+
+    assertThat(grow()).hasSize(2).allMatch(group -> group.members().size() == 1);
+  }
+
+  @Test
+  void three_servers_create_no_group_without_redundancy_while_one_is_down() {
+    servers(2);
+    server(3, "", false, Duration.ofHours(1));
+    firstGroups(3);
+    setInodes(3 * INODES_MAX);
 
     assertThat(choose()).isEmpty();
   }

@@ -26,17 +26,20 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Expands a cluster that has gained metaservers: creates Raft groups for them, and a partition of
+ * Expands a cluster that has gained metaservers or inodes: creates Raft groups, and a partition of
  * every file system in each group, so that new directories are placed there too. If interrupted,
  * the next leader resumes from the tables. Not thread-safe.
  *
- * <p>Groups are added while all have leaders, and the cluster has more than three settled servers
- * and fewer than four groups per server. A new server is not settled at once, because it may be a
- * replacement, unless a command requests balancing.
+ * <p>Groups are added while all have leaders, and the cluster has too few for its inodes, or more
+ * than three settled servers and fewer than four groups per server. A new server is not settled at
+ * once, because it may be a replacement, unless a command requests balancing.
  */
 public record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
   private static final Logger log = LoggerFactory.getLogger(ClusterExpander.class);
   private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
+
+  /** The average number of inodes at which groups are added. Tests lower it with the property. */
+  private static final long GROUP_INODES_MAX = Long.getLong("curvefs.group_inodes_max", 10_000_000);
 
   /** Creates some of the missing groups. */
   public void formGroups(LeaderTerm leaderTerm) throws IOException {
@@ -51,7 +54,7 @@ public record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
     }
     int last = tables.groups().stream().mapToInt(GroupInfo::getId).max().orElse(0);
     FormGroups.Builder form = FormGroups.newBuilder();
-    for (List<ServerId> members : GroupPlacement.choose(picture, limits)) {
+    for (List<ServerId> members : GroupPlacement.choose(picture, limits, GROUP_INODES_MAX)) {
       form.addGroups(
           GroupInfo.newBuilder()
               .setId(++last)
@@ -77,7 +80,7 @@ public record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
             .filter(group -> group.id().value() != 0 && !isReady(group, active))
             .count();
     BalanceThresholds limits = BalanceStepExecutor.limits(tables).withoutMinimumUptime();
-    return (int) starting + GroupPlacement.countMissing(picture, limits);
+    return (int) starting + GroupPlacement.countMissing(picture, limits, GROUP_INODES_MAX);
   }
 
   /** A group gets its partitions only after it has elected a leader. */

@@ -62,6 +62,9 @@ class ClusterExpanderTest {
   /** A group that does not answer. */
   private int broken;
 
+  /** The inodes that the leader of group 1 reports. */
+  private long inodes;
+
   private CompletableFuture<ParticipateReply> ask(
       RaftGroupId group, ParticipateRequest request, Deadline deadline) {
     if (group.value() == broken) {
@@ -133,7 +136,12 @@ class ClusterExpanderTest {
               .setRoutingEpoch(coordinator.tables().cluster().getRoutingEpoch());
       for (int group = 0; group <= lastLed; group++) {
         if (coordinator.tables().membersOf(group).indexOf(server) == 0) {
-          beat.addGroups(GroupLoad.newBuilder().setGroup(group).setLeader(true).setTerm(1));
+          beat.addGroups(
+              GroupLoad.newBuilder()
+                  .setGroup(group)
+                  .setLeader(true)
+                  .setTerm(1)
+                  .setInodes(group == 1 ? inodes : 0));
         }
       }
       coordinator.leaderTerm().reports().add(beat.build());
@@ -206,6 +214,33 @@ class ClusterExpanderTest {
     assertThat(fileSystem().getOpenPartitions()).isZero();
     round();
     assertThat(groups()).hasSize(16);
+  }
+
+  private int pendingGroups() {
+    return ClusterExpander.pendingGroups(
+        coordinator.leaderTerm().reports().picture(coordinator.tables(), List.of()),
+        coordinator.tables());
+  }
+
+  @Test
+  void inodes_add_the_planned_groups_once_balancing_is_resumed() throws Exception {
+    inodes = 120_000_000;
+    beat(14);
+    propose(
+        CoordinatorChange.newBuilder().setSetBalancing(SetBalancing.newBuilder().setPaused(true)));
+    round();
+    assertThat(groups()).hasSize(14);
+    assertThat(pendingGroups()).isZero();
+
+    propose(CoordinatorChange.newBuilder().setSetBalancing(SetBalancing.getDefaultInstance()));
+    assertThat(pendingGroups()).isEqualTo(10);
+    for (int i = 0; i < 10; i++) {
+      round();
+      beat(groups().size());
+    }
+    assertThat(groups()).hasSize(24);
+    assertThat(fileSystem().getPartitionGroupsList()).hasSize(24);
+    assertThat(pendingGroups()).isZero();
   }
 
   @Test
