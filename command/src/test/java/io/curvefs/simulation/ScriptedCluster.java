@@ -47,14 +47,14 @@ public final class ScriptedCluster {
   /** A mount without leases, which the test may call directly. */
   final SimulatedMount observer;
 
-  private ScriptedCluster(Simulation simulation, int servers) throws Exception {
+  private ScriptedCluster(Simulation simulation, int servers, int groups) throws Exception {
     this.simulation = simulation;
     cluster =
         new SimulatedCluster(
             simulation,
             new SimulatedNetwork(simulation),
             new SimulatedBucket(simulation),
-            new SimulatedCluster.Config(1, servers, 2, LeasePeriods.DEFAULT));
+            new SimulatedCluster.Config(1, servers, groups, LeasePeriods.DEFAULT));
     raft = cluster.raft();
     admin = new AdminClient(cluster, simulation.driver());
     cluster.servers().forEach(Machine::start);
@@ -70,12 +70,16 @@ public final class ScriptedCluster {
   }
 
   public static void run(int servers, Script script) {
+    run(servers, 2, script);
+  }
+
+  static void run(int servers, int groups, Script script) {
     try (Simulation simulation = new Simulation(1)) {
       simulation
           .driver()
           .after(SIMULATED_MAX)
           .execute(() -> simulation.fail("the test hangs\n" + simulation.describeBlockedTasks()));
-      simulation.run(() -> script.run(new ScriptedCluster(simulation, servers)));
+      simulation.run(() -> script.run(new ScriptedCluster(simulation, servers, groups)));
     }
   }
 

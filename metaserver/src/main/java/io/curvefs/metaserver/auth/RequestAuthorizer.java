@@ -187,7 +187,7 @@ public record RequestAuthorizer(
           }
           yield authorizeTarget(read.getTarget(), method, request, deadline);
         }
-        case KEEP_OPEN ->
+        case KEEP_OPEN -> // the parts of a shared poll have no file system or session of their own
             authorizeTarget(((KeepOpenRequest) request).getTarget(), method, request, deadline);
         case MUTATE -> {
           MutateRequest mutate = (MutateRequest) request;

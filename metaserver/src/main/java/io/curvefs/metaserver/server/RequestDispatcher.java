@@ -12,6 +12,7 @@ import io.curvefs.metaserver.integrity.ReplicaHealth;
 import io.curvefs.metaserver.node.ServerMetrics;
 import io.curvefs.metaserver.service.NamespaceService;
 import io.curvefs.metaserver.service.PendingWriteService;
+import io.curvefs.metaserver.service.SharedPoll;
 import io.curvefs.metaserver.service.ViewReader;
 import io.curvefs.metaserver.store.RowStoreClosedException;
 import io.curvefs.metaserver.store.RowStoreFailedException;
@@ -39,7 +40,7 @@ import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.rpc.RpcErrors;
 import io.curvefs.runtime.rpc.RpcHandler;
 import io.curvefs.runtime.rpc.RpcMethod;
-import io.curvefs.runtime.time.HostClock;
+import io.curvefs.runtime.time.Scheduler;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -70,7 +71,7 @@ record RequestDispatcher(
     Function<HelloRequest, HelloReply> hello,
     Supplier<String> cluster,
     ServerMetrics metrics,
-    HostClock clock,
+    Scheduler scheduler,
     Function<List<Integer>, CompletableFuture<List<Integer>>> unreachable,
     Executor readers,
     Executor control)
@@ -78,10 +79,11 @@ record RequestDispatcher(
   @Override
   public CompletableFuture<? extends MessageLite> handle(
       RpcMethod method, MessageLite request, Deadline deadline) {
-    long begun = clock.nanoTime();
+    long begun = scheduler.nanoTime();
     return dispatch(method, request, deadline)
         .whenComplete(
-            (answer, failure) -> metrics.recordRequest(method, request, clock.nanoTime() - begun));
+            (answer, failure) ->
+                metrics.recordRequest(method, request, scheduler.nanoTime() - begun));
   }
 
   private CompletableFuture<? extends MessageLite> dispatch(
@@ -114,6 +116,13 @@ record RequestDispatcher(
       }
       case KEEP_OPEN -> {
         KeepOpenRequest keep = (KeepOpenRequest) request;
+        if (keep.getPartsCount() > 0) {
+          yield SharedPoll.handle(
+              scheduler,
+              keep,
+              (part, isAbandoned) ->
+                  inGroup(part.getTarget(), group -> namespace.keepOpen(group, part, isAbandoned)));
+        }
         yield inGroup(keep.getTarget(), group -> namespace.keepOpen(group, keep));
       }
       case PARTICIPATE -> {

@@ -15,6 +15,7 @@ import io.curvefs.runtime.rpc.RpcErrors;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.function.BooleanSupplier;
 
 /** Serves client requests to a data group. Never blocks. Thread-safe. */
 public final class NamespaceService {
@@ -114,6 +115,12 @@ public final class NamespaceService {
 
   public CompletableFuture<KeepOpenReply> keepOpen(
       MetadataRaftGroup group, KeepOpenRequest request) {
-    return openReports.handle(group, request);
+    return keepOpen(group, request, () -> false);
+  }
+
+  /** Handles one part of a {@link SharedPoll}. */
+  public CompletableFuture<KeepOpenReply> keepOpen(
+      MetadataRaftGroup group, KeepOpenRequest request, BooleanSupplier isAbandoned) {
+    return openReports.handle(group, request, isAbandoned);
   }
 }

@@ -20,6 +20,7 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -27,7 +28,13 @@ import org.jspecify.annotations.Nullable;
  * the responses. Thread-safe.
  */
 record OpenFileReportService(PartitionPlacement placement, SessionAdmission admission) {
-  CompletableFuture<KeepOpenReply> handle(MetadataRaftGroup group, KeepOpenRequest request) {
+  /**
+   * Handles a report or a poll.
+   *
+   * @param isAbandoned whether the response is no longer needed; see {@link SharedPoll}
+   */
+  CompletableFuture<KeepOpenReply> handle(
+      MetadataRaftGroup group, KeepOpenRequest request, BooleanSupplier isAbandoned) {
     LeaderState leadership = group.leadership();
     if (leadership == null) {
       return CompletableFuture.failedFuture(new NotLeaderException(null));
@@ -61,9 +68,12 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
                   !opens.needsReport(session)
                       && (request.getFullList() || request.getTerm() == leadership.term());
               KeepOpenReply.Builder reply =
-                  KeepOpenReply.newBuilder().setTerm(leadership.term()).setSendFullList(!known);
+                  KeepOpenReply.newBuilder()
+                      .setTerm(leadership.term())
+                      .setSendFullList(!known)
+                      .setSharedWaitMillis((int) leases.periods().pollMillisMax());
               return known && request.getWaitMillis() > 0 && placement.haveLeases()
-                  ? lease(group, leadership, session, request, reply)
+                  ? lease(group, leadership, session, request, reply, isAbandoned)
                   : CompletableFuture.completedFuture(reply.build());
             });
   }
@@ -99,7 +109,8 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
       LeaderState leadership,
       SessionId session,
       KeepOpenRequest request,
-      KeepOpenReply.Builder reply) {
+      KeepOpenReply.Builder reply,
+      BooleanSupplier isAbandoned) {
     InodeLeaseTable leases = leadership.leases();
     InodeLeaseTable.LeaseRenewal renewal = leases.renew(session);
     reply.setLease(renewal.lease()).setLeaseMillis((int) renewal.period().toMillis());
@@ -115,11 +126,14 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
                     Math.min(request.getWaitMillis(), leases.periods().pollMillisMax())));
     return wait.thenCompose(
             waited ->
-                group.leadership() == leadership
+                group.leadership() == leadership && !isAbandoned.getAsBoolean()
                     ? group.raft().readBarrier(mark)
                     : CompletableFuture.completedFuture(null))
         .thenCompose(
             passed -> {
+              if (isAbandoned.getAsBoolean()) { // it may have skipped the barrier
+                return RpcErrors.failedWith(ErrorCode.BUSY, "the shared poll has ended");
+              }
               // the new leader is waiting for this session's report
               if (group.leadership() != leadership) {
                 return CompletableFuture.failedFuture(new NotLeaderException(null));

@@ -32,6 +32,7 @@ import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.ServerStatsRequest;
 import io.curvefs.proto.Session;
+import io.curvefs.proto.SharedPollPart;
 import io.curvefs.proto.Target;
 import io.curvefs.proto.TokenContent;
 import io.curvefs.proto.Volume;
@@ -160,6 +161,14 @@ class RequestAuthorizerTest {
         }
       }
     }
+    requests.add(
+        new Request(
+            "KEEP_OPEN shared",
+            RpcMethod.KEEP_OPEN,
+            KeepOpenRequest.newBuilder()
+                .setTarget(Target.newBuilder().setFileSystem(fileSystem).setSession(session))
+                .addParts(SharedPollPart.newBuilder().setGroup(1))
+                .build()));
     requests.add(
         new Request(
             "KEY as founder", RpcMethod.KEY, KeyRequest.newBuilder().setInitialServer(1).build()));
@@ -421,6 +430,7 @@ class RequestAuthorizerTest {
             "MUTATE set_lock",
             "MUTATE reclaim_locks",
             "KEEP_OPEN",
+            "KEEP_OPEN shared",
             "HELLO",
             "STATS",
             "COORDINATE get_routing",

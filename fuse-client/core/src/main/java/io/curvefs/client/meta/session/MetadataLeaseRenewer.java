@@ -27,7 +27,8 @@ import org.slf4j.LoggerFactory;
 /**
  * Renews a lease for each Raft group that this mount uses, with back-to-back long polls that the
  * leader completes early to recall cached metadata. Never blocks, because mutations by other mounts
- * wait for this mount's acknowledgement. Thread-safe.
+ * wait for this mount's acknowledgement. {@link PollSharingTransport} combines the polls of idle
+ * groups. Thread-safe.
  */
 final class MetadataLeaseRenewer implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(MetadataLeaseRenewer.class);
