@@ -196,7 +196,7 @@ def run(bench: Fixture) -> None:
     os.environ.setdefault("CURVEFS_JAVA_FLAGS", "-XX:+TieredCompilation")
     needed = DISK_BYTES_SPARE + DISK_BYTES_PER_FILE * bench.options.files[-1] * METASERVERS
     require(shutil.disk_usage(bench.host.root).free > needed, f"--data needs {needed / 2**30:.0f} GiB of free space")
-    for size in bench.options.files:
+    for size in reversed(bench.options.files):
         for build in bench.turns(bench.builds):
             progress(f"{size:,} files on {build.name}")
             with bench.host.scope() as host:
