@@ -32,7 +32,6 @@ import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.Iterator;
 import java.util.List;
@@ -121,35 +120,36 @@ class BucketBackupsTest {
   @Test
   @Tag("extended")
   void a_bounded_number_of_parts_is_uploaded_in_parallel() throws Exception {
-    List<BackupRow> rows = incompressibleRows(PartOutputStream.PUTS_MAX + 2);
+    int bytes = (PartOutputStream.PUTS_MAX + 2) * PartOutputStream.PART_BYTES;
     store.hold(Operation.PUT);
-    FutureTask<Boolean> written =
+    FutureTask<Long> written =
         new FutureTask<>(
             () -> {
-              write(rows);
-              return true;
+              // Without the compression, the writer can wait only for an upload.
+              PartOutputStream parts = new PartOutputStream(Scheduler.SYSTEM, bucket, "parts");
+              parts.write(new byte[bytes]);
+              return parts.finish();
             });
     Thread writer = new Thread(written);
     writer.start();
-    while (writer.isAlive() && !waitsForUpload(writer)) {
+    while (writer.isAlive() && writer.getState() != Thread.State.WAITING) {
       writer.join(10);
     }
     assertThat(store.held(Operation.PUT)).isEqualTo(PartOutputStream.PUTS_MAX);
 
     store.heal();
-    written.get();
-    assertThat(bucket.list().get(0).parts()).hasSize(PartOutputStream.PUTS_MAX + 2);
-    assertThat(read()).isEqualTo(rows);
+    assertThat(written.get()).isEqualTo(bytes);
   }
 
-  /** The writer also waits for the compression. */
-  private static boolean waitsForUpload(Thread writer) {
-    return Arrays.stream(writer.getStackTrace())
-            .anyMatch(
-                frame ->
-                    frame.getClassName().equals(PartOutputStream.class.getName())
-                        && frame.getMethodName().equals("await"))
-        && writer.getState() == Thread.State.WAITING;
+  @Test
+  @Tag("extended")
+  void a_backup_of_more_parts_than_are_uploaded_at_once_is_read_back() throws Exception {
+    List<BackupRow> rows = incompressibleRows(PartOutputStream.PUTS_MAX + 2);
+
+    write(rows);
+
+    assertThat(bucket.list().get(0).parts()).hasSize(PartOutputStream.PUTS_MAX + 2);
+    assertThat(read()).isEqualTo(rows);
   }
 
   @Test
