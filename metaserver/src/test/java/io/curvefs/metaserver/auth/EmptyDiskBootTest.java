@@ -103,8 +103,11 @@ class EmptyDiskBootTest {
         RocksIterator entries = logs.newIterator()) {
       for (entries.seekToFirst(); entries.isValid(); entries.next()) {
         byte[] key = entries.key();
-        if (key.length > Long.BYTES && ByteBuffer.wrap(key).getLong(key.length - Long.BYTES) == 2) {
-          byte[] entry = entries.value();
+        byte[] entry = entries.value();
+        // An entry that changes the members, as after an election, also has an empty marker.
+        if (entry.length > 0
+            && key.length > Long.BYTES
+            && ByteBuffer.wrap(key).getLong(key.length - Long.BYTES) == 2) {
           entry[0] ^= 1;
           logs.put(key, entry);
         }
