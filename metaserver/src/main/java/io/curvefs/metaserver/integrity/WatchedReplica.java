@@ -38,8 +38,11 @@ public final class WatchedReplica implements ReplicaWatcher {
   private static final Logger log = LoggerFactory.getLogger(WatchedReplica.class);
   private static final String FILE = "checked";
 
-  /** Reads 100 GB in under four hours, and takes a few percent of a core. */
-  private static final long WEEKLY_BYTES_PER_SECOND = 8 << 20;
+  /** At this rate, a weekly check takes about 3 % of a server's CPU time. */
+  private static final long WEEKLY_BYTES_PER_CORE_SECOND = 1 << 20;
+
+  /** Reads 100 GB in under four hours. */
+  private static final long WEEKLY_BYTES_PER_SECOND_MAX = 8 << 20;
 
   private static final int BATCH_ROWS = 1000;
   private static final int BATCH_BYTES = 256 << 10;
@@ -184,7 +187,8 @@ public final class WatchedReplica implements ReplicaWatcher {
   }
 
   private void run(long index, CheckReplicas check, RowSnapshot rows, long queued) {
-    long rate = check.getBytesPerSecond() > 0 ? check.getBytesPerSecond() : WEEKLY_BYTES_PER_SECOND;
+    long rate =
+        check.getBytesPerSecond() > 0 ? check.getBytesPerSecond() : weeklyRate(scheduler.cores());
     try {
       Pace pace = new Pace(index, rate);
       RaftGroupReplica<?> replica;
@@ -211,6 +215,11 @@ public final class WatchedReplica implements ReplicaWatcher {
     } finally {
       abandon(index);
     }
+  }
+
+  /** Returns the bytes a second that a weekly check reads. */
+  static long weeklyRate(int cores) {
+    return Math.min(cores * WEEKLY_BYTES_PER_CORE_SECOND, WEEKLY_BYTES_PER_SECOND_MAX);
   }
 
   private static RowDigest digest(RowSnapshot rows, Pace pace) {
