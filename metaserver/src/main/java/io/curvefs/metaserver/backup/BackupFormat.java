@@ -34,7 +34,10 @@ final class BackupFormat {
   static final int VERSION_FORMAT_10 = 7;
 
   /** The same layout, for a cluster with format version 11. */
-  static final int VERSION_MAX = 8;
+  static final int VERSION_FORMAT_11 = 8;
+
+  /** The same layout, for a cluster with format version 12. */
+  static final int VERSION_MAX = 9;
 
   /** Maximum frame size; large enough for a metaserver response. */
   static final int FRAME_BYTES_MAX = 64 << 20;
@@ -49,8 +52,11 @@ final class BackupFormat {
 
   /** Returns the lowest version that keeps builds from restoring rows that they would misuse. */
   static int versionFor(BackupHeader header) {
+    if (header.getFormatVersion() >= 12) {
+      return VERSION_MAX;
+    }
     if (header.getFormatVersion() >= 10) {
-      return header.getFormatVersion() == 10 ? VERSION_FORMAT_10 : VERSION_MAX;
+      return header.getFormatVersion() == 10 ? VERSION_FORMAT_10 : VERSION_FORMAT_11;
     }
     if (header.getFormatVersion() >= 8) {
       return header.getFormatVersion() == 8 ? VERSION_FORMAT_8 : VERSION_FORMAT_9;

@@ -243,6 +243,11 @@ public final class BackupService implements AutoCloseable {
         });
   }
 
+  /** Whether a view reads this server's replica of a group. */
+  public boolean hasViewOf(RaftGroupId group) {
+    return views.keySet().stream().anyMatch(key -> key.group.equals(group));
+  }
+
   @Override
   public void close() {
     timer.shutdownNow();

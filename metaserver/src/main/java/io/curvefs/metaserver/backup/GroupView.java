@@ -12,6 +12,7 @@ import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.SplitKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.BackupRead;
@@ -235,16 +236,25 @@ final class GroupView {
     BackupReply.Builder reply = BackupReply.newBuilder();
     ByteString after = read.getAfter();
     int room = BYTES_PER_RESPONSE;
+    boolean hasForeignRows = rows.get(SplitKeys.foreignRowsMarker()) != null;
     for (ByteString prefix : prefixes) {
       boolean isAhead = after.isEmpty() || order.compare(prefix, after) > 0;
-      if (room > 0 && (isAhead || after.startsWith(prefix))) {
-        // One scan, because each seek reads a block of every level and backups bypass the cache.
-        byte[] start = isAhead ? null : after.toByteArray();
+      boolean hasMore = isAhead || after.startsWith(prefix);
+      byte[] start = isAhead ? null : after.toByteArray();
+      // Usually one scan, because each seek reads a block of every level and backups bypass the
+      // cache.
+      while (room > 0 && hasMore) {
+        hasMore = false;
         for (RowView.Row row : rows.scan(prefix.toByteArray(), start, Integer.MAX_VALUE, room)) {
-          after = ByteString.copyFrom(row.key());
-          reply.addRows(
-              BackupRow.newBuilder().setKey(after).setValue(ByteString.copyFrom(row.value())));
-          room -= row.key().length + row.value().length;
+          start = row.key();
+          if (hasForeignRows && SplitKeys.isForeign(rows, start)) {
+            hasMore = true; // the skipped row has used up room in the scan, but not in the reply
+          } else {
+            after = ByteString.copyFrom(start);
+            reply.addRows(
+                BackupRow.newBuilder().setKey(after).setValue(ByteString.copyFrom(row.value())));
+            room -= start.length + row.value().length;
+          }
         }
       }
     }

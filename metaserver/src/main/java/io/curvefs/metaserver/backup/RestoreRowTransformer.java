@@ -4,8 +4,10 @@ import com.google.protobuf.UnsafeByteOperations;
 import io.curvefs.metaserver.state.ProtobufFieldReader;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.metaserver.store.SplitKeys;
 import io.curvefs.proto.Cluster;
 import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.GroupSplit;
 import io.curvefs.proto.Inode;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.PendingWrites;
@@ -26,6 +28,8 @@ final class RestoreRowTransformer {
   private static final byte FILE_SYSTEM = RowKeys.fileSystems()[0];
   private static final byte SERVER = RowKeys.servers()[0];
   private static final byte REPLICA_MOVE = RowKeys.replicaMoves()[0];
+  private static final byte SEAL = SplitKeys.seal()[0];
+  private static final byte SPLIT = SplitKeys.splits()[0];
   private static final byte FILE_LOCKS = RowKeys.fileLocks()[0];
   private static final byte LIVE_SESSION = RowKeys.liveSessions()[0];
 
@@ -76,6 +80,9 @@ final class RestoreRowTransformer {
     }
     if (table == SERVER || table == REPLICA_MOVE) {
       return null; // each server registers its address at startup and has a replica of every group
+    }
+    if (table == SEAL || (table == SPLIT && !row.parse(GroupSplit.parser()).getDone())) {
+      return null; // the backup has the parent of an unfinished split, which simply continues
     }
     if (table == FILE_LOCKS) {
       return null; // a mount must not reclaim the locks that it held at the time of the backup

@@ -91,6 +91,7 @@ final class CoordinatorAccessPolicy {
           JOIN_SERVER,
           REMOVE_SERVER,
           MOVE_REPLICA,
+          SPLIT_GROUP,
           DRAIN_SERVER,
           BALANCE_LIMITS,
           CREATE_TOKEN,

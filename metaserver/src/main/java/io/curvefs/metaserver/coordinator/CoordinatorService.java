@@ -19,6 +19,7 @@ import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.membership.BalanceLimitsHandler;
 import io.curvefs.metaserver.coordinator.membership.BalanceStepExecutor;
+import io.curvefs.metaserver.coordinator.membership.GroupSplitter;
 import io.curvefs.metaserver.coordinator.membership.ReplicaMover;
 import io.curvefs.metaserver.coordinator.membership.ServerDrainer;
 import io.curvefs.metaserver.coordinator.membership.ServerJoinLeaveHandler;
@@ -66,6 +67,7 @@ public final class CoordinatorService {
   private final BalanceStepExecutor balance;
   private final BucketBackupJob backups;
   private final ReplicaMover moves;
+  private final GroupSplitter splits;
   private final CacheClusterRequestHandler cacheClusters;
   private final SiteRequestHandler sites;
   private final SettingsRequestHandler settings;
@@ -94,6 +96,7 @@ public final class CoordinatorService {
       BalanceStepExecutor balance,
       BucketBackupJob backups,
       ReplicaMover moves,
+      GroupSplitter splits,
       ServerDrainer leaving,
       ViewService views,
       Supplier<@Nullable ClusterKey> key) {
@@ -108,6 +111,7 @@ public final class CoordinatorService {
     this.balance = balance;
     this.backups = backups;
     this.moves = moves;
+    this.splits = splits;
     this.cacheClusters = new CacheClusterRequestHandler(coordinator);
     this.sites = new SiteRequestHandler(coordinator);
     this.settings = new SettingsRequestHandler(coordinator);
@@ -138,7 +142,10 @@ public final class CoordinatorService {
     CallerIdentity caller = request.getCaller();
     return switch (request.getKindCase()) {
       case GET_ROUTING ->
-          coordinator.query(tables -> routing(tables, request.getGetRouting(), caller));
+          coordinator.query(
+              latest ->
+                  coordinator.atOneInstant(
+                      tables -> routing(tables, request.getGetRouting(), caller)));
       case LIST_FS ->
           coordinator.query(tables -> list(leaderTerm, tables, request.getListFs(), caller));
       case LIST_CLIENTS ->
@@ -239,6 +246,7 @@ public final class CoordinatorService {
       case MOVE_SOURCES -> sources.move(leaderTerm, request.getMoveSources(), caller.getGrant());
       case VIEW -> views.handle(leaderTerm, request.getView());
       case MOVE_REPLICA -> moves.handle(leaderTerm, request.getMoveReplica());
+      case SPLIT_GROUP -> splits.handle(leaderTerm, request.getSplitGroup());
       case JOIN_SERVER -> membership.join(leaderTerm, request.getJoinServer());
       case REMOVE_SERVER -> membership.remove(leaderTerm, request.getRemoveServer());
       case DRAIN_SERVER -> leaving.handle(leaderTerm, request.getDrainServer());
@@ -320,12 +328,16 @@ public final class CoordinatorService {
             tokens.registerServerToken(leaderTerm, tables, heartbeat),
             rotation.endGraceIfDue(leaderTerm, tables));
     if (tables.servers().contains(heartbeat.getServer())) {
-      return listed.thenApply(done -> heartbeatResponse(leaderTerm, tables));
+      return listed.thenApply(done -> heartbeatResponse(leaderTerm));
     }
     return coordinator.propose(
         leaderTerm,
         ServerJoinLeaveHandler.register(heartbeat.getServer()),
-        outcome -> heartbeatResponse(leaderTerm, coordinator.tables()));
+        outcome -> heartbeatResponse(leaderTerm));
+  }
+
+  private CoordinateReply heartbeatResponse(LeaderTerm leaderTerm) {
+    return coordinator.atOneInstant(tables -> heartbeatResponse(leaderTerm, tables));
   }
 
   private static CoordinateReply heartbeatResponse(

@@ -68,6 +68,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
   private final DeletionScheduler deletions;
   private final ChunkCompactor compactor;
   private final QuotaRecounter recounts;
+  private final ForeignRowSweeper foreignRows = new ForeignRowSweeper();
   private final DeletedFileBlockReclaimer deletedFileReclaimer;
   private final QuarantineReleaser quarantineReleaser;
   private final BlockGroupReconciler blockGroups;
@@ -183,6 +184,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
           () -> repeat(() -> TruncationReclaimer.free(group, leadership, fileSystem.getId())));
     }
     repeat(() -> orphans.reclaim(group, leadership));
+    repeat(() -> foreignRows.step(group, leadership));
   }
 
   /** A step under a shorter retention would purge what is deleted after the setting has changed. */

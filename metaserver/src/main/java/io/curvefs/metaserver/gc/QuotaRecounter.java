@@ -7,6 +7,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
+import io.curvefs.metaserver.state.ChildRows;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.TransactionLocks;
 import io.curvefs.metaserver.store.RowKeys;
@@ -135,6 +136,7 @@ record QuotaRecounter(GroupLeaderClient groups) {
                   MoveIntoTrees.newBuilder()
                       .setFileSystem(fileSystem.getId())
                       .setSourceGroup(home.id().value())
+                      .addAllSourceAncestors(ChildRows.ancestors(home.rows()))
                       .setSourceIndex(index))
           .addInodes(set);
       if (++count == NAMES_PER_ENTRY) {

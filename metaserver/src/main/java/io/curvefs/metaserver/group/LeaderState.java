@@ -28,6 +28,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.IntPredicate;
 import java.util.function.Predicate;
@@ -90,6 +91,9 @@ public final class LeaderState {
 
   /** Transactions that this leader has not yet committed or aborted. */
   private final Set<TransactionId> undecided = ConcurrentHashMap.newKeySet();
+
+  /** The number of attempts to seal the group that are waiting for its transactions to finish. */
+  private final AtomicInteger drains = new AtomicInteger();
 
   /**
    * Initializes the state from the rows.
@@ -349,5 +353,18 @@ public final class LeaderState {
 
   public boolean isUndecided(TransactionId id) {
     return undecided.contains(id);
+  }
+
+  /** Keeps new transactions out of the group until {@link #endDrain}. They back off and retry. */
+  public void beginDrain() {
+    drains.incrementAndGet();
+  }
+
+  public void endDrain() {
+    drains.decrementAndGet();
+  }
+
+  public boolean isDraining() {
+    return drains.get() > 0;
   }
 }

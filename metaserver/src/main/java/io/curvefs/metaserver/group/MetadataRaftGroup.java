@@ -14,6 +14,7 @@ import io.curvefs.metaserver.session.RecallCounters;
 import io.curvefs.metaserver.session.RecentRefusals;
 import io.curvefs.metaserver.session.SessionOpenInodeTracker.FileKey;
 import io.curvefs.metaserver.state.ChangedInodes;
+import io.curvefs.metaserver.state.DataGroupStateMachine;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Effect;
@@ -35,6 +36,7 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.IntPredicate;
 import java.util.function.Predicate;
@@ -62,7 +64,10 @@ public final class MetadataRaftGroup {
   private final LongAdder requests = new LongAdder();
   private final LongAdder kernelNameWaits = new LongAdder();
   private final RecallCounters recalls = new RecallCounters();
-  private volatile @Nullable LeaderState leadership;
+
+  /** Null while this server does not lead, and for ever once the group is sealed. */
+  private final AtomicReference<@Nullable LeaderState> leadership = new AtomicReference<>();
+
   private volatile Runnable leadershipListener = () -> {};
 
   /**
@@ -94,7 +99,10 @@ public final class MetadataRaftGroup {
         new LeadershipListener() {
           @Override
           public void started(long term) {
-            leadership =
+            if (DataGroupStateMachine.isSealed(raft.rows())) {
+              return;
+            }
+            leadership.set(
                 new LeaderState(
                     raft.id(),
                     term,
@@ -104,24 +112,25 @@ public final class MetadataRaftGroup {
                     hasEarlierHistory,
                     recalls,
                     sentRefusals,
-                    scheduler);
+                    scheduler));
             leadershipListener.run();
           }
 
           @Override
           public void stopped() {
-            LeaderState ended = leadership;
-            leadership = null;
-            if (ended != null) {
-              // the free-space map is large, and background tasks keep references to old terms
-              ended.space().end();
-              scheduler.after(Duration.ZERO).execute(ended.locks()::close);
-              scheduler
-                  .after(Duration.ZERO)
-                  .execute(ended.leases()::close); // completes all waiters
-            }
+            endLeadership();
           }
         });
+  }
+
+  private void endLeadership() {
+    LeaderState ended = leadership.getAndSet(null);
+    if (ended != null) {
+      // the free-space map is large, and background tasks keep references to old terms
+      ended.space().end();
+      scheduler.after(Duration.ZERO).execute(ended.locks()::close);
+      scheduler.after(Duration.ZERO).execute(ended.leases()::close); // completes all waiters
+    }
   }
 
   /** Counts a request that this server serves as the leader. */
@@ -179,7 +188,25 @@ public final class MetadataRaftGroup {
 
   /** Returns the leader state, or null if this server is not the leader. */
   public @Nullable LeaderState leadership() {
-    return leadership;
+    return leadership.get();
+  }
+
+  /**
+   * Like {@link RaftGroupReplica#readBarrier()}, but fails once the group is sealed. A former
+   * leader passes the barrier as a follower, and the children may have changed the rows by then.
+   */
+  public CompletableFuture<@Nullable Void> readBarrier() {
+    return readBarrier(raft.barrierMark());
+  }
+
+  /** Like {@link #readBarrier()}, for a {@link RaftGroupReplica#barrierMark}. */
+  public CompletableFuture<@Nullable Void> readBarrier(long mark) {
+    return raft.readBarrier(mark)
+        .thenCompose(
+            passed ->
+                DataGroupStateMachine.isSealed(rows())
+                    ? CompletableFuture.failedFuture(new NotLeaderException(null))
+                    : CompletableFuture.completedFuture(null));
   }
 
   /**
@@ -187,10 +214,10 @@ public final class MetadataRaftGroup {
    * since {@code since}. On success, the leader's in-memory state is as current as the rows.
    */
   public CompletableFuture<@Nullable Void> barrier(LeaderState since) {
-    return raft.readBarrier()
+    return readBarrier()
         .thenCompose(
             passed ->
-                leadership == since
+                leadership() == since
                     ? CompletableFuture.completedFuture(null)
                     : CompletableFuture.failedFuture(new NotLeaderException(null)));
   }
@@ -230,7 +257,7 @@ public final class MetadataRaftGroup {
             isStalled(leader, mutation.getFileSystem(), mutation.getEffectsList()),
             nameDelay(leader, change, mutation),
             () ->
-                leadership == leader
+                leadership() == leader
                     ? proposeBefore(deadline, leader, time, mutation)
                     : RpcErrors.failed(
                         new ErrorCodeException(ErrorCode.BUSY, "the group's leader has changed")));
@@ -479,6 +506,9 @@ public final class MetadataRaftGroup {
       Timestamp time,
       PrepareTransaction.Builder prepare,
       @Nullable SessionId changer) {
+    if (leader.isDraining()) {
+      return CompletableFuture.completedFuture(CONFLICT);
+    }
     InodeChange change =
         beginTransactionPart(
             leader, prepare.getFileSystem(), prepare.getEffectsList(), null, changer);
@@ -523,7 +553,7 @@ public final class MetadataRaftGroup {
         blockedFiles,
         committed.unlessCommitted(
             prepare.getId(),
-            () -> raft.propose(entry, leader.term()),
+            () -> append(leader, entry),
             CompletableFuture.completedFuture(CONFLICT)));
   }
 
@@ -570,11 +600,25 @@ public final class MetadataRaftGroup {
     if (faults != null) {
       faults.planned.reached();
     }
-    CompletableFuture<Outcome> outcome = raft.propose(entry, leader.term());
+    CompletableFuture<Outcome> outcome = append(leader, entry);
     if (faults != null) {
       outcome = outcome.whenComplete((done, failure) -> faults.applied.reached());
     }
     return new FreeSpaceUpdater(leader.space(), rows()).follow(entry, outcome);
+  }
+
+  /** To every caller, the leader of a sealed group looks like one that has lost its leadership. */
+  private CompletableFuture<Outcome> append(LeaderState leader, LogEntry entry) {
+    return raft.propose(entry, leader.term())
+        .thenCompose(
+            outcome -> {
+              if (entry.hasSeal() && outcome.getKind() == Outcome.Kind.APPLIED) {
+                endLeadership();
+              }
+              return outcome.getKind() == Outcome.Kind.SEALED
+                  ? CompletableFuture.failedFuture(new NotLeaderException(null))
+                  : CompletableFuture.completedFuture(outcome);
+            });
   }
 
   /** Records in an effect that removes a link whether any session may have the inode open. */

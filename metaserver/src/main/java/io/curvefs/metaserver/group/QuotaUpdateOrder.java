@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
@@ -16,6 +17,11 @@ import java.util.function.Supplier;
 public final class QuotaUpdateOrder {
   @GuardedBy("this")
   private final Map<Integer, Long> newestIndexes = new HashMap<>();
+
+  /** Rejects all further updates from groups whose descendant is sending one. */
+  public synchronized void retire(List<Integer> ancestors) {
+    ancestors.forEach(group -> newestIndexes.put(group, Long.MAX_VALUE));
+  }
 
   /**
    * Proposes an update, unless its group has sent one from a later state.

@@ -175,6 +175,11 @@ public final class DamagedReplicas {
     }
   }
 
+  /** Forgets the damage of a replica whose directory has been deleted. */
+  public synchronized void forget(RaftGroupId group) {
+    problems.remove(group.value());
+  }
+
   /** Deletes the files of old repairs. Call it regularly. */
   public synchronized void expire(long freeBytes) throws IOException {
     if (repairs.isEmpty()) {

@@ -2,6 +2,7 @@ package io.curvefs.metaserver.membership;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.GroupSplits;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.PartitionPlacement;
@@ -69,7 +70,7 @@ public final class ClusterMap implements PartitionPlacement {
   }
 
   public List<HostPort> members(RaftGroupId group) {
-    if (group.value() == 0) {
+    if (group.value() == 0 || splits().isRetired(group)) { // any server says that it is retired
       return coordinator.get();
     }
     return groups().stream()
@@ -119,6 +120,10 @@ public final class ClusterMap implements PartitionPlacement {
    */
   List<Integer> coordinators() {
     return latest.getRouting().getCoordinatorsList();
+  }
+
+  public GroupSplits splits() {
+    return new GroupSplits(latest.getRouting().getSplitsList());
   }
 
   List<ReplicaMove> moves() {

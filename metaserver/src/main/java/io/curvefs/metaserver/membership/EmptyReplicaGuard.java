@@ -99,6 +99,17 @@ public final class EmptyReplicaGuard {
     return isNew || directory.has(group) || mayRejoin(group);
   }
 
+  /**
+   * Like {@link #mayStart}, for a group that a split has created, which has rows even before its
+   * first entry. A majority derived it, so the members that have never hosted it cannot elect each
+   * other.
+   */
+  boolean mayStartChild(RaftGroupId group, Collection<HostPort> others) {
+    return directory.has(group)
+        || (directory.isNew(group) && !others.isEmpty())
+        || mayRejoin(group);
+  }
+
   /** Returns whether a member of an existing group may start an empty replica now. */
   boolean mayRejoin(RaftGroupId group) {
     if (othersCommit(group)) {

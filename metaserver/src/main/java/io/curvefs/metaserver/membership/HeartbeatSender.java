@@ -155,6 +155,7 @@ public final class HeartbeatSender implements SessionLivenessQuery {
   private void runRound() {
     try {
       leaders.scheduler().join(sendHeartbeat());
+      directory.markRetired(map.splits().retired());
       hostNewGroups();
       if (replicaReconciler.reconcile()) {
         leaders
@@ -278,11 +279,15 @@ public final class HeartbeatSender implements SessionLivenessQuery {
             .filter(member -> member.getId() != self.getId())
             .map(LeaderClient::address)
             .toList();
+    RaftGroupId id = new RaftGroupId(group.getId());
+    boolean isChild = !map.splits().originOf(id).equals(id);
     boolean may =
         members.size() == group.getServersCount()
-            && emptyReplicaGuard.mayStart(new RaftGroupId(group.getId()), others);
+            && (isChild
+                ? emptyReplicaGuard.mayStartChild(id, others)
+                : emptyReplicaGuard.mayStart(id, others));
     if (may) {
-      groups.ensure(new RaftGroupId(group.getId()), members.stream().map(RaftNames::of).toList());
+      groups.ensure(id, members.stream().map(RaftNames::of).toList());
     }
     return may;
   }

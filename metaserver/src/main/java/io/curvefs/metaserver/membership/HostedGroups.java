@@ -20,16 +20,19 @@ import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.metaserver.raft.ReplicaRaftProgress;
 import io.curvefs.metaserver.raft.ReplicaWatcher;
 import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.metaserver.state.ChildRows;
 import io.curvefs.metaserver.state.DataGroupStateMachine;
 import io.curvefs.metaserver.store.DamagedDataException;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.metaserver.store.SplitKeys;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.Partition;
+import io.curvefs.proto.SealGroup;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.time.ClockJumpFilter;
 import io.curvefs.runtime.time.Scheduler;
@@ -200,6 +203,51 @@ public final class HostedGroups implements AutoCloseable {
       host.deleteLog(id);
       ensure(id, members);
       health.damaged().onReplaced(id);
+    }
+  }
+
+  /**
+   * Creates and starts the children of a sealed group, unless this server has done so before.
+   *
+   * @param members the Raft addresses of the parent's members
+   * @return false if this server has no replica that has applied the seal
+   */
+  synchronized boolean derive(RaftGroupId parentId, List<HostPort> members) throws IOException {
+    MetadataRaftGroup parent = find(parentId);
+    SealGroup seal =
+        parent == null ? null : parent.rows().get(SplitKeys.seal(), SealGroup.parser());
+    if (parent == null || seal == null) {
+      return false;
+    }
+    boolean areRunning = true;
+    for (int number : seal.getSplit().getChildrenList()) {
+      RaftGroupId child = new RaftGroupId(number);
+      if (!directory.has(child)) {
+        parent
+            .raft()
+            .derive(directory.group(child), members, ChildRows.of(parent.rows(), seal, number));
+      }
+      ensure(child, members);
+      areRunning &= find(child) != null;
+    }
+    return areRunning;
+  }
+
+  /**
+   * Deletes the replicas of the groups that have been split, damaged ones too.
+   *
+   * @param isInUse whether a dump still reads the replica
+   */
+  public synchronized void retire(List<RaftGroupId> retired, Predicate<RaftGroupId> isInUse)
+      throws IOException {
+    directory.markRetired(retired);
+    for (RaftGroupId id : retired) {
+      if (!closed && directory.has(id) && !isInUse.test(id)) {
+        stop(id);
+        delete(id);
+        health.damaged().forget(id);
+        log.info("group {} has been split, and its replica was removed from this server", id);
+      }
     }
   }
 

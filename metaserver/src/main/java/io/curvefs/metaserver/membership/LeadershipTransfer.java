@@ -107,7 +107,7 @@ public final class LeadershipTransfer {
       case CHANGE_MEMBERS ->
           RaftMembershipChangeHandler.handle(
               scheduler, group, request.getChangeMembers(), () -> stepDown(group));
-      case CHECK, KIND_NOT_SET ->
+      case SEAL, DERIVE, CAMPAIGN, CHECK, KIND_NOT_SET ->
           RpcErrors.failedWith(
               ErrorCode.BAD_REQUEST,
               "metaserver " + self.getId() + " does not support the request: upgrade it");

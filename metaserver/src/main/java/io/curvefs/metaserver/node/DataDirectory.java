@@ -3,6 +3,7 @@ package io.curvefs.metaserver.node;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.backup.DataDirectoryRestorer;
+import io.curvefs.metaserver.raft.RaftHost;
 import io.curvefs.proto.AuthState;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.io.Checksums;
@@ -94,6 +95,9 @@ public final class DataDirectory implements AutoCloseable {
    * because the directory may have replaced a lost one.
    */
   private static final String GROUPS_KNOWN = "groups.known";
+
+  /** The numbers of the groups that splits have retired, separated by commas. */
+  private static final String GROUPS_RETIRED = "groups.retired";
 
   /**
    * An {@link AuthState} in base64. Absent if authentication is disabled or this server does not
@@ -521,10 +525,21 @@ public final class DataDirectory implements AutoCloseable {
 
   /** Returns the groups that are recorded to exist, but have no replica in this directory. */
   public synchronized List<RaftGroupId> absentGroups() {
+    List<String> retired = List.of(identity.getProperty(GROUPS_RETIRED, "").split(",", -1));
     return IntStream.rangeClosed(0, Integer.parseInt(identity.getProperty(GROUPS_KNOWN, "-1")))
         .mapToObj(RaftGroupId::new)
-        .filter(group -> !has(group))
+        .filter(group -> !has(group) && !retired.contains(group.toString()))
         .toList();
+  }
+
+  /** Records all groups that have been split, whose replicas may then be deleted. */
+  public synchronized void markRetired(List<RaftGroupId> groups) throws IOException {
+    String retired = groups.stream().map(RaftGroupId::toString).collect(Collectors.joining(","));
+    if (!retired.equals(identity.getProperty(GROUPS_RETIRED, ""))) {
+      identity.setProperty(GROUPS_RETIRED, retired);
+      save();
+      LocalFiles.force(root);
+    }
   }
 
   /** Records that this server hosts all of its assigned groups up to the given number. */
@@ -551,10 +566,11 @@ public final class DataDirectory implements AutoCloseable {
     LocalFiles.deleteTree(gone);
   }
 
-  /** Finishes deletions that were interrupted by a process exit. */
+  /** Deletes the groups whose deletion or creation was interrupted by a process exit. */
   private static void finishDeletions(Path root) throws IOException {
     for (Path group : LocalFiles.list(root.resolve(GROUPS))) {
-      if (group.toString().endsWith(DELETING_SUFFIX)) {
+      if (group.toString().endsWith(DELETING_SUFFIX)
+          || group.toString().endsWith(RaftHost.PARTIAL_SUFFIX)) {
         LocalFiles.deleteTree(group);
       }
     }

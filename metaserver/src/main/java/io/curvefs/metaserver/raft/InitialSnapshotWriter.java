@@ -6,6 +6,7 @@ import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import com.alipay.sofa.jraft.storage.snapshot.local.LocalSnapshotStorage;
 import io.curvefs.metaserver.store.ReplicaRowStore;
+import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -15,6 +16,11 @@ import java.util.List;
 
 /** Writes the initial snapshot of a group whose rows do not come from its log. */
 public final class InitialSnapshotWriter {
+  /**
+   * The term in which all replicas of a derived group start, so that any can win the first vote.
+   */
+  static final long DERIVED_TERM = 1;
+
   private InitialSnapshotWriter() {}
 
   /**
@@ -27,6 +33,23 @@ public final class InitialSnapshotWriter {
    */
   public static void write(Path directory, ReplicaRowStore rows, long term, List<HostPort> members)
       throws IOException {
+    writeSnapshot(directory, rows, term, members);
+    // Never reuse a term: terms of leaders elected after the rows were copied may still be known
+    // elsewhere. If an earlier restore ran with a clock that was ahead, the time alone is too low.
+    long now = Instant.now().getEpochSecond();
+    VoteFile.write(VoteFile.of(directory), term < now ? now : term + now, PeerId.emptyPeer());
+  }
+
+  /** Like {@link #write}, for a group with a new number, which has had no terms. */
+  static void writeDerived(Path directory, ReplicaRowStore rows, List<HostPort> members)
+      throws IOException {
+    writeSnapshot(directory, rows, DERIVED_TERM, members);
+    VoteFile.write(VoteFile.of(directory), DERIVED_TERM, PeerId.emptyPeer());
+    LocalFiles.force(directory);
+  }
+
+  private static void writeSnapshot(
+      Path directory, ReplicaRowStore rows, long term, List<HostPort> members) throws IOException {
     Path snapshots = directory.resolve(JRaftHost.SNAPSHOT);
     Path vote = directory.resolve(JRaftHost.VOTE);
     Files.createDirectories(snapshots);
@@ -53,9 +76,5 @@ public final class InitialSnapshotWriter {
         throw new IOException("cannot write a snapshot into " + snapshots + ": see the log");
       }
     }
-    // Never reuse a term: terms of leaders elected after the rows were copied may still be known
-    // elsewhere. If an earlier restore ran with a clock that was ahead, the time alone is too low.
-    long now = Instant.now().getEpochSecond();
-    VoteFile.write(VoteFile.of(directory), term < now ? now : term + now, PeerId.emptyPeer());
   }
 }

@@ -8,19 +8,27 @@ import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.entity.Task;
 import com.alipay.sofa.jraft.error.RaftError;
+import com.alipay.sofa.jraft.rpc.RaftServerService;
+import com.alipay.sofa.jraft.rpc.RpcRequestClosure;
+import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowRequest;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import com.google.protobuf.Message;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.store.DerivedRows;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.SnapshotTraffic;
+import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -283,6 +291,36 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
 
   private ErrorCodeException busyChanging() {
     return new ErrorCodeException(ErrorCode.BUSY, "group " + id + " is changing its members");
+  }
+
+  @Override
+  public void derive(Path directory, List<HostPort> members, DerivedRows rows) throws IOException {
+    Path partial = directory.resolveSibling(directory.getFileName() + RaftHost.PARTIAL_SUFFIX);
+    LocalFiles.deleteTree(partial);
+    Files.createDirectories(partial);
+    Path state = partial.resolve(JRaftHost.STATE);
+    try (ReplicaRowStore derived = store.derive(state, rows)) {
+      InitialSnapshotWriter.writeDerived(partial, derived, members);
+    }
+    LocalFiles.deleteTree(state); // rows without a log would count as damage
+    LocalFiles.publish(partial, directory);
+  }
+
+  @Override
+  public void campaign() {
+    TimeoutNowRequest request =
+        TimeoutNowRequest.newBuilder()
+            .setGroupId(node.getGroupId())
+            .setServerId(JRaftHost.peer(self).toString())
+            .setPeerId(JRaftHost.peer(self).toString())
+            .setTerm(InitialSnapshotWriter.DERIVED_TERM)
+            .build();
+    RpcRequestClosure unanswered =
+        new RpcRequestClosure(null) {
+          @Override
+          public void sendResponse(Message response) {}
+        };
+    ((RaftServerService) node).handleTimeoutNowRequest(request, unanswered);
   }
 
   @Override

@@ -1,6 +1,7 @@
 package io.curvefs.metaserver.raft;
 
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.store.DerivedRows;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.RowView;
@@ -9,8 +10,10 @@ import io.curvefs.proto.SnapshotTraffic;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.util.Collections;
 import java.util.LinkedHashSet;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -165,6 +168,20 @@ public interface RaftGroupReplica<O> extends AutoCloseable {
    * which keeps a majority available and is therefore the method to call.
    */
   CompletableFuture<@Nullable Void> changeMembers(Set<HostPort> members);
+
+  /**
+   * Creates the directory of a new group from this replica's rows, which must no longer change. The
+   * directory appears whole or not at all. The time does not grow with the number of rows.
+   *
+   * @param members the Raft addresses; all members must do this with the same rows
+   */
+  void derive(Path directory, List<HostPort> members, DerivedRows rows) throws IOException;
+
+  /**
+   * Starts the first election of a {@linkplain #derive derived} group now, instead of after the
+   * election timeout. Does nothing once this replica has seen an election.
+   */
+  void campaign();
 
   /** Returns this replica's current Raft progress. */
   ReplicaRaftProgress position();

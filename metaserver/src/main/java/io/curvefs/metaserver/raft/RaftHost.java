@@ -16,6 +16,9 @@ public interface RaftHost extends AutoCloseable {
   /** Default rate limit for the snapshot data that a server sends and receives. */
   long COPY_BYTES_PER_SECOND = 100 << 20;
 
+  /** Suffix of a group's directory that {@link RaftGroupReplica#derive} has not finished. */
+  String PARTIAL_SUFFIX = ".part";
+
   /**
    * The settings of a host.
    *

@@ -74,7 +74,7 @@ final class SharedRaftLogStore implements AutoCloseable {
   private static final byte[] FORMAT_IMPORTS = {5};
 
   /** The same layout, up to this version. From 6 on, it is {@code Cluster.format_version}. */
-  private static final int FORMAT_MAX = 11;
+  private static final int FORMAT_MAX = 12;
 
   private static final byte[] NOTHING = {};
 

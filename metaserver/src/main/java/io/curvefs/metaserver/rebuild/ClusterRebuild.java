@@ -3,6 +3,8 @@ package io.curvefs.metaserver.rebuild;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.backup.DataDirectoryRestorer;
 import io.curvefs.metaserver.coordinator.table.CoordinatorStateMachine;
+import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
+import io.curvefs.metaserver.coordinator.table.GroupSplitApplier;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.RaftTags;
 import io.curvefs.metaserver.raft.StoppedReplicas;
@@ -14,9 +16,11 @@ import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.SharedRocksDbMemory;
+import io.curvefs.metaserver.store.SplitKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.Cluster;
 import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.GroupSplit;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.runtime.io.LocalFiles;
 import io.curvefs.runtime.time.WallClock;
@@ -92,13 +96,16 @@ public final class ClusterRebuild implements AutoCloseable {
     requireSources(List.of(0));
     used.add(copy(0, new CoordinatorStateMachine()));
     ReplicaRowStore coordinator = store(0);
+    settleSplit(coordinator);
     List<Integer> ids = new ArrayList<>();
     coordinator.forEachRow(RowKeys.groups(), row -> ids.add(RowKeys.numberOf(row.key())));
     requireSources(ids);
     Map<Integer, RebuiltGroup> groups = new TreeMap<>();
     for (int id : ids) {
       used.add(copy(id, new DataGroupStateMachine()));
-      groups.put(id, new RebuiltGroup(id, store(id), store(id)::write, clock));
+      RebuiltGroup group = new RebuiltGroup(id, store(id), store(id)::write, clock);
+      group.change(rows -> rows.delete(SplitKeys.seal()));
+      groups.put(id, group);
     }
 
     WriteSet changes = new WriteSet(coordinator);
@@ -131,6 +138,25 @@ public final class ClusterRebuild implements AutoCloseable {
     stores.values().forEach(ReplicaRowStore::flush);
     return new RebuildReport(
         used, repairs, behindBackups, dropped, rejoining, removed, List.copyOf(damage));
+  }
+
+  /**
+   * Commits an unfinished split if its children survive, because they may have served already.
+   * Otherwise the parent continues.
+   */
+  private void settleSplit(ReplicaRowStore coordinator) {
+    GroupSplit split = new CoordinatorTables(coordinator).runningSplit();
+    if (split == null) {
+      return;
+    }
+    WriteSet changes = new WriteSet(coordinator);
+    if (sources.keySet().containsAll(split.getChildrenList())) {
+      var unused =
+          GroupSplitApplier.commit(split.getParent(), new CoordinatorTables(changes), changes);
+    } else {
+      changes.delete(SplitKeys.split(split.getParent()));
+    }
+    coordinator.write(changes);
   }
 
   private int self() {

@@ -12,6 +12,7 @@ import io.curvefs.metaserver.coordinator.filesystem.SmallWritesJob;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.membership.BalanceStepExecutor;
 import io.curvefs.metaserver.coordinator.membership.GroupAdminClient;
+import io.curvefs.metaserver.coordinator.membership.GroupSplitter;
 import io.curvefs.metaserver.coordinator.membership.ReplicaMover;
 import io.curvefs.metaserver.coordinator.membership.ServerDrainer;
 import io.curvefs.metaserver.coordinator.membership.ServerLivenessMonitor;
@@ -83,6 +84,21 @@ final class CoordinatorJobs {
                 environment.raftPorts(),
                 scheduler::nanoTime,
                 scheduler.newScheduledPool("moves", 1)));
+    GroupSplitter splits =
+        resources.add(
+            new GroupSplitter(
+                coordinator,
+                groupAdmin,
+                (server, request, timeout) ->
+                    viewSource
+                        .rpc()
+                        .call(
+                            LeaderClient.address(server),
+                            RpcMethod.RECONFIGURE_GROUP,
+                            request,
+                            ReconfigureGroupReply.class,
+                            timeout),
+                scheduler.newScheduledPool("splits", 1)));
     ViewService views =
         new ViewService(
             coordinator,
@@ -127,6 +143,7 @@ final class CoordinatorJobs {
             balance,
             bucketBackups,
             moves,
+            splits,
             leaving,
             views,
             keys::key);
@@ -151,6 +168,7 @@ final class CoordinatorJobs {
             () -> usage.start(),
             () -> balance.start(),
             () -> moves.start(),
+            () -> splits.start(),
             () -> liveness.start());
   }
 

@@ -83,6 +83,13 @@ record GroupLeaderRouter(HostedGroups hosted, LeaderClient leaders, Executor rea
 
   private CompletableFuture<ParticipateReply> callRemoteLeader(
       RaftGroupId group, ParticipateRequest request, Deadline deadline) {
-    return leaders.call(group, RpcMethod.PARTICIPATE, request, ParticipateReply.class, deadline);
+    return leaders
+        .call(group, RpcMethod.PARTICIPATE, request, ParticipateReply.class, deadline)
+        .exceptionallyCompose(
+            failure ->
+                // The caller starts again, by when this server knows the group's children.
+                RpcErrors.hasCode(failure, ErrorCode.WRONG_GROUP)
+                    ? RpcErrors.failedWith(ErrorCode.BUSY, "group " + group + " has been split")
+                    : CompletableFuture.failedFuture(failure));
   }
 }

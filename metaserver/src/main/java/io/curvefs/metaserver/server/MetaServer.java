@@ -25,6 +25,7 @@ import io.curvefs.metaserver.membership.HostedGroups;
 import io.curvefs.metaserver.membership.KnownServers;
 import io.curvefs.metaserver.membership.LeadershipTransfer;
 import io.curvefs.metaserver.membership.ReadinessCheck;
+import io.curvefs.metaserver.membership.SplitStepHandler;
 import io.curvefs.metaserver.node.DataDirectory;
 import io.curvefs.metaserver.node.DiskSpace;
 import io.curvefs.metaserver.node.MetaServerConfig;
@@ -380,9 +381,12 @@ public final class MetaServer implements AutoCloseable {
                     HelloReply.class,
                     HELLO_TIMEOUT),
             leaders);
+    SplitStepHandler splitSteps =
+        new SplitStepHandler(hosted, finisher, resources.newPool("split", 1));
     RpcHandler dispatcher =
         new RequestDispatcher(
             hosted::find,
+            group -> map.splits().isRetired(group),
             namespace,
             uploader,
             coordinatorJobs.service(),
@@ -390,7 +394,9 @@ public final class MetaServer implements AutoCloseable {
             steer ->
                 steer.hasCheck()
                     ? checks.start(hosted.raft(new RaftGroupId(steer.getGroup())), steer.getCheck())
-                    : leadershipTransfer.handle(steer),
+                    : SplitStepHandler.isStep(steer)
+                        ? splitSteps.handle(steer)
+                        : leadershipTransfer.handle(steer),
             health,
             group -> leader(hosted.raft(group), servers, leaders.cachedLeader(group)),
             reserve,
@@ -451,6 +457,7 @@ public final class MetaServer implements AutoCloseable {
           heartbeats.start(
               beat,
               () -> {
+                hosted.retire(map.splits().retired(), backups::hasViewOf);
                 checks.runRound();
                 damaged.expire(reserve.free());
               });

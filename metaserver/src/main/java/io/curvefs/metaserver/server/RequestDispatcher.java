@@ -46,12 +46,14 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Routes each request to the service that handles it. Thread-safe.
  *
+ * @param isRetired whether a group has been split, as far as this server knows
  * @param leaders returns a group's leader, as far as this server knows
  * @param cluster the UUID of this server's cluster; empty until it has joined
  * @param unreachable returns those of the given servers whose Raft port this server cannot reach
@@ -60,6 +62,7 @@ import org.jspecify.annotations.Nullable;
  */
 record RequestDispatcher(
     Function<RaftGroupId, @Nullable MetadataRaftGroup> groups,
+    Predicate<RaftGroupId> isRetired,
     NamespaceService namespace,
     InlineBlockUploader uploader,
     CoordinatorService coordinator,
@@ -127,6 +130,9 @@ record RequestDispatcher(
       }
       case PARTICIPATE -> {
         ParticipateRequest participate = (ParticipateRequest) request;
+        if (isRetired.test(new RaftGroupId(participate.getGroup()))) {
+          yield ParticipantRequestHandler.handleForRetired(participate);
+        }
         yield inGroup(
             participate.getGroup(),
             group -> ParticipantRequestHandler.handle(group, participate, readers));
@@ -196,6 +202,9 @@ record RequestDispatcher(
       int number, Function<MetadataRaftGroup, CompletableFuture<T>> work) {
     RaftGroupId id = new RaftGroupId(number);
     MetadataRaftGroup group = groups.apply(id);
+    if ((group == null || group.leadership() == null) && isRetired.test(id)) {
+      return RpcErrors.failed(RpcErrors.retired(id));
+    }
     if (group == null) {
       // The group has not started yet or has moved: the caller tries the other members.
       return CompletableFuture.failedFuture(new NotLeaderException(null));

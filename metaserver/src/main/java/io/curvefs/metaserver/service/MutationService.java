@@ -374,7 +374,7 @@ record MutationService(
         case UNKNOWN_SESSION ->
             admission.admit(group, leadership, session).thenCompose(admitted -> attempt());
         case MISORDERED -> RpcErrors.failedWith(ErrorCode.BAD_REQUEST, "the slot has moved on");
-        case MORE, UNRECOGNIZED ->
+        case MORE, SEALED, UNRECOGNIZED ->
             CompletableFuture.failedFuture(
                 new IllegalStateException("not an outcome of a mutation: " + outcome.getKind()));
       };

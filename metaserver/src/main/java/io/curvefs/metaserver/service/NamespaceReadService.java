@@ -106,10 +106,7 @@ record NamespaceReadService(
         || request.hasGetHeldSpace()) {
       return space.handle(group, leadership, request);
     }
-    return group
-        .raft()
-        .readBarrier()
-        .thenCompose(passed -> start(group, leadership, request, deadline));
+    return group.readBarrier().thenCompose(passed -> start(group, leadership, request, deadline));
   }
 
   /** Performs a small read on this thread, and queues a large one. */

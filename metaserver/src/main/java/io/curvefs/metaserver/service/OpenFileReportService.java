@@ -127,7 +127,7 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
     return wait.thenCompose(
             waited ->
                 group.leadership() == leadership && !isAbandoned.getAsBoolean()
-                    ? group.raft().readBarrier(mark)
+                    ? group.readBarrier(mark)
                     : CompletableFuture.completedFuture(null))
         .thenCompose(
             passed -> {

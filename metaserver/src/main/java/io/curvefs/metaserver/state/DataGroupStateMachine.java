@@ -6,6 +6,7 @@ import io.curvefs.metaserver.state.TransactionLocks.LockCheck;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.SplitKeys;
 import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.CreatePartition;
 import io.curvefs.proto.Decision;
@@ -23,6 +24,7 @@ import io.curvefs.proto.PrepareTransaction;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.ReclaimOrphans;
 import io.curvefs.proto.RemoveGarbageRows;
+import io.curvefs.proto.SealGroup;
 import io.curvefs.proto.Timestamp;
 import io.curvefs.proto.TransactionId;
 import java.util.ArrayList;
@@ -56,6 +58,9 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
   @Override
   public Outcome apply(LogEntry entry, long index, WriteSet rows) {
     rows.mark();
+    if (isSealed(rows)) {
+      return ReplyCache.outcome(Outcome.Kind.SEALED);
+    }
     try {
       return switch (entry.getBodyCase()) {
         case MUTATION -> mutate(entry.getMutation(), entry.getTime(), index, rows);
@@ -112,6 +117,7 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
         case RETURN_BORROWED ->
             new SpaceEntryApplier(rows, index).returnBorrowed(entry.getReturnBorrowed());
         case END_LOANS -> new SpaceEntryApplier(rows, index).endLoans(entry.getEndLoans());
+        case SEAL -> seal(entry.getSeal(), index, rows);
         case COORDINATOR, BODY_NOT_SET ->
             throw new IllegalStateException("not an entry of a data group: " + entry.getBodyCase());
       };
@@ -119,6 +125,27 @@ public final class DataGroupStateMachine implements LogEntryApplier<Outcome> {
       rows.rollback();
       return ReplyCache.outcome(e.kind());
     }
+  }
+
+  /** Whether the group is being split, so that its rows are final and it serves nothing. */
+  public static boolean isSealed(RowView rows) {
+    return rows.get(SplitKeys.seal()) != null;
+  }
+
+  /**
+   * Whether the group takes part in a transaction that is prepared or decided, but not finished.
+   */
+  public static boolean hasTransactions(RowView rows) {
+    return !rows.scan(RowKeys.prepared(), null, 1).isEmpty()
+        || !rows.scan(RowKeys.decisions(), null, 1).isEmpty();
+  }
+
+  private static Outcome seal(SealGroup seal, long index, WriteSet rows) {
+    if (hasTransactions(rows)) {
+      return ReplyCache.outcome(Outcome.Kind.LOCKED);
+    }
+    rows.put(SplitKeys.seal(), seal.toBuilder().setIndex(index));
+    return applied();
   }
 
   private static Outcome applied() {

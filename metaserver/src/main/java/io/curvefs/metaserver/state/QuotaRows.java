@@ -12,8 +12,9 @@ import io.curvefs.proto.SnapshotInfo;
 import java.util.List;
 
 /**
- * A group's share of quota usage. Invariant: a quota's row is the sum over the linked inodes that
- * list the quota's directory among their trees.
+ * A group's share of quota usage. Invariant: the rows of a quota in all groups add up to the linked
+ * inodes that list the quota's directory among their trees. A split gives the parent's row to one
+ * child, so the share of the other becomes negative when its inodes are removed.
  */
 public final class QuotaRows {
   private QuotaRows() {}
@@ -37,7 +38,7 @@ public final class QuotaRows {
       use.setInodes(use.getInodes() + sign)
           .setSnapshotBytes(use.getSnapshotBytes() + sign * snapshotBytes)
           .setBytes(use.getBytes() + sign * InodeRowUpdater.bytesOf(inode));
-      if (use.getInodes() == 0) {
+      if (use.getInodes() == 0 && use.getBytes() == 0 && use.getSnapshotBytes() == 0) {
         rows.delete(key);
       } else {
         rows.put(key, use);

@@ -5,6 +5,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
 import io.curvefs.metaserver.store.RowView.Row;
+import io.curvefs.metaserver.store.SplitKeys;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeOrBuilder;
 import io.curvefs.proto.ListTrash;
@@ -75,7 +76,7 @@ public record TrashRowReader(RowView view, int fileSystem) {
             : RowKeys.trashedName(fileSystem, list.getParent(), list.getName().toByteArray());
     ReadReply.Builder reply = ReadReply.newBuilder();
     List<Row> names = view.scan(prefix, after, limit);
-    names.forEach(name -> add(reply, name));
+    names.stream().filter(this::isOwn).forEach(name -> add(reply, name));
     if (names.size() == limit) {
       reply.setTrashAfter(ByteString.copyFrom(names.get(limit - 1).key()));
     }
@@ -85,17 +86,24 @@ public record TrashRowReader(RowView view, int fileSystem) {
   private ReadReply onePerDirectory(byte @Nullable [] after, int limit) {
     ReadReply.Builder reply = ReadReply.newBuilder();
     byte @Nullable [] behind = after;
-    for (int directories = 0; directories < limit; directories++) {
+    for (int rows = 0; rows < limit; rows++) {
       List<Row> next = view.scan(RowKeys.trashedNames(fileSystem), behind, 1);
       if (next.isEmpty()) {
         return reply.build();
       }
-      add(reply, next.get(0));
-      behind = RowKeys.trashedNames(fileSystem, RowKeys.inodeOf(next.get(0).key()) + 1);
+      behind = next.get(0).key();
+      if (isOwn(next.get(0))) {
+        add(reply, next.get(0));
+        behind = RowKeys.trashedNames(fileSystem, RowKeys.inodeOf(behind) + 1);
+      }
     }
     return behind == null
         ? reply.build()
         : reply.setTrashAfter(ByteString.copyFrom(behind)).build();
+  }
+
+  private boolean isOwn(Row name) {
+    return !SplitKeys.isForeign(view, name.key());
   }
 
   private void add(ReadReply.Builder reply, Row name) {

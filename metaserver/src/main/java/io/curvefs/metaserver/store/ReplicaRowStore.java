@@ -5,6 +5,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Executor;
@@ -450,6 +451,44 @@ public final class ReplicaRowStore implements RowView, AutoCloseable {
       handleLock.readLock().unlock();
     }
     return LocalFiles.list(target).stream().map(file -> file.getFileName().toString()).toList();
+  }
+
+  /**
+   * Opens a changed copy of this store, which shares its files through hard links.
+   *
+   * @param target must not exist
+   */
+  public ReplicaRowStore derive(Path target, DerivedRows rows) throws IOException {
+    checkpoint(target);
+    ReplicaRowStore copy = open(target, resources, damage -> {});
+    try {
+      copy.deleteRanges(rows.dropped());
+      copy.write(rows.changes());
+      return copy;
+    } catch (RowStoreFailedException e) {
+      copy.close();
+      throw new IOException(e.getMessage(), e);
+    }
+  }
+
+  /** Bypasses the row cache, so the store must not have been read yet. */
+  private void deleteRanges(List<KeyRange> ranges) {
+    handleLock.readLock().lock();
+    try (WriteBatch batch = new WriteBatch()) {
+      List<byte[]> bounds = new ArrayList<>();
+      for (KeyRange range : ranges) {
+        bounds.add(range.begin());
+        bounds.add(range.end());
+        batch.deleteRange(range.begin(), range.end());
+      }
+      // The files that lie within a range need not wait for a compaction.
+      db().deleteFilesInRanges(db().getDefaultColumnFamily(), bounds, /* includeEnd= */ false);
+      db().write(writeOptions, batch);
+    } catch (RocksDBException e) {
+      throw failed(e);
+    } finally {
+      handleLock.readLock().unlock();
+    }
   }
 
   /**

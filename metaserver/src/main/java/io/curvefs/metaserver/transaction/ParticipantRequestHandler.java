@@ -2,6 +2,7 @@ package io.curvefs.metaserver.transaction;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.InlineUploadQueue;
 import io.curvefs.metaserver.group.LeaderState;
@@ -93,21 +94,16 @@ public final class ParticipantRequestHandler {
               .barrier(leadership)
               .thenApply(passed -> status(group, leadership, request.getStatus()));
       case GET_INODE_OR_DENTRY ->
-          group
-              .raft()
-              .readBarrier()
-              .thenCompose(passed -> readRow(group, request.getGetInodeOrDentry()));
+          group.readBarrier().thenCompose(passed -> readRow(group, request.getGetInodeOrDentry()));
       case MOVE_INTO_TREES -> moveIntoTrees(group, leadership, request.getMoveIntoTrees(), entry);
       case GET_SHARED_SLICES ->
           group
-              .raft()
               .readBarrier()
               .thenApplyAsync(
                   passed -> group.clones().answer(group.rows(), request.getGetSharedSlices()),
                   readers);
       case GET_PENDING_AGES ->
           group
-              .raft()
               .readBarrier()
               .thenApplyAsync(passed -> pendingAges(group, request.getGetPendingAges()), readers);
       case REQUEST_LOAN ->
@@ -118,6 +114,20 @@ public final class ParticipantRequestHandler {
           RpcErrors.failedWith(
               ErrorCode.BAD_REQUEST, "this metaserver does not support the request");
     };
+  }
+
+  /**
+   * Responds for a group that has been split. It was sealed without an unfinished transaction, so
+   * it has nothing to finish, and a transaction that is still prepared elsewhere has not committed.
+   */
+  public static CompletableFuture<ParticipateReply> handleForRetired(ParticipateRequest request) {
+    ParticipateReply.Builder reply = ParticipateReply.newBuilder();
+    if (request.hasStatus()) {
+      reply.setStatus(ParticipateReply.TransactionStatus.ABORTED);
+    } else if (!request.hasFinish()) {
+      return RpcErrors.failed(RpcErrors.retired(new RaftGroupId(request.getGroup())));
+    }
+    return CompletableFuture.completedFuture(reply.build());
   }
 
   private static ParticipateReply pendingAges(MetadataRaftGroup group, GetPendingAges ask) {
@@ -151,6 +161,7 @@ public final class ParticipantRequestHandler {
     }
     Mutation.Builder mutation = entry.getMutationBuilder().setFileSystem(move.getFileSystem());
     move.getInodesList().forEach(set -> mutation.addEffectsBuilder().setSetTrees(set));
+    leadership.quotaUpdates().retire(move.getSourceAncestorsList());
     return leadership
         .quotaUpdates()
         .admit(

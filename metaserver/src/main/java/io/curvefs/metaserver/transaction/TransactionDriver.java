@@ -161,6 +161,9 @@ public record TransactionDriver(
       boolean inDoubt = false;
       boolean committed = false;
       try {
+        if (leadership.isDraining()) {
+          return Optional.empty();
+        }
         MutationPlan plan = plan();
         if (plan.needsRenameLock()) {
           RaftGroupId ofRoot = placement.groupOf(fileSystem, InodeId.ROOT.partition());

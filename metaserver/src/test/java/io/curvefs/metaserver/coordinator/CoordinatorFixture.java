@@ -11,6 +11,7 @@ import io.curvefs.metaserver.coordinator.filesystem.SmallWritesJob;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.membership.BalanceStepExecutor;
 import io.curvefs.metaserver.coordinator.membership.GroupAdminClient;
+import io.curvefs.metaserver.coordinator.membership.GroupSplitter;
 import io.curvefs.metaserver.coordinator.membership.ReplicaMover;
 import io.curvefs.metaserver.coordinator.membership.ServerDrainer;
 import io.curvefs.metaserver.coordinator.session.SessionExpiryJob;
@@ -208,6 +209,13 @@ public abstract class CoordinatorFixture {
             server -> null,
             System::nanoTime,
             Executors.newSingleThreadScheduledExecutor());
+    GroupSplitter splits =
+        new GroupSplitter(
+            coordinator,
+            steering,
+            (server, request, timeout) ->
+                CompletableFuture.failedFuture(new AssertionError("nothing is to be split")),
+            Executors.newSingleThreadScheduledExecutor());
     ServerDrainer leaving = new ServerDrainer(coordinator, moves);
     BalanceStepExecutor balance =
         new BalanceStepExecutor(
@@ -255,6 +263,7 @@ public abstract class CoordinatorFixture {
             balance,
             backups,
             moves,
+            splits,
             leaving,
             new ViewService(
                 coordinator,

@@ -148,6 +148,13 @@ final class SimulatedGroup {
     return true;
   }
 
+  /** Elects a replica now if the group has never had a leader. */
+  void campaign(SimulatedReplica<?> replica) {
+    if (latest == null && canLead(replica)) {
+      elect(replica, Uncommitted.RANDOM);
+    }
+  }
+
   private boolean canLead(SimulatedReplica<?> replica) {
     return members.contains(replica.name()) && reachesMajority(replica, members);
   }

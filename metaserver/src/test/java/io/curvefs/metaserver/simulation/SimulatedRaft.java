@@ -11,6 +11,8 @@ import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.simulation.SimulatedNetwork;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
+import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Comparator;
@@ -46,6 +48,7 @@ public final class SimulatedRaft {
   private final Map<RaftGroupId, SimulatedGroup> groups =
       new TreeMap<>(Comparator.comparingInt(RaftGroupId::value));
   private final Map<Path, ReplicaDisk> disks = new HashMap<>();
+  private final Map<Path, RestoredGroup> derived = new HashMap<>();
   private final List<EntryHook> hooks = new CopyOnWriteArrayList<>();
   private double slowChance;
 
@@ -123,6 +126,19 @@ public final class SimulatedRaft {
   SimulatedGroup group(RaftGroupId id, RaftSettings settings) {
     return groups.computeIfAbsent(
         id, absent -> new SimulatedGroup(this, id, Duration.ofMillis(settings.electionMillis())));
+  }
+
+  /** Creates the directory of a replica that starts with the given rows. */
+  void addDerived(Path directory, RestoredGroup rows) throws IOException {
+    Files.createDirectories(directory.resolve("derived"));
+    derived.put(directory, rows);
+  }
+
+  /** Returns the rows with which a new replica starts, unless it starts empty. */
+  Optional<RestoredGroup> firstRows(Path directory) throws IOException {
+    return Files.exists(directory.resolve("derived"))
+        ? Optional.of(derived.get(directory))
+        : RestoredGroup.read(directory);
   }
 
   void runHooks(Step step, RaftGroupId group, LogEntry entry, SimulatedProcess leader) {

@@ -38,7 +38,7 @@ record SimulatedRaftHost(
     Path state = directory.resolve("state");
     ReplicaDisk disk = disks.get(directory);
     if (disk == null || !Files.exists(state)) {
-      Optional<RestoredGroup> restored = RestoredGroup.read(directory);
+      Optional<RestoredGroup> restored = raft.firstRows(directory);
       if (restored.isPresent()) {
         // InitialSnapshotWriter also derives the first term from the time.
         long term = restored.get().term() + process.now().getSeconds();

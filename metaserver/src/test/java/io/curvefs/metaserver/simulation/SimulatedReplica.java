@@ -10,16 +10,24 @@ import io.curvefs.metaserver.raft.RaftGroupReplica;
 import io.curvefs.metaserver.raft.ReadBarrierBatcher;
 import io.curvefs.metaserver.raft.ReplicaRaftProgress;
 import io.curvefs.metaserver.raft.ReplicaWatcher;
+import io.curvefs.metaserver.store.DerivedRows;
+import io.curvefs.metaserver.store.KeyRange;
 import io.curvefs.metaserver.store.LogEntryApplier;
 import io.curvefs.metaserver.store.ReplicaRowStore.SizeStats;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.WriteSet;
 import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.SnapshotTraffic;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.NotLeaderException;
 import io.curvefs.runtime.simulation.SimulatedProcess;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.Collections;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -398,6 +406,29 @@ final class SimulatedReplica<O> implements RaftGroupReplica<O> {
                   ErrorCode.WRONG_STATE,
                   "the new member cannot catch up: check that its server is running"));
     }
+  }
+
+  @Override
+  public void derive(Path directory, List<HostPort> members, DerivedRows rows) throws IOException {
+    WriteSet dropped = new WriteSet(store);
+    for (KeyRange range : rows.dropped()) {
+      store.forEachRow(
+          new byte[] {range.begin()[0]},
+          row -> {
+            if (Arrays.compareUnsigned(row.key(), range.begin()) >= 0
+                && Arrays.compareUnsigned(row.key(), range.end()) < 0) {
+              dropped.delete(row.key());
+            }
+          });
+    }
+    ImmutableRows child = store.checkpoint().rows().with(dropped).with(rows.changes());
+    long index = ByteBuffer.wrap(child.get(RowKeys.appliedIndex())).getLong();
+    raft.addDerived(directory, new RestoredGroup(new Checkpoint(index, child), 1, members));
+  }
+
+  @Override
+  public void campaign() {
+    group.campaign(this);
   }
 
   @Override

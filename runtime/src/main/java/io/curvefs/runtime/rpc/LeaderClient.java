@@ -34,7 +34,7 @@ public final class LeaderClient {
    * Timeout of one attempt. A leader that crashed without closing its connections delays a call by
    * this much, once.
    */
-  private static final Duration ATTEMPT_TIMEOUT = Duration.ofSeconds(4);
+  public static final Duration ATTEMPT_TIMEOUT = Duration.ofSeconds(4);
 
   /**
    * A heartbeat without a response after this time also goes to all other members. Trying them in

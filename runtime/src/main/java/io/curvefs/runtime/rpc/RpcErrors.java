@@ -2,6 +2,7 @@ package io.curvefs.runtime.rpc;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.ErrorReply;
 import io.curvefs.runtime.time.QueueFullException;
 import java.io.Serial;
@@ -128,5 +129,11 @@ public final class RpcErrors {
     return hasCode(failure, ErrorCode.BUSY)
         || hasCode(failure, ErrorCode.TIMED_OUT)
         || hasCode(failure, ErrorCode.UNREACHABLE);
+  }
+
+  /** Returns the error of a request to a Raft group that a split has replaced. */
+  public static ErrorCodeException retired(RaftGroupId group) {
+    return new ErrorCodeException(
+        ErrorCode.WRONG_GROUP, "Raft group " + group + " has been split meanwhile: try again");
   }
 }

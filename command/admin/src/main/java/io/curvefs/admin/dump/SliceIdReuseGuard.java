@@ -69,7 +69,10 @@ final class SliceIdReuseGuard {
             .setIdMin(idMin)
             .setInlineBlocks(true)
             .setSession(
-                Session.newBuilder().setMountPoint(DumpLoader.SESSION).setBucketOptions(true));
+                Session.newBuilder()
+                    .setMountPoint(DumpLoader.SESSION)
+                    .setBucketOptions(true)
+                    .setFollowsSplits(true));
     int id =
         client
             .callCoordinator(

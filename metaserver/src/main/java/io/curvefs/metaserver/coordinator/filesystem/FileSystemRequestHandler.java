@@ -38,8 +38,8 @@ import java.util.concurrent.CompletableFuture;
  * failure. Non-blocking. Thread-safe.
  */
 public final class FileSystemRequestHandler {
-  /** More partitions than groups, so that they can be redistributed later. */
-  private static final int PARTITIONS_MIN = 12;
+  /** Splits can spread a file system over this many leaders. An idle partition is only one row. */
+  private static final int PARTITIONS_MIN = 24;
 
   private static final int TRASH_SECONDS_MAX = 3653 * 24 * 3600;
 

@@ -6,6 +6,7 @@ import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
 import io.curvefs.metaserver.raft.LeadershipListener;
 import io.curvefs.metaserver.raft.RaftGroupReplica;
+import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.CoordinatorOutcome;
@@ -162,13 +163,18 @@ public final class Coordinator {
     return clock.idSeconds();
   }
 
-  /** Proposes a change to the tables. */
+  /** Proposes a change to the tables. Fails with BUSY if it must wait for a split. */
   public CompletableFuture<CoordinatorOutcome> propose(
       LeaderTerm current, CoordinatorChange.Builder change) {
     return raft()
         .propose(
             LogEntry.newBuilder().setTime(clock.now()).setCoordinator(change).build(),
-            current.term());
+            current.term())
+        .thenCompose(
+            outcome ->
+                outcome.getKind() == CoordinatorOutcome.Kind.SPLITTING
+                    ? RpcErrors.failedWith(ErrorCode.BUSY, "a Raft group is being split")
+                    : CompletableFuture.completedFuture(outcome));
   }
 
   /** Proposes a change and maps its outcome to a response. */
@@ -220,6 +226,22 @@ public final class Coordinator {
   /** Computes a response from the tables returned by {@link #read()}. */
   public <T> CompletableFuture<T> query(ResponseStage<CoordinatorTables, T> toResponse) {
     return read().thenApply(stage(toResponse));
+  }
+
+  /**
+   * Computes a response from the tables of one instant. A routing needs this, because a split
+   * changes several of its rows.
+   */
+  public <T, E extends Exception> T atOneInstant(TableQuery<T, E> query) throws E {
+    try (RowSnapshot rows = raft().freezeRowsForLookups()) {
+      return query.apply(new CoordinatorTables(rows));
+    }
+  }
+
+  /** Reads the tables. */
+  @FunctionalInterface
+  public interface TableQuery<T, E extends Exception> {
+    T apply(CoordinatorTables tables) throws E;
   }
 
   /** A stage in computing a response. An exception that it throws fails the response. */

@@ -136,6 +136,7 @@ public final class SessionLeases {
         .setCsiVolume(worker.getCsiVolume())
         .setSite(worker.getSite())
         .setInlineBlocks(worker.getInlineBlocks())
+        .setFollowsSplits(worker.getFollowsSplits())
         .build();
   }
 

@@ -88,6 +88,11 @@ public record SessionRequestHandler(
             }
             case NOT_DRAINED -> throw smallWrites.suspendForOlderClient(fileSystem);
             case NOT_FOUND -> throw coordinator.tables().noSuchFileSystem(name);
+            case CLIENT_TOO_OLD ->
+                throw new ErrorCodeException(
+                    ErrorCode.WRONG_STATE,
+                    "the cluster has split a Raft group, which needs release 0.9 or later on"
+                        + " every host that mounts it: upgrade CurveFS on this host");
             default ->
                 throw new ErrorCodeException(
                     ErrorCode.WRONG_STATE,

@@ -39,6 +39,9 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
     }
     CoordinatorChange change = entry.getCoordinator();
     CoordinatorTables tables = new CoordinatorTables(rows);
+    if (GroupSplitApplier.conflictsWith(change, tables)) {
+      return outcome(CoordinatorOutcome.Kind.SPLITTING);
+    }
     CoordinatorOutcome outcome = applyChange(entry, index, tables, rows);
     if (change.getFormatVersion() != 0
         && outcome.getKind() == CoordinatorOutcome.Kind.DONE
@@ -115,6 +118,9 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
       case ADD_PARTITIONS -> ClusterExpansionApplier.add(change.getAddPartitions(), tables, rows);
       case OPEN_PARTITIONS ->
           ClusterExpansionApplier.open(change.getOpenPartitions(), tables, rows);
+      case BEGIN_SPLIT ->
+          GroupSplitApplier.begin(change.getBeginSplit(), entry.getTime(), tables, rows);
+      case COMMIT_SPLIT -> GroupSplitApplier.commit(change.getCommitSplit(), tables, rows);
       case PUT_TOKEN -> putToken(change.getPutToken(), tables, rows);
       case PUT_KEY -> putKey(new ClusterKey(change.getPutKey()), tables, rows);
       case PUT_SOURCE ->
@@ -297,6 +303,9 @@ public final class CoordinatorStateMachine implements LogEntryApplier<Coordinato
     }
     if (fileSystem.getState() != State.ACTIVE) {
       return outcome(CoordinatorOutcome.Kind.WRONG_STATE);
+    }
+    if (!GroupSplitApplier.admits(session, tables)) {
+      return outcome(CoordinatorOutcome.Kind.CLIENT_TOO_OLD);
     }
     if (!SmallWritesChanges.admits(fileSystem, session.getInlineBlocks())) {
       return outcome(CoordinatorOutcome.Kind.NOT_DRAINED);

@@ -6,10 +6,12 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
+import io.curvefs.metaserver.store.SplitKeys;
 import io.curvefs.proto.CacheCluster;
 import io.curvefs.proto.Cluster;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.GroupSplit;
 import io.curvefs.proto.IssuedToken;
 import io.curvefs.proto.KeyMaterial;
 import io.curvefs.proto.ReplicaMove;
@@ -137,6 +139,19 @@ public record CoordinatorTables(RowView view) {
     return view.get(RowKeys.replicaMove(group), ReplicaMove.parser());
   }
 
+  /** Returns all splits that have begun, including the running one. */
+  public List<GroupSplit> splits() {
+    return all(SplitKeys.splits(), GroupSplit.parser());
+  }
+
+  public @Nullable GroupSplit split(int parent) {
+    return view.get(SplitKeys.split(parent), GroupSplit.parser());
+  }
+
+  public @Nullable GroupSplit runningSplit() {
+    return splits().stream().filter(split -> !split.getDone()).findAny().orElse(null);
+  }
+
   public List<FileSystem> fileSystems() {
     return all(RowKeys.fileSystems(), FileSystem.parser());
   }
@@ -243,6 +258,7 @@ public record CoordinatorTables(RowView view) {
         .addAllGroups(groups())
         .addAllCoordinators(cluster.getCoordinatorsList())
         .addAllMoves(runningMoves())
+        .addAllSplits(splits().stream().filter(GroupSplit::getDone).toList())
         .setFormatVersion(cluster.getFormatVersion())
         .setFormatHold(cluster.getLimits().getFormatHold())
         .setSessionRecovery(haveSessionRecovery())

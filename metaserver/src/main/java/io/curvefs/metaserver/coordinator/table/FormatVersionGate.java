@@ -16,7 +16,8 @@ public enum FormatVersionGate {
   VERSION_8(8, ServerFeatures.FORMAT_8),
   VERSION_9(9, ServerFeatures.FORMAT_9),
   VERSION_10(10, ServerFeatures.FORMAT_10),
-  VERSION_11(11, ServerFeatures.FORMAT_11);
+  VERSION_11(11, ServerFeatures.FORMAT_11),
+  VERSION_12(12, ServerFeatures.FORMAT_12);
 
   private final int version;
   private final int feature;

@@ -63,6 +63,9 @@ final class ReplicaMoveApplier {
     if (members.isEmpty()) {
       return "there is no Raft group " + begin.getGroup();
     }
+    if (tables.split(begin.getGroup()) != null) {
+      return "Raft group " + begin.getGroup() + " is being split: wait until that has finished";
+    }
     String whose = "only metaservers " + text(members) + " have a replica of it";
     if (add == 0 && remove == 0) {
       return "no metaserver was specified";

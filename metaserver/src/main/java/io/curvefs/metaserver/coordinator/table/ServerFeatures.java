@@ -74,8 +74,11 @@ public final class ServerFeatures {
   /** Servers support the features of format version 11; see {@link FormatVersionGate}. */
   public static final int FORMAT_11 = 20;
 
+  /** Servers support the features of format version 12; see {@link FormatVersionGate}. */
+  public static final int FORMAT_12 = 21;
+
   /** The feature level of this version. */
-  public static final int CURRENT = FORMAT_11;
+  public static final int CURRENT = FORMAT_12;
 
   private ServerFeatures() {}
 }

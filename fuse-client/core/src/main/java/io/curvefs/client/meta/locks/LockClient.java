@@ -87,7 +87,7 @@ public final class LockClient {
             deadline,
             session -> {
               try {
-                MutateReply reply = changes.mutate(group, session, request.clone(), deadline);
+                MutateReply reply = changes.mutate(file, session, request.clone(), deadline);
                 onReply.accept(reply);
                 return new FirstLockResult(
                     new HeldFileLocks(meta.state(), file, session.id),

@@ -11,6 +11,7 @@ import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.GroupSplits;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
@@ -22,9 +23,12 @@ import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.RequestId;
 import io.curvefs.proto.SetLock;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -41,15 +45,21 @@ final class InheritedMutations {
 
   private final MountState state;
   private final SessionKeeper sessions;
+  private final MountRoutingTable routes;
   private final OpenFileTracker openFiles;
 
   /** By note. An inherited note that has no reply here has an unknown outcome. */
   private final Map<StateRecord, MutateReply> replies = new ConcurrentHashMap<>();
 
+  /**
+   * A request in a slot.
+   *
+   * @param group the origin of the groups that share the slot
+   */
   private record GroupRequest(RaftGroupId group, RequestId id) {
-    static GroupRequest of(StateRecord record) {
+    static GroupRequest of(StateRecord record, GroupSplits splits) {
       return new GroupRequest(
-          new RaftGroupId((int) record.get(GROUP)),
+          splits.originOf(new RaftGroupId((int) record.get(GROUP))),
           RequestId.newBuilder()
               .setSession((int) record.get(SESSION))
               .setSlot((int) record.get(SLOT))
@@ -62,7 +72,12 @@ final class InheritedMutations {
     }
   }
 
-  InheritedMutations(MountState state, SessionKeeper sessions, OpenFileTracker openFiles) {
+  InheritedMutations(
+      MountState state,
+      SessionKeeper sessions,
+      MountRoutingTable routes,
+      OpenFileTracker openFiles) {
+    this.routes = routes;
     this.state = state;
     this.sessions = sessions;
     this.openFiles = openFiles;
@@ -82,36 +97,69 @@ final class InheritedMutations {
             where.value());
   }
 
-  /** Makes all outcomes final, with one request each. A successor can repeat this after a kill. */
-  void resolve(MutationSender sender) throws ErrorCodeException {
+  /**
+   * Makes all outcomes final. A successor can repeat this after a kill.
+   *
+   * @param admission notified of each group that may admit the session meanwhile
+   */
+  void resolve(MutationSender sender, Consumer<RaftGroupId> admission) throws ErrorCodeException {
     Set<GroupRequest> resolved = new HashSet<>();
     for (StateRecord note : state.inheritedNotes(RecordKind.MUTATION)) {
-      resolved.add(GroupRequest.of(note));
+      resolved.add(GroupRequest.of(note, routes.splits()));
       resolveNote(note, sender);
     }
     for (StateRecord slot : state.inherited(RecordKind.REQUEST_SLOT)) {
-      GroupRequest request = GroupRequest.of(slot);
+      GroupRequest request = GroupRequest.of(slot, routes.splits());
       // The requests of an expired session have passed their deadlines.
       if (slot.get(SEQUENCE) != 0
           && !resolved.contains(request)
           && !sessions.hasEnded(request.session())) {
-        try {
-          sender.supersede(request.group, request.id, noOp(slot.get(LOCKED_INODE)));
-        } catch (ErrorCodeException e) {
-          if (!MutationSender.isReplyGone(e)) {
-            throw e;
-          }
-        }
+        var unused =
+            routes.retryAfterSplit(
+                () -> resolveSlot(request, slot.get(LOCKED_INODE), sender, admission));
       }
       slot.remove();
     }
   }
 
+  /** Supersedes a request in each group that may have received it, and returns those groups. */
+  private List<RaftGroupId> resolveSlot(
+      GroupRequest request,
+      long lockedInode,
+      MutationSender sender,
+      Consumer<RaftGroupId> admission)
+      throws ErrorCodeException {
+    List<RaftGroupId> groups =
+        lockedInode != 0
+            ? List.of(routes.groupOf(new InodeId(lockedInode)))
+            : routes.splits().successorsOf(request.group).stream()
+                .filter(routes.groups()::contains)
+                .toList();
+    for (RaftGroupId group : groups) {
+      admission.accept(group);
+      try {
+        sender.supersede(group, request.id, noOp(lockedInode));
+      } catch (ErrorCodeException e) {
+        if (!MutationSender.isReplyGone(e)) {
+          throw e;
+        }
+      }
+    }
+    return groups;
+  }
+
   private void resolveNote(StateRecord note, MutationSender sender) throws ErrorCodeException {
-    GroupRequest request = GroupRequest.of(note);
+    GroupRequest request = GroupRequest.of(note, routes.splits());
     MutateReply reply;
     try {
-      reply = sender.supersede(request.group, request.id, noOp(0));
+      InodeId where = new InodeId(note.get(WHERE));
+      reply =
+          routes
+              .retryAfterSplit(
+                  () ->
+                      Optional.ofNullable(
+                          sender.supersede(routes.groupOf(where), request.id, noOp(0))))
+              .orElse(null);
     } catch (ErrorCodeException e) {
       if (MutationSender.isReplyGone(e)) {
         return;

@@ -13,6 +13,7 @@ import io.curvefs.runtime.rpc.Deadline;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -128,7 +129,7 @@ public final class MappedFileClient implements AutoCloseable {
           .inSession(
               deadline,
               session -> {
-                meta.mutations().mutate(group, session, request, deadline);
+                meta.mutations().mutate(inode, session, request, deadline);
                 return session.id;
               });
     } catch (ErrorCodeException e) {
@@ -141,6 +142,16 @@ public final class MappedFileClient implements AutoCloseable {
 
   private Stream<InodeId> filesOf(RaftGroupId group) {
     return files.keySet().stream().filter(inode -> group.equals(routes.knownGroupOf(inode)));
+  }
+
+  /**
+   * Starts polling the groups that have the files now. The poll of a retired group ends by itself.
+   */
+  void pollCurrentGroups() {
+    files.keySet().stream()
+        .map(routes::knownGroupOf)
+        .filter(Objects::nonNull)
+        .forEach(this::startPolling);
   }
 
   private void startPolling(RaftGroupId group) {

@@ -1,11 +1,13 @@
 package io.curvefs.client.meta.session;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.client.meta.MetaOptions;
 import io.curvefs.client.meta.lease.KernelNameTracker;
 import io.curvefs.client.meta.lease.MetadataReadLeaseTracker;
 import io.curvefs.client.state.MountState;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.GroupSplits;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
@@ -31,6 +33,7 @@ import io.curvefs.runtime.rpc.RpcTransport;
 import io.curvefs.runtime.rpc.SettingsWatcher;
 import io.curvefs.runtime.time.Scheduler;
 import io.micrometer.core.instrument.MeterRegistry;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
@@ -134,7 +137,7 @@ public final class MetaClient implements AutoCloseable {
             routes,
             requests,
             fileSystem,
-            description.toBuilder().setLeases(options.leases()).build(),
+            description.toBuilder().setLeases(options.leases()).setFollowsSplits(true).build(),
             state);
     this.sessions =
         new SessionKeeper(
@@ -146,15 +149,19 @@ public final class MetaClient implements AutoCloseable {
             fileSystem,
             this::onHeartbeat,
             state);
+    SplitFollower follower =
+        new SplitFollower(leaders, routes, sessions::refreshRoutingAsync, this::use);
     this.leaseRenewer =
         options.leases()
-            ? new MetadataLeaseRenewer(leases, leaders, reporter, openFiles, sessions, timer)
+            ? new MetadataLeaseRenewer(
+                leases, leaders, routes, follower, reporter, openFiles, sessions, timer)
             : null;
     this.operationTimeout = options.operationMax();
-    this.inheritedMutations = new InheritedMutations(state, sessions, openFiles);
+    this.inheritedMutations = new InheritedMutations(state, sessions, routes, openFiles);
     this.mutations =
         new MutationSender(
             leaders,
+            follower,
             routes,
             requests,
             sessions,
@@ -166,7 +173,8 @@ public final class MetaClient implements AutoCloseable {
             inheritedMutations,
             description.getHost());
     this.reads =
-        new MetadataReader(leaders, routes, requests, leases, leaseRenewer, operationTimeout);
+        new MetadataReader(
+            leaders, follower, routes, requests, leases, leaseRenewer, operationTimeout);
     this.opens =
         new OpenFileClient(routes, sessions, openFiles, reporter, reads, mutations, this::use);
     this.mappedFiles = new MappedFileClient(this, routes);
@@ -174,6 +182,25 @@ public final class MetaClient implements AutoCloseable {
     this.space = new BlockReservationClient(this, openFiles, sessions);
     this.views = new ViewConnection(rpc, leaders, routes, timer);
     this.settings = new SettingsWatcher(leaders, this::watchRequest, this::applySettings, timer);
+    routes.setSplitListener(
+        new MountRoutingTable.SplitListener() {
+          @Override
+          public void beforeUse(GroupSplits splits) {
+            // A report to a child confirms that no lease of the parent is used any more.
+            splits.retired().forEach(parent -> leases.release(parent, Long.MAX_VALUE));
+          }
+
+          @Override
+          public void afterUpdate(GroupSplits splits) {
+            useSuccessorsOf(reporter.groupsInUse());
+            mappedFiles.pollCurrentGroups();
+          }
+        });
+  }
+
+  /** Both children of a split inherit the session, and wait for its report. */
+  private void useSuccessorsOf(List<RaftGroupId> groups) {
+    groups.forEach(group -> routes.splits().successorsOf(group).forEach(this::use));
   }
 
   /**
@@ -241,9 +268,9 @@ public final class MetaClient implements AutoCloseable {
 
   /** Continues where the previous worker stopped. Nothing may be cached or changed before. */
   private void resume() throws ErrorCodeException {
-    inheritedMutations.resolve(mutations);
+    inheritedMutations.resolve(mutations, reporter::markUsed);
     // Their leaders may be waiting for a report, or for the acknowledgement of a recall.
-    reporter.groupsEverUsed().forEach(this::use);
+    useSuccessorsOf(reporter.groupsEverUsed());
     inheritedLocks.restore(this);
     sessions.heartbeatNow();
   }
@@ -411,6 +438,22 @@ public final class MetaClient implements AutoCloseable {
   /** Returns the Raft group that stores an inode and allocates its blocks. */
   public RaftGroupId groupOf(InodeId inode) throws ErrorCodeException {
     return routes.groupOf(inode);
+  }
+
+  /**
+   * Runs work that sends requests about several inodes or about whole groups, and runs it again if
+   * one of its groups has been split. The work must call {@link #groups} or {@link #groupOf}
+   * itself.
+   */
+  @CanIgnoreReturnValue
+  public <T, E extends IOException> T retryAfterSplit(RoutedCall<T, E> call)
+      throws E, ErrorCodeException {
+    return routes.retryAfterSplit(call);
+  }
+
+  /** Returns the splits in the last received routing. */
+  public GroupSplits splits() {
+    return routes.splits();
   }
 
   /** Returns the UUID of the file system's cluster. */

@@ -64,6 +64,8 @@ final class MetadataLeaseRenewer implements AutoCloseable {
   private final MetadataReadLeaseTracker leases;
   private final Scheduler scheduler;
   private final LeaderClient leaders;
+  private final MountRoutingTable routes;
+  private final SplitFollower follower;
   private final OpenFileReporter reporter;
   private final OpenFileTracker files;
   private final SessionKeeper sessions;
@@ -83,6 +85,8 @@ final class MetadataLeaseRenewer implements AutoCloseable {
   MetadataLeaseRenewer(
       MetadataReadLeaseTracker leases,
       LeaderClient leaders,
+      MountRoutingTable routes,
+      SplitFollower follower,
       OpenFileReporter reporter,
       OpenFileTracker files,
       SessionKeeper sessions,
@@ -90,6 +94,8 @@ final class MetadataLeaseRenewer implements AutoCloseable {
     this.leases = leases;
     this.scheduler = leaders.scheduler();
     this.leaders = leaders;
+    this.routes = routes;
+    this.follower = follower;
     this.reporter = reporter;
     this.files = files;
     this.sessions = sessions;
@@ -139,6 +145,11 @@ final class MetadataLeaseRenewer implements AutoCloseable {
   private void poll(RaftGroupId group, KeepOpenReply recall) {
     SessionKeeper.ClientSession session = sessions.currentNow();
     if (closed) {
+      return;
+    }
+    if (routes.splits().isRetired(group)) {
+      awaitingLease.remove(group);
+      Objects.requireNonNull(groups.remove(group)).complete(true);
       return;
     }
     if (session == null) {
@@ -241,6 +252,8 @@ final class MetadataLeaseRenewer implements AutoCloseable {
     endAttempt(group);
     if (RpcErrors.hasCode(failure, ErrorCode.SESSION_EXPIRED)) {
       sessions.markExpired(session.id);
+    } else if (RpcErrors.hasCode(failure, ErrorCode.WRONG_GROUP)) {
+      var unused = follower.awaitChildren(group); // they delay changes until this mount reports
     }
     log.debug(
         "cannot get a lease from group {}: {}", group, RpcErrors.unwrap(failure).getMessage());

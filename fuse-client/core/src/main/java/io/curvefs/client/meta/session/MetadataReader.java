@@ -55,6 +55,7 @@ public final class MetadataReader {
 
   private final Scheduler scheduler;
   private final LeaderClient leaders;
+  private final SplitFollower follower;
   private final MountRoutingTable routes;
   private final MetaRequestMetrics requests;
   private final MetadataReadLeaseTracker leases;
@@ -63,6 +64,7 @@ public final class MetadataReader {
 
   MetadataReader(
       LeaderClient leaders,
+      SplitFollower follower,
       MountRoutingTable routes,
       MetaRequestMetrics requests,
       MetadataReadLeaseTracker leases,
@@ -70,6 +72,7 @@ public final class MetadataReader {
       Duration operationTimeout) {
     this.scheduler = leaders.scheduler();
     this.leaders = leaders;
+    this.follower = follower;
     this.routes = routes;
     this.requests = requests;
     this.leases = leases;
@@ -78,7 +81,7 @@ public final class MetadataReader {
   }
 
   public ReadReply read(InodeId where, ReadRequest.Builder request) throws ErrorCodeException {
-    return read(routes.groupOf(where), request, 0);
+    return routes.retryAfterSplit(() -> read(routes.groupOf(where), request, 0));
   }
 
   public ReadReply read(RaftGroupId group, ReadRequest.Builder request, int session)
@@ -86,7 +89,11 @@ public final class MetadataReader {
     return RpcFutures.await(scheduler, send(group, request, session));
   }
 
-  /** Sends a read without a lease. A {@code session} of 0 means no session. */
+  /**
+   * Sends a read without a lease. A {@code session} of 0 means no session. A read about several
+   * inodes fails with WRONG_GROUP if the group has been split; see {@link
+   * MetaClient#retryAfterSplit}.
+   */
   public CompletableFuture<ReadReply> send(
       RaftGroupId group, ReadRequest.Builder request, int session) {
     return send(group, request, session, deadline());
@@ -95,9 +102,7 @@ public final class MetadataReader {
   public CompletableFuture<ReadReply> send(
       RaftGroupId group, ReadRequest.Builder request, int session, Deadline deadline) {
     request.setTarget(routes.target(group, session)).setKnowsPending(true);
-    return requests.send(
-        request.getKindCase(),
-        () -> leaders.call(group, RpcMethod.READ, request.build(), ReadReply.class, deadline));
+    return requests.send(request.getKindCase(), () -> follower.read(request.build(), deadline));
   }
 
   public CompletableFuture<ReadResponse> readLeased(
@@ -178,6 +183,13 @@ public final class MetadataReader {
   }
 
   private <R> List<R> getInodes(
+      Collection<InodeId> ids,
+      BiFunction<RaftGroupId, ReadRequest.Builder, CompletableFuture<R>> sender)
+      throws ErrorCodeException {
+    return routes.retryAfterSplit(() -> getInodesByGroup(ids, sender));
+  }
+
+  private <R> List<R> getInodesByGroup(
       Collection<InodeId> ids,
       BiFunction<RaftGroupId, ReadRequest.Builder, CompletableFuture<R>> sender)
       throws ErrorCodeException {
@@ -281,6 +293,11 @@ public final class MetadataReader {
    * @param chunks the number of chunks per file, 1 to 64
    */
   public List<FetchedFile> files(Collection<InodeId> ids, int chunks) throws ErrorCodeException {
+    return routes.retryAfterSplit(() -> filesByGroup(ids, chunks));
+  }
+
+  private List<FetchedFile> filesByGroup(Collection<InodeId> ids, int chunks)
+      throws ErrorCodeException {
     List<FetchedFile> found = new ArrayList<>();
     for (Map.Entry<RaftGroupId, List<Long>> group : byGroup(ids).entrySet()) {
       List<Long> left = group.getValue();
@@ -314,7 +331,7 @@ public final class MetadataReader {
     Deadline deadline = Deadline.in(scheduler, attempt.multipliedBy(3));
     return requests.send(
         MetaRequestMetrics.OperationLabel.WAIT_LOCK,
-        () -> leaders.call(group, RpcMethod.READ, request, ReadReply.class, deadline, attempt));
+        () -> follower.read(request, deadline, attempt));
   }
 
   /** Polls for the recall of a lock delegation. Not counted, because no program waits for it. */
@@ -327,9 +344,7 @@ public final class MetadataReader {
             .setGetLocks(GetLocks.newBuilder().setInode(file.value()).setWanted(lock))
             .build();
     Deadline deadline = Deadline.in(scheduler, LockList.RECALL_POLL_PERIOD.multipliedBy(2));
-    return leaders
-        .call(group, RpcMethod.READ, request, ReadReply.class, deadline)
-        .thenApply(ReadReply::getLockTurn);
+    return follower.read(request, deadline).thenApply(ReadReply::getLockTurn);
   }
 
   /** Polls for a recall of mapped files. Not counted, because no program waits for it. */

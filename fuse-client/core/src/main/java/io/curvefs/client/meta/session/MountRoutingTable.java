@@ -2,6 +2,7 @@ package io.curvefs.client.meta.session;
 
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.GroupSplits;
 import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.FileSystem;
@@ -11,6 +12,8 @@ import io.curvefs.proto.Target;
 import io.curvefs.runtime.rpc.ClusterIdTag;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
+import io.curvefs.runtime.rpc.RpcErrors;
+import java.io.IOException;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -27,6 +30,7 @@ final class MountRoutingTable {
   private final List<HostPort> seedServers;
   private volatile Routing routing = Routing.getDefaultInstance();
   private volatile RoutingRefresher refresher = () -> {};
+  private volatile @Nullable SplitListener splitListener;
 
   /** Fetches the current routing and passes it to {@link #update}. */
   @FunctionalInterface
@@ -53,8 +57,52 @@ final class MountRoutingTable {
     refresher.refresh();
   }
 
+  /** Notified of a routing that lists new splits. Neither method may block. */
+  interface SplitListener {
+    /** Called before any request can use the routing. */
+    void beforeUse(GroupSplits splits);
+
+    void afterUpdate(GroupSplits splits);
+  }
+
+  void setSplitListener(SplitListener listener) {
+    splitListener = listener;
+  }
+
   void update(Routing latest) {
+    SplitListener listener = splitListener;
+    if (listener == null || latest.getSplitsList().equals(routing.getSplitsList())) {
+      routing = latest;
+      return;
+    }
+    GroupSplits splits = new GroupSplits(latest.getSplitsList());
+    listener.beforeUse(splits);
     routing = latest;
+    listener.afterUpdate(splits);
+  }
+
+  GroupSplits splits() {
+    return new GroupSplits(routing.getSplitsList());
+  }
+
+  /** See {@link MetaClient#retryAfterSplit}. */
+  <T, E extends IOException> T retryAfterSplit(RoutedCall<T, E> call) throws E, ErrorCodeException {
+    while (true) {
+      int known = routing.getSplitsCount();
+      try {
+        return call.run();
+      } catch (IOException e) {
+        if (!RpcErrors.hasCode(e, ErrorCode.WRONG_GROUP)) {
+          throw e;
+        }
+        if (routing.getSplitsCount() == known) {
+          refresh();
+        }
+        if (routing.getSplitsCount() == known) {
+          throw e;
+        }
+      }
+    }
   }
 
   /**
@@ -130,7 +178,8 @@ final class MountRoutingTable {
 
   List<HostPort> members(RaftGroupId group) {
     Routing current = routing;
-    if (group.equals(COORDINATOR)) { // any server knows the coordinator's leader
+    // Any server knows the coordinator's leader, and says that a group has been split.
+    if (group.equals(COORDINATOR) || new GroupSplits(current.getSplitsList()).isRetired(group)) {
       return Stream.concat(
               current.getServersList().stream().map(LeaderClient::address), seedServers.stream())
           .distinct()

@@ -45,6 +45,7 @@ public final class MutationSender {
   private static final Logger log = LoggerFactory.getLogger(MutationSender.class);
 
   private final LeaderClient leaders;
+  private final SplitFollower follower;
   private final MountRoutingTable routes;
   private final MetaRequestMetrics requests;
   private final SessionKeeper sessions;
@@ -67,6 +68,7 @@ public final class MutationSender {
    */
   MutationSender(
       LeaderClient leaders,
+      SplitFollower follower,
       MountRoutingTable routes,
       MetaRequestMetrics requests,
       SessionKeeper sessions,
@@ -81,6 +83,7 @@ public final class MutationSender {
     this.state = state;
     this.inherited = inherited;
     this.leaders = leaders;
+    this.follower = follower;
     this.routes = routes;
     this.requests = requests;
     this.sessions = sessions;
@@ -132,9 +135,8 @@ public final class MutationSender {
     }
     ReclaimLocks.Builder reclaim = ReclaimLocks.newBuilder().setInode(claim.file().value());
     from.forEach(earlier -> reclaim.addSessions(earlier.value()));
-    RaftGroupId group = routes.groupOf(claim.file());
     try {
-      change(group, session, MutateRequest.newBuilder().setReclaimLocks(reclaim), deadline, null);
+      mutate(claim.file(), session, MutateRequest.newBuilder().setReclaimLocks(reclaim), deadline);
       if (claim.reclaimed(session.id, from)) {
         log.info("inode {}: reclaimed its locks in session {}", claim.file(), session.id);
       }
@@ -227,7 +229,7 @@ public final class MutationSender {
     RetryingMutation mutation = new RetryingMutation(where, request, locked.get(where), null);
     MutateReply earlier = inherited.replyTo(where, request.getKindCase());
     if (earlier != null) {
-      return MutationResult.complete(leases, earlier, leases.beginMutation(mutation.group));
+      return MutationResult.complete(leases, earlier, leases.beginMutation(routes.groupOf(where)));
     }
     mutation.isNoted = true;
     return mutation.run();
@@ -256,7 +258,6 @@ public final class MutationSender {
   /** One mutation, retried across as many sessions as needed. */
   private final class RetryingMutation {
     private final InodeId where;
-    private final RaftGroupId group;
     private final MutateRequest.Builder request;
     private final Deadline deadline = deadline();
 
@@ -275,10 +276,8 @@ public final class MutationSender {
         InodeId where,
         MutateRequest.Builder request,
         @Nullable HeldFileLocks claim,
-        @Nullable SessionId owner)
-        throws ErrorCodeException {
+        @Nullable SessionId owner) {
       this.where = where;
-      this.group = routes.groupOf(where);
       this.request = request.clearSequence();
       this.claim = claim;
       this.owner = owner;
@@ -289,7 +288,6 @@ public final class MutationSender {
     }
 
     MutationResult run() throws ErrorCodeException {
-      admission.accept(group);
       return inSession(deadline, this::attempt);
     }
 
@@ -299,7 +297,7 @@ public final class MutationSender {
       if (request.getSequence() != 0 && !takesLock) { // it was sent in an earlier session
         MutateReply lost = lostReply(session);
         if (lost != null) {
-          return MutationResult.complete(leases, lost, leases.beginMutation(group));
+          return MutationResult.complete(leases, lost, leases.beginMutation(routes.groupOf(where)));
         }
         request.clearSequence();
       }
@@ -318,7 +316,7 @@ public final class MutationSender {
             : claim.lostError();
       }
       beforeAttempt.run();
-      return change(group, session, request, deadline, isNoted ? where : null);
+      return change(where, session, request, deadline, isNoted);
     }
 
     /**
@@ -333,7 +331,12 @@ public final class MutationSender {
               .setSequence(request.getSequence())
               .build();
       try {
-        return storedReply(group, last, session, deadline);
+        return routes
+            .retryAfterSplit(
+                () ->
+                    Optional.ofNullable(
+                        storedReply(routes.groupOf(where), last, session, deadline)))
+            .orElse(null);
       } catch (ErrorCodeException e) {
         if (!isReplyGone(e)) {
           throw e;
@@ -415,6 +418,18 @@ public final class MutationSender {
         .orElse(null);
   }
 
+  /** Sends a mutation to an inode's group in one session. */
+  @CanIgnoreReturnValue
+  public MutateReply mutate(
+      InodeId where,
+      SessionKeeper.ClientSession session,
+      MutateRequest.Builder request,
+      Deadline deadline)
+      throws ErrorCodeException {
+    return change(where, session, request, deadline, /* isNoted= */ false).reply();
+  }
+
+  /** Sends a mutation of a group's space on volumes in one session. */
   @CanIgnoreReturnValue
   public MutateReply mutate(
       RaftGroupId group,
@@ -422,22 +437,34 @@ public final class MutationSender {
       MutateRequest.Builder request,
       Deadline deadline)
       throws ErrorCodeException {
-    return change(group, session, request, deadline, null).reply();
+    return change(group, null, session, request, deadline, /* isNoted= */ false).reply();
+  }
+
+  private MutationResult change(
+      InodeId where,
+      SessionKeeper.ClientSession session,
+      MutateRequest.Builder request,
+      Deadline deadline,
+      boolean isNoted)
+      throws ErrorCodeException {
+    RaftGroupId group = routes.groupOf(where);
+    admission.accept(group);
+    return change(group, where, session, request, deadline, isNoted);
   }
 
   /**
    * Sends a mutation in one session.
    *
-   * @param notedAt the inode under which to note it for the current FUSE request, or null for no
-   *     note
+   * @param where see {@link SplitFollower#mutate}
+   * @param isNoted whether to note it under that inode for the current FUSE request
    */
-  @CanIgnoreReturnValue
   private MutationResult change(
       RaftGroupId group,
+      @Nullable InodeId where,
       SessionKeeper.ClientSession session,
       MutateRequest.Builder request,
       Deadline deadline,
-      @Nullable InodeId notedAt)
+      boolean isNoted)
       throws ErrorCodeException {
     SessionRequestSlots.RequestSlot slot = session.slots(group).acquire(deadline);
     long lockedInode =
@@ -461,9 +488,9 @@ public final class MutationSender {
     request.setLease(change.lease());
     BlockReservationRetryQueue.SlottedRequest slotted =
         new BlockReservationRetryQueue.SlottedRequest(group, session, slot, request.build());
-    return notedAt == null
-        ? send(slotted, change, deadline, slotted::releaseSlot)
-        : sendNoted(slotted, notedAt, change, deadline);
+    return isNoted && where != null
+        ? sendNoted(slotted, where, change, deadline)
+        : send(slotted, where, change, deadline, slotted::releaseSlot);
   }
 
   /** Keeps the slot, and so the group's stored reply, until the kernel has its own reply. */
@@ -476,7 +503,7 @@ public final class MutationSender {
     StateRecord note = inherited.note(where, request.message());
     boolean mayBeApplied = true;
     try {
-      return send(request, change, deadline, () -> {});
+      return send(request, where, change, deadline, () -> {});
     } catch (ErrorCodeException e) {
       mayBeApplied = e.isInDoubt() || e.errorCode() == ErrorCode.SESSION_EXPIRED;
       throw e;
@@ -493,12 +520,14 @@ public final class MutationSender {
   /** Resends a request. Its slot is released unless the request remains in doubt. */
   MutateReply send(BlockReservationRetryQueue.SlottedRequest request, Deadline deadline)
       throws ErrorCodeException {
-    return send(request, leases.beginMutation(request.group()), deadline, request::releaseSlot)
+    return send(
+            request, null, leases.beginMutation(request.group()), deadline, request::releaseSlot)
         .reply();
   }
 
   private MutationResult send(
       BlockReservationRetryQueue.SlottedRequest request,
+      @Nullable InodeId where,
       MetadataReadLeaseTracker.PendingMutation change,
       Deadline deadline,
       Runnable releaseSlot)
@@ -508,13 +537,7 @@ public final class MutationSender {
         requests
             .send(
                 request.message().getKindCase(),
-                () ->
-                    leaders.call(
-                        request.group(),
-                        RpcMethod.MUTATE,
-                        request.message(),
-                        MutateReply.class,
-                        deadline))
+                () -> follower.mutate(request.message(), where, deadline))
             .whenComplete((reply, failure) -> failed(change, failure))
             .thenApply(reply -> MutationResult.complete(leases, reply, change));
     try {

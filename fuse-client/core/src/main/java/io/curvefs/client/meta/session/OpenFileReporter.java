@@ -104,6 +104,11 @@ final class OpenFileReporter {
     return List.copyOf(savedGroups.keySet());
   }
 
+  /** Returns the groups that this worker has used. */
+  List<RaftGroupId> groupsInUse() {
+    return List.copyOf(groups);
+  }
+
   /** Reports one at a time, so that closes taken by an earlier call are also done on return. */
   void report(SessionKeeper.ClientSession session) {
     reporting.acquireUninterruptibly(); // the holder's requests have a timeout
@@ -139,6 +144,9 @@ final class OpenFileReporter {
     Deadline deadline = Deadline.in(scheduler, REPORT_TIMEOUT);
     Map<RaftGroupId, CompletableFuture<KeepOpenReply>> responses = new HashMap<>();
     for (RaftGroupId group : groups) {
+      if (routes.splits().isRetired(group)) {
+        continue; // its children get a full report, which has no earlier close to undo
+      }
       boolean nothingToReport = !closed.containsKey(group) && !held.containsKey(group);
       if (nothingToReport && leases.hasLease(group) && term(session, group) != 0) {
         continue; // lease polls already keep this leader informed
@@ -216,6 +224,11 @@ final class OpenFileReporter {
    */
   void reportLocalOpens(SessionKeeper.ClientSession session, Deadline deadline)
       throws ErrorCodeException {
+    var unused = routes.retryAfterSplit(() -> tryReportLocalOpens(session, deadline));
+  }
+
+  private List<OpenInode> tryReportLocalOpens(
+      SessionKeeper.ClientSession session, Deadline deadline) throws ErrorCodeException {
     List<OpenInode> acknowledged = new ArrayList<>();
     List<OpenInode> held = files.beginOpenReport();
     try {
@@ -227,6 +240,7 @@ final class OpenFileReporter {
         RpcFutures.await(scheduler, send(group.getKey(), request, deadline));
         acknowledged.addAll(group.getValue());
       }
+      return acknowledged;
     } finally {
       files.endOpenReport(acknowledged);
     }

@@ -156,9 +156,11 @@ public final class SessionKeeper implements AutoCloseable {
       return leaseEnd;
     }
 
+    /** The children of a split inherit the parent's replies, so they share its slots. */
     SessionRequestSlots slots(RaftGroupId group) {
       return slots.computeIfAbsent(
-          group, g -> new SessionRequestSlots(scheduler, state, id, g, saved.get(FIRST_SEQUENCE)));
+          routes.splits().originOf(group),
+          g -> new SessionRequestSlots(scheduler, state, id, g, saved.get(FIRST_SEQUENCE)));
     }
   }
 

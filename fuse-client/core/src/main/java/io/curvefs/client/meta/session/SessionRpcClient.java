@@ -192,6 +192,7 @@ final class SessionRpcClient {
                     .setCsiVolume(description.getCsiVolume())
                     .setSite(description.getSite())
                     .setInlineBlocks(true)
+                    .setFollowsSplits(true)
                     .setWatchesSettings(isMain)
                     .setCrashes(state.crashes())
                     .setUpgrades(state.upgrades()));
