@@ -84,6 +84,12 @@ class BackupFormatTest {
   }
 
   @Test
+  void a_cluster_of_format_twelve_has_backups_of_version_nine() {
+    assertThat(BackupFormat.versionFor(HEADER.toBuilder().setFormatVersion(12).build()))
+        .isEqualTo(9);
+  }
+
+  @Test
   void a_cluster_of_format_eleven_has_backups_of_version_eight() {
     assertThat(BackupFormat.versionFor(HEADER.toBuilder().setFormatVersion(11).build()))
         .isEqualTo(8);
