@@ -155,6 +155,7 @@ final class AdminRequestLog {
           JOIN_SERVER,
           REMOVE_SERVER,
           MOVE_REPLICA,
+          SPLIT_GROUP,
           DRAIN_SERVER,
           CREATE_TOKEN,
           REVOKE_TOKEN,
