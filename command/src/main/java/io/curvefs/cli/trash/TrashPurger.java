@@ -4,7 +4,6 @@ import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.client.trash.TrashEntry;
 import io.curvefs.client.trash.TrashTotals;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.Inode;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -18,7 +17,7 @@ public final class TrashPurger {
   private final long until;
   private final boolean force;
   private final long unprotectedUntil;
-  private final Map<RaftGroupId, List<Inode>> waiting = new HashMap<>();
+  private final Map<Integer, List<Inode>> waiting = new HashMap<>(); // by partition
   private TrashTotals purged = TrashTotals.NONE;
   private TrashTotals held = TrashTotals.NONE;
 
@@ -42,7 +41,7 @@ public final class TrashPurger {
       held = held.plus(removed.inode());
     } else {
       List<Inode> some =
-          waiting.computeIfAbsent(trash.groupOf(removed.id()), group -> new ArrayList<>());
+          waiting.computeIfAbsent(removed.id().partition(), partition -> new ArrayList<>());
       some.add(removed.inode());
       if (some.size() == TrashClient.INODES_MAX) {
         purge(some);

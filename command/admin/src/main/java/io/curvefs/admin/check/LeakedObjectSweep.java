@@ -471,7 +471,8 @@ public final class LeakedObjectSweep {
   }
 
   /**
-   * Returns the blocks of each slice that shared chunks reference, read while no clone was made.
+   * Returns the blocks of each slice that shared chunks reference, read while no clone was made. A
+   * split between the two rounds changes the set of groups, and so repeats them too.
    */
   private Map<Long, Integer> shared(List<Slice> slices) throws IOException {
     for (int attempt = 0; attempt < SHARING_ATTEMPTS_MAX; attempt++) {

@@ -1,5 +1,6 @@
 package io.curvefs.admin.cluster;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.admin.cluster.GroupCheck.Replica;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.RaftStatsClient;
@@ -7,6 +8,7 @@ import io.curvefs.cli.terminal.TerminalProgressBar;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.GroupSplits;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.CheckReplicas;
 import io.curvefs.proto.ReconfigureGroupReply;
@@ -22,6 +24,7 @@ import io.curvefs.runtime.rpc.RpcMethod;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -45,11 +48,13 @@ public final class ClusterCheck {
   private static final Duration REPORT_INTERVAL = Duration.ofSeconds(10);
 
   private final AdminClient client;
+  private final long bytesPerSecond;
   private final List<GroupCheck> groups = new ArrayList<>();
   private Routing routing;
 
-  private ClusterCheck(AdminClient client, Routing routing) {
+  private ClusterCheck(AdminClient client, Routing routing, long bytesPerSecond) {
     this.client = client;
+    this.bytesPerSecond = bytesPerSecond;
     this.routing = routing;
     members(routing).forEach((group, members) -> groups.add(new GroupCheck(group, members)));
   }
@@ -61,9 +66,9 @@ public final class ClusterCheck {
    * @throws IOException if the coordinator does not respond, or the token is not an admin's
    */
   public static ClusterCheckReport run(AdminClient client, long bytesPerSecond) throws IOException {
-    ClusterCheck check = new ClusterCheck(client, route(client));
+    ClusterCheck check = new ClusterCheck(client, route(client), bytesPerSecond);
     check.poll();
-    check.start(bytesPerSecond);
+    check.start(check.groups);
     check.await();
     return new ClusterCheckReport(check.groups);
   }
@@ -107,9 +112,9 @@ public final class ClusterCheck {
     return members;
   }
 
-  private void start(long bytesPerSecond) throws IOException {
+  private void start(List<GroupCheck> checks) throws IOException {
     List<CompletableFuture<ReconfigureGroupReply>> replies = new ArrayList<>();
-    for (GroupCheck group : groups) {
+    for (GroupCheck group : checks) {
       replies.add(
           client
               .leaders()
@@ -123,16 +128,16 @@ public final class ClusterCheck {
                   ReconfigureGroupReply.class,
                   Deadline.in(client.scheduler(), AdminClient.DEFAULT_TIMEOUT)));
     }
-    for (int i = 0; i < groups.size(); i++) {
+    for (int i = 0; i < checks.size(); i++) {
       try {
-        groups.get(i).started(AdminClient.await(replies.get(i)).getCheckIndex());
+        checks.get(i).started(AdminClient.await(replies.get(i)).getCheckIndex());
       } catch (ErrorCodeException e) {
         if (isDenied(e)) {
           throw e;
         } else if (e.errorCode() == ErrorCode.BAD_REQUEST) {
-          groups.get(i).unsupported();
+          checks.get(i).unsupported();
         } else {
-          groups.get(i).failedToStart(String.valueOf(e.getMessage()));
+          checks.get(i).failedToStart(String.valueOf(e.getMessage()));
         }
       }
     }
@@ -151,7 +156,8 @@ public final class ClusterCheck {
           before = replicas;
           progressNanos = now;
         }
-        if (isOver(replicas, Duration.ofNanos(now - progressNanos))) {
+        if (isOver(replicas, Duration.ofNanos(now - progressNanos))
+            && (new ClusterCheckReport(groups).hasPassed() || !followSplits())) {
           return;
         }
         long done = replicas.stream().filter(one -> one.result().isChecked()).count();
@@ -161,7 +167,8 @@ public final class ClusterCheck {
         bar.show(done, "replicas, " + read);
         if (now - reportNanos >= REPORT_INTERVAL.toNanos()) {
           reportNanos = now;
-          refreshMembers();
+          followSplits();
+          retainMembers();
           if (!bar.isShown()) {
             System.err.printf(
                 "curvefs: checked %d of %d replicas, %s%n", done, replicas.size(), read);
@@ -182,12 +189,39 @@ public final class ClusterCheck {
     return groups.stream().flatMap(group -> group.replicas().stream()).toList();
   }
 
-  private void refreshMembers() {
+  /**
+   * Refreshes the routing, and checks the successors of each split group in its place.
+   *
+   * @return whether that has started new checks
+   */
+  @CanIgnoreReturnValue
+  private boolean followSplits() throws IOException {
     try {
       routing = client.route("", POLL_TIMEOUT);
     } catch (IOException e) {
-      return; // the check continues without the coordinator
+      return false; // the check continues without the coordinator
     }
+    GroupSplits splits = new GroupSplits(routing.getSplitsList());
+    Map<Integer, Set<Integer>> members = members(routing);
+    List<GroupCheck> successors =
+        groups.stream()
+            .map(check -> new RaftGroupId(check.group()))
+            .filter(splits::isRetired)
+            .flatMap(parent -> splits.successorsOf(parent).stream())
+            .map(id -> new GroupCheck(id.value(), members.getOrDefault(id.value(), Set.of())))
+            .toList();
+    if (successors.isEmpty()) {
+      return false;
+    }
+    groups.removeIf(check -> splits.isRetired(new RaftGroupId(check.group())));
+    groups.addAll(successors);
+    groups.sort(Comparator.comparingInt(GroupCheck::group));
+    poll();
+    start(successors);
+    return true;
+  }
+
+  private void retainMembers() {
     Map<Integer, Set<Integer>> members = members(routing);
     groups.forEach(group -> group.retainMembers(members.getOrDefault(group.group(), Set.of())));
   }

@@ -91,16 +91,35 @@ public final class ClusterStatusCollector {
         balance.getServersList().stream()
             .collect(Collectors.toMap(ServerBalance::getServer, server -> server));
     boolean isNew = routing.getServersCount() == 0; // the servers have not registered yet
-    return new ReportedClusterStatus(
+    List<MetaserverStatus> servers =
         servers(
             client,
             isNew ? discoverServers(client, given) : ids(routing.getServersList()),
             routing,
-            reportedByCoordinator),
+            reportedByCoordinator);
+    if (hasLeaderlessGroup(routing, servers) && hasNewSplits(client, routing)) {
+      return collect(client, given, true);
+    }
+    return new ReportedClusterStatus(
+        servers,
         routing,
         balance,
         fileSystems(client),
         isNew ? "the cluster is still starting up: try again in a few seconds" : null);
+  }
+
+  private static boolean hasLeaderlessGroup(Routing routing, List<MetaserverStatus> servers) {
+    return routing.getGroupsList().stream()
+        .anyMatch(group -> servers.stream().noneMatch(one -> one.leads().contains(group.getId())));
+  }
+
+  /** A group that was split after the routing was fetched looks like one without a leader. */
+  private static boolean hasNewSplits(AdminClient client, Routing routing) {
+    try {
+      return client.route("", RPC_TIMEOUT).getSplitsCount() > routing.getSplitsCount();
+    } catch (IOException e) {
+      return false;
+    }
   }
 
   private static Map<HostPort, Integer> ids(List<ServerInfo> servers) {
@@ -318,7 +337,8 @@ public final class ClusterStatusCollector {
 
   /**
    * Returns whether a group should have a replica on a server. Unless the routing lists the
-   * coordinator's servers, they are assumed to be those of the data groups.
+   * coordinator's servers, they are assumed to be those of the data groups. A data group that it
+   * does not list, such as the parent or an early child of a split, needs no replica.
    *
    * @param server the server's id; 0 if unknown, which matches every group
    */
@@ -329,7 +349,7 @@ public final class ClusterStatusCollector {
     List<GroupInfo> groups =
         routing.getGroupsList().stream().filter(group -> group.getId() == id).toList();
     return server == 0
-        || (groups.isEmpty() ? routing.getGroupsList() : groups)
+        || (id == 0 ? routing.getGroupsList() : groups)
             .stream().anyMatch(group -> group.getServersList().contains(server));
   }
 

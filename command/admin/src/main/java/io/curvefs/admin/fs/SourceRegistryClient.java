@@ -1,18 +1,18 @@
 package io.curvefs.admin.fs;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
+import io.curvefs.admin.inspect.SessionlessFileSystemReader;
 import io.curvefs.admin.inspect.SourceCommandLines;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.CommandTimeouts;
 import io.curvefs.admin.support.SettingsWait;
+import io.curvefs.client.inspect.UncachedInodeReader;
 import io.curvefs.objectstore.S3Prefix;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ImportSource;
 import io.curvefs.proto.MoveSourcesRequest;
 import io.curvefs.proto.PutSourceRequest;
-import io.curvefs.proto.ReadReply;
-import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.RemoveSourceRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.ScanChunks;
@@ -22,7 +22,6 @@ import io.curvefs.runtime.auth.AccessToken;
 import io.curvefs.slice.ImportSources;
 import java.io.IOException;
 import java.util.List;
-import java.util.TreeSet;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
@@ -162,8 +161,10 @@ public final class SourceRegistryClient {
   public static void remove(
       AdminClient client, FileSystem fileSystem, List<ImportSource> sources, LongConsumer progress)
       throws IOException {
+    UncachedInodeReader reads =
+        new UncachedInodeReader(new SessionlessFileSystemReader(client, fileSystem.getName()));
     for (ImportSource source : sources) {
-      requireNoReferences(client, fileSystem, source, progress);
+      requireNoReferences(reads, source, progress);
     }
     for (ImportSource source : sources) {
       removeUnused(client, fileSystem, source);
@@ -171,23 +172,17 @@ public final class SourceRegistryClient {
   }
 
   private static void requireNoReferences(
-      AdminClient client, FileSystem fileSystem, ImportSource source, LongConsumer progress)
-      throws IOException {
-    long rows = 0;
-    for (int group : new TreeSet<>(fileSystem.getPartitionGroupsList())) {
-      ScanChunks.Builder scan = ScanChunks.newBuilder().setSource(source.getId());
-      do {
-        ReadRequest.Builder read = ReadRequest.newBuilder().setScanChunks(scan);
-        ReadReply page =
-            AdminClient.await(client.read(group, fileSystem, read, CommandTimeouts.LONG));
-        for (ScannedChunk chunk : page.getScannedList()) {
-          requireUnused(fileSystem, source, chunk);
-        }
-        rows += page.getRowsScanned();
-        progress.accept(rows);
-        scan.setAfter(page.getScanAfter());
-      } while (!scan.getAfter().isEmpty());
-    }
+      UncachedInodeReader reads, ImportSource source, LongConsumer progress) throws IOException {
+    long[] rows = {0};
+    reads.scan(
+        ScanChunks.newBuilder().setSource(source.getId()),
+        page -> {
+          for (ScannedChunk chunk : page.getScannedList()) {
+            requireUnused(reads.fileSystem(), source, chunk);
+          }
+          rows[0] += page.getRowsScanned();
+          progress.accept(rows[0]);
+        });
   }
 
   /** Removes a source to which no file can refer. Idempotent. */

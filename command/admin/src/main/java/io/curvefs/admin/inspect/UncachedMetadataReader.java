@@ -6,6 +6,7 @@ import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.objectstore.DataObjectKey;
 import io.curvefs.objectstore.ObjectStoreMetrics;
 import io.curvefs.objectstore.s3.S3ConnectionLimits;
@@ -74,9 +75,9 @@ public final class UncachedMetadataReader extends UncachedInodeReader {
         GetInlineBlock.newBuilder().setInode(file.value()).setSlice(object.sliceId());
     try {
       ReadReply reply =
-          RpcFutures.await(
-              reader.scheduler(),
-              reader.read(groupOf(file), ReadRequest.newBuilder().setGetInlineBlock(get)));
+          routingSource()
+              .retryAfterSplit(
+                  () -> send(groupOf(file), ReadRequest.newBuilder().setGetInlineBlock(get)));
       return reply.hasInlineBlock() ? Optional.of(reply.getInlineBlock()) : Optional.empty();
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.BAD_REQUEST) {
@@ -102,7 +103,14 @@ public final class UncachedMetadataReader extends UncachedInodeReader {
 
   private void awaitUploads(int group, List<Long> inodes) throws IOException {
     new InlineBlockDrain(
-            request -> RpcFutures.await(reader.scheduler(), reader.read(group, request)), inodes)
+            routingSource(),
+            (each, request) -> send(each.value(), request),
+            new RaftGroupId(group),
+            inodes)
         .await();
+  }
+
+  private ReadReply send(int group, ReadRequest.Builder request) throws ErrorCodeException {
+    return RpcFutures.await(reader.scheduler(), reader.read(group, request));
   }
 }

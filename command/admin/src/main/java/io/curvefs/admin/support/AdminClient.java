@@ -2,8 +2,10 @@ package io.curvefs.admin.support;
 
 import com.google.protobuf.MessageLite;
 import io.curvefs.client.control.KnownClusters;
+import io.curvefs.client.meta.session.RoutingSource;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.GroupSplits;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinateRequest;
@@ -38,6 +40,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.atomic.AtomicReference;
 
 /**
  * Sends one command's requests to a cluster's coordinator and to the leaders of its Raft groups.
@@ -83,7 +86,13 @@ public final class AdminClient implements AutoCloseable {
   }
 
   private List<HostPort> members(RaftGroupId group) {
-    return group.equals(COORDINATOR) ? servers : members(routing, group.value());
+    if (group.equals(COORDINATOR)) {
+      return servers;
+    }
+    Routing known = routing;
+    return new GroupSplits(known.getSplitsList()).isRetired(group)
+        ? known.getServersList().stream().map(LeaderClient::address).toList() // any of them says so
+        : members(known, group.value());
   }
 
   /** Returns the addresses of the servers that have a replica of a group. */
@@ -147,7 +156,10 @@ public final class AdminClient implements AutoCloseable {
         .getFileSystemsList();
   }
 
-  /** Sends a read request for a file system to the leader of a data group, asynchronously. */
+  /**
+   * Sends a read request for a file system to the leader of a data group, asynchronously. Fails
+   * with WRONG_GROUP if the group has been split.
+   */
   public CompletableFuture<ReadReply> read(
       int group, FileSystem fileSystem, ReadRequest.Builder request, Duration timeout) {
     request.setTarget(Target.newBuilder().setGroup(group).setFileSystem(fileSystem.getId()));
@@ -158,11 +170,18 @@ public final class AdminClient implements AutoCloseable {
    * Sends a read request to the leaders of all data groups of a file system in parallel.
    *
    * @param latest the result of {@link #route}
-   * @return the responses by group
+   * @return the responses by group, which are the successors of any group that has been split since
    */
   public Map<Integer, ReadReply> readAll(
       Routing latest, ReadRequest.Builder request, Duration timeout) throws IOException {
-    FileSystem fileSystem = latest.getFileSystem();
+    String name = latest.getFileSystem().getName();
+    AtomicReference<Routing> known = new AtomicReference<>(latest);
+    return new RoutingSource(known::get, () -> known.set(route(name, timeout)))
+        .retryAfterSplit(() -> readGroups(known.get().getFileSystem(), request, timeout));
+  }
+
+  private Map<Integer, ReadReply> readGroups(
+      FileSystem fileSystem, ReadRequest.Builder request, Duration timeout) throws IOException {
     Map<Integer, CompletableFuture<ReadReply>> pending = new TreeMap<>();
     for (int group : fileSystem.getPartitionGroupsList()) {
       pending.computeIfAbsent(group, absent -> read(group, fileSystem, request, timeout));

@@ -113,18 +113,28 @@ public final class ParallelTreeLister<T> {
   }
 
   private PendingPage<T> requestPage(Cursor<Directory<T>> page) throws IOException {
-    ListDirectory.Builder list =
-        ListDirectory.newBuilder()
-            .setInode(page.directory().id.value())
-            .setAfter(page.after())
-            .setLimit(NAMES_PER_PAGE);
     return new PendingPage<>(
-        page,
-        reads
-            .reader()
-            .read(
-                reads.groupOf(page.directory().id),
-                ReadRequest.newBuilder().setListDirectory(list)));
+        page, reads.reader().read(reads.groupOf(page.directory().id), request(page)));
+  }
+
+  private ReadRequest.Builder request(Cursor<Directory<T>> page) {
+    return ReadRequest.newBuilder()
+        .setListDirectory(
+            ListDirectory.newBuilder()
+                .setInode(page.directory().id.value())
+                .setAfter(page.after())
+                .setLimit(NAMES_PER_PAGE));
+  }
+
+  private ReadReply await(PendingPage<T> asked) throws IOException {
+    try {
+      return reads.await(asked.answer);
+    } catch (ErrorCodeException e) {
+      if (e.errorCode() != ErrorCode.WRONG_GROUP) {
+        throw e;
+      }
+      return reads.read(asked.page.directory().id, request(asked.page));
+    }
   }
 
   /** Processes a response, and returns its number of entries. */
@@ -132,7 +142,7 @@ public final class ParallelTreeLister<T> {
       throws IOException {
     ReadReply reply;
     try {
-      reply = reads.await(asked.answer);
+      reply = await(asked);
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.ENOENT) {
         throw e;

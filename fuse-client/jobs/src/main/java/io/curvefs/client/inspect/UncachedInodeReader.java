@@ -1,10 +1,12 @@
 package io.curvefs.client.inspect;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.session.RoutingSource;
 import io.curvefs.client.text.FileNameCodec;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.FileChunks;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileType;
@@ -19,8 +21,6 @@ import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.ScanChunks;
 import io.curvefs.proto.ScannedChunk;
-import io.curvefs.runtime.rpc.HostPort;
-import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
 import java.util.ArrayDeque;
@@ -34,7 +34,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.Function;
 
-/** Reads current inodes, directory entries and chunks, without caching. Thread-safe. */
+/**
+ * Reads current inodes, directory entries and chunks, without caching. Follows splits of Raft
+ * groups, so that no result is missing or repeated. Thread-safe.
+ */
 public class UncachedInodeReader {
   /** The error text for a request that the metaservers do not support. */
   public static final String UPGRADE =
@@ -47,9 +50,11 @@ public class UncachedInodeReader {
   private static final int GROUPS_AT_ONCE = 8;
 
   private final MetadataConnection reader;
+  private final RoutingSource routing;
 
   public UncachedInodeReader(MetadataConnection reader) {
     this.reader = reader;
+    this.routing = new RoutingSource(reader::routing, reader::latestRouting);
   }
 
   @FunctionalInterface
@@ -61,6 +66,10 @@ public class UncachedInodeReader {
     return reader;
   }
 
+  protected RoutingSource routingSource() {
+    return routing;
+  }
+
   public FileSystem fileSystem() {
     return reader.routing().getFileSystem();
   }
@@ -68,11 +77,6 @@ public class UncachedInodeReader {
   /** Returns the data groups of the file system. */
   public List<Integer> groups() {
     return fileSystem().getPartitionGroupsList().stream().distinct().sorted().toList();
-  }
-
-  /** Returns the addresses of a group's metaservers. */
-  public List<String> servers(int group) {
-    return LeaderClient.members(reader.routing(), group).stream().map(HostPort::toString).toList();
   }
 
   /**
@@ -106,12 +110,19 @@ public class UncachedInodeReader {
     }
   }
 
-  private ReadReply read(InodeId where, ReadRequest.Builder request) throws IOException {
-    return await(reader.read(groupOf(where), request));
+  ReadReply read(InodeId where, ReadRequest.Builder request) throws IOException {
+    return routing.retryAfterSplit(() -> await(reader.read(groupOf(where), request)));
   }
 
-  /** Sends a request to all groups, and returns the responses by group. */
+  /**
+   * Sends a request to all groups, and returns the responses by group. After a split it asks all
+   * groups again, so the responses cover each partition exactly once.
+   */
   public Map<Integer, ReadReply> readAll(ReadRequest.Builder request) throws IOException {
+    return routing.retryAfterSplit(() -> readKnownGroups(request));
+  }
+
+  private Map<Integer, ReadReply> readKnownGroups(ReadRequest.Builder request) throws IOException {
     Map<Integer, CompletableFuture<ReadReply>> inFlight = new TreeMap<>();
     groups().forEach(group -> inFlight.put(group, reader.read(group, request.clone())));
     Map<Integer, ReadReply> answers = new TreeMap<>();
@@ -130,10 +141,13 @@ public class UncachedInodeReader {
         .sum();
   }
 
-  private record PendingPage(int group, CompletableFuture<ReadReply> page) {}
+  private record Cursor(int group, ByteString after) {}
+
+  private record PendingPage(Cursor cursor, CompletableFuture<ReadReply> page) {}
 
   /**
-   * Visits all pages of a scan, in order within each group.
+   * Visits all pages of a scan, in order within each group. The successors of a group that is split
+   * continue after its last page.
    *
    * @param request builds the request for the page after a cursor
    */
@@ -142,19 +156,28 @@ public class UncachedInodeReader {
       Function<ByteString, ReadRequest.Builder> request,
       ResultVisitor<ReadReply> visitor)
       throws IOException {
-    Deque<Integer> waiting = new ArrayDeque<>(groups);
+    Deque<Cursor> waiting = new ArrayDeque<>();
+    groups.forEach(group -> waiting.add(new Cursor(group, ByteString.EMPTY)));
+    Function<Cursor, PendingPage> send =
+        next -> new PendingPage(next, reader.read(next.group, request.apply(next.after)));
     Deque<PendingPage> inFlight = new ArrayDeque<>();
     while (!waiting.isEmpty() || !inFlight.isEmpty()) {
       while (!waiting.isEmpty() && inFlight.size() < GROUPS_AT_ONCE) {
-        int group = waiting.remove();
-        inFlight.add(new PendingPage(group, reader.read(group, request.apply(ByteString.EMPTY))));
+        inFlight.add(send.apply(waiting.remove()));
       }
       PendingPage first = inFlight.remove();
-      ReadReply page = await(first.page);
+      Cursor cursor = first.cursor;
+      ReadReply page;
+      try {
+        page = await(first.page);
+      } catch (ErrorCodeException e) {
+        routing
+            .successorsAfter(e, new RaftGroupId(cursor.group))
+            .forEach(group -> waiting.add(new Cursor(group.value(), cursor.after)));
+        continue;
+      }
       if (!page.getScanAfter().isEmpty()) {
-        inFlight.add(
-            new PendingPage(
-                first.group, reader.read(first.group, request.apply(page.getScanAfter()))));
+        inFlight.add(send.apply(new Cursor(cursor.group, page.getScanAfter())));
       }
       visitor.visit(page);
     }
@@ -198,6 +221,10 @@ public class UncachedInodeReader {
 
   /** Returns the given inodes that exist, in any order. */
   public List<Inode> inodes(Collection<Long> ids) throws IOException {
+    return routing.retryAfterSplit(() -> inodesByGroup(ids));
+  }
+
+  private List<Inode> inodesByGroup(Collection<Long> ids) throws IOException {
     List<Inode> found = new ArrayList<>();
     for (Map.Entry<Integer, List<Long>> group : byGroup(ids).entrySet()) {
       List<Long> all = group.getValue();
@@ -286,22 +313,29 @@ public class UncachedInodeReader {
         together.add(file.getId());
       }
     }
-    for (Map.Entry<Integer, List<Long>> group : byGroup(together).entrySet()) {
-      List<Long> left = group.getValue();
-      while (!left.isEmpty()) {
-        GetFiles.Builder get =
-            GetFiles.newBuilder()
-                .addAllIds(left.subList(0, Math.min(left.size(), INODES_PER_REQUEST)))
-                .setChunks(CHUNKS_PER_REQUEST);
-        ReadReply reply =
-            await(reader.read(group.getKey(), ReadRequest.newBuilder().setGetFiles(get)));
+    for (List<Long> all : byGroup(together).values()) {
+      for (int at = 0; at < all.size(); ) {
+        List<Long> some = all.subList(at, Math.min(all.size(), at + INODES_PER_REQUEST));
+        ReadReply reply = routing.retryAfterSplit(() -> leadingFiles(some));
         for (FileChunks file : reply.getFilesList()) {
           for (IndexedChunk chunk : file.getChunksList()) {
             visitor.visit(new InodeId(file.getInode().getId()), chunk);
           }
         }
-        left = left.subList(Math.max(1, reply.getIdsProcessed()), left.size());
+        at += Math.max(1, reply.getIdsProcessed());
       }
     }
+  }
+
+  /** Reads the files up to the first one that a split has put in another group. */
+  private ReadReply leadingFiles(List<Long> ids) throws IOException {
+    int group = groupOf(new InodeId(ids.get(0)));
+    int count = 1;
+    while (count < ids.size() && groupOf(new InodeId(ids.get(count))) == group) {
+      count++;
+    }
+    GetFiles.Builder get =
+        GetFiles.newBuilder().addAllIds(ids.subList(0, count)).setChunks(CHUNKS_PER_REQUEST);
+    return await(reader.read(group, ReadRequest.newBuilder().setGetFiles(get)));
   }
 }

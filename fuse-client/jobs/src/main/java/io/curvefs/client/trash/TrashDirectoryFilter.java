@@ -3,6 +3,7 @@ package io.curvefs.client.trash;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.client.meta.session.MetaClient;
+import io.curvefs.client.meta.session.RoutingSource;
 import io.curvefs.client.meta.trash.TrashClient;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -30,6 +31,7 @@ final class TrashDirectoryFilter {
 
   private final NamespaceClient namespace;
   private final TrashClient trash;
+  private final RoutingSource routing;
   private final Consumer<InodeId> onMissing;
   private final BitSet withEntries = new BitSet();
   private final BitSet ancestors = new BitSet();
@@ -37,8 +39,9 @@ final class TrashDirectoryFilter {
   /** Ancestors that need not be read again. */
   private final Set<InodeId> recent = new HashSet<>();
 
-  private final Deque<RaftGroupId> unread;
-  private ByteString after = ByteString.EMPTY;
+  private final Deque<Cursor> unread = new ArrayDeque<>();
+
+  private record Cursor(RaftGroupId group, ByteString after) {}
 
   /**
    * Reads nothing yet.
@@ -51,7 +54,8 @@ final class TrashDirectoryFilter {
     this.namespace = namespace;
     this.trash = new TrashClient(meta);
     this.onMissing = onMissing;
-    this.unread = new ArrayDeque<>(meta.groups());
+    this.routing = meta.routingSource();
+    meta.groups().forEach(group -> unread.add(new Cursor(group, ByteString.EMPTY)));
   }
 
   boolean isComplete() {
@@ -74,14 +78,8 @@ final class TrashDirectoryFilter {
   void advance() throws ErrorCodeException {
     List<InodeId> directories = new ArrayList<>();
     while (!isComplete() && directories.size() < DIRECTORIES_PER_STEP) {
-      ReadReply page =
-          trash.onePerDirectory(unread.element(), after, DIRECTORIES_PER_STEP - directories.size());
-      page.getInodesList()
+      readPage(DIRECTORIES_PER_STEP - directories.size())
           .forEach(entry -> directories.add(new InodeId(entry.getTrashed().getParent())));
-      after = page.getTrashAfter();
-      if (after.isEmpty()) {
-        unread.remove();
-      }
     }
     directories.forEach(directory -> withEntries.set(hash(directory)));
     if (recent.size() > RECENT_MAX) {
@@ -105,5 +103,24 @@ final class TrashDirectoryFilter {
       level = parents;
     }
     missing.forEach(onMissing);
+  }
+
+  private List<Inode> readPage(int limit) throws ErrorCodeException {
+    Cursor cursor = unread.element();
+    ReadReply page;
+    try {
+      page = trash.onePerDirectory(cursor.group, cursor.after, limit);
+    } catch (ErrorCodeException e) {
+      routing
+          .successorsAfter(e, cursor.group)
+          .forEach(group -> unread.add(new Cursor(group, cursor.after)));
+      unread.remove();
+      return List.of();
+    }
+    unread.remove();
+    if (!page.getTrashAfter().isEmpty()) {
+      unread.push(new Cursor(cursor.group, page.getTrashAfter()));
+    }
+    return page.getInodesList();
   }
 }

@@ -6,6 +6,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.AwaitUploads;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
@@ -79,11 +80,8 @@ final class UploadRequestPoller implements AutoCloseable {
     long prunedAt = meta.scheduler().nanoTime();
     do {
       try {
-        for (AwaitUploads.File request : meta.pendingWrites().awaitRequests(group)) {
-          MarkedFile file = files.get(new InodeId(request.getInode()));
-          if (file != null) {
-            file.onAwaited(request);
-          }
+        if (!pollOnce(group, files)) {
+          return;
         }
       } catch (ErrorCodeException | RuntimeException e) {
         // Keep polling after any error, because no other thread would be started for this group.
@@ -99,6 +97,29 @@ final class UploadRequestPoller implements AutoCloseable {
       }
     } while (!threads.isShutdown()
         && groups.computeIfPresent(group, (same, left) -> left.isEmpty() ? null : left) != null);
+  }
+
+  /** Returns false if the group has been split, and other threads poll for its files now. */
+  private boolean pollOnce(RaftGroupId group, Map<InodeId, MarkedFile> files)
+      throws ErrorCodeException {
+    List<AwaitUploads.File> requests;
+    try {
+      requests = meta.pendingWrites().awaitRequests(group);
+    } catch (ErrorCodeException e) {
+      var unused = meta.routingSource().successorsAfter(e, group); // updates the routing
+      groups.remove(group);
+      for (Map.Entry<InodeId, MarkedFile> file : files.entrySet()) {
+        watch(file.getKey(), file.getValue());
+      }
+      return false;
+    }
+    for (AwaitUploads.File request : requests) {
+      MarkedFile file = files.get(new InodeId(request.getInode()));
+      if (file != null) {
+        file.onAwaited(request);
+      }
+    }
+    return true;
   }
 
   @Override

@@ -25,9 +25,9 @@ import io.curvefs.proto.ShareFiles;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import org.jspecify.annotations.Nullable;
@@ -115,15 +115,18 @@ public final class BatchClient implements TreeReader {
     }
   }
 
-  /** Marks chunks as shared, with one request per Raft group. Ignores deleted files. */
+  /**
+   * Marks chunks as shared. Ignores deleted files. Sends one request per partition, because a split
+   * may separate any two partitions before the request arrives.
+   */
   public void share(List<ShareChunks> files) throws ErrorCodeException {
-    Map<RaftGroupId, ShareFiles.Builder> byGroup = new HashMap<>();
+    Map<Integer, ShareFiles.Builder> byPartition = new TreeMap<>();
     for (ShareChunks file : files) {
-      byGroup
-          .computeIfAbsent(meta.groupOf(new InodeId(file.getInode())), g -> ShareFiles.newBuilder())
+      byPartition
+          .computeIfAbsent(new InodeId(file.getInode()).partition(), p -> ShareFiles.newBuilder())
           .addFiles(file);
     }
-    for (ShareFiles.Builder share : byGroup.values()) {
+    for (ShareFiles.Builder share : byPartition.values()) {
       send(
           new InodeId(share.getFiles(0).getInode()),
           MutateRequest.newBuilder().setShareFiles(share));
@@ -133,12 +136,12 @@ public final class BatchClient implements TreeReader {
   /** Returns a drain of the files' inline blocks for each of their Raft groups. */
   public List<InlineBlockDrain> drains(Collection<InodeId> files) throws ErrorCodeException {
     List<InlineBlockDrain> drains = new ArrayList<>();
+    InlineBlockDrain.GroupReader reader = (group, request) -> meta.reads().read(group, request, 0);
     meta.reads()
         .byGroup(files)
         .forEach(
             (group, ids) ->
-                drains.add(
-                    new InlineBlockDrain(request -> meta.reads().read(group, request, 0), ids)));
+                drains.add(new InlineBlockDrain(meta.routingSource(), reader, group, ids)));
     return drains;
   }
 
@@ -188,10 +191,9 @@ public final class BatchClient implements TreeReader {
   @Override
   public List<InodeContents> contents(Collection<InodeId> ids, boolean xattrs)
       throws ErrorCodeException {
-    return contents(
-        meta.reads().byGroup(ids),
-        xattrs,
-        (group, get) -> meta.reads().read(group, ReadRequest.newBuilder().setGetContents(get), 0));
+    ContentsCall call =
+        (group, get) -> meta.reads().read(group, ReadRequest.newBuilder().setGetContents(get), 0);
+    return meta.retryAfterSplit(() -> contents(meta.reads().byGroup(ids), xattrs, call));
   }
 
   /** Sends one request to the live rows of a group, or to a view of them. */

@@ -55,6 +55,10 @@ public final class BatchRemover {
 
   /** Reads the inodes that exist, by id, without leasing or caching them. */
   public Map<Long, Inode> inodes(Collection<InodeId> ids) throws ErrorCodeException {
+    return meta.retryAfterSplit(() -> inodesByGroup(ids));
+  }
+
+  private Map<Long, Inode> inodesByGroup(Collection<InodeId> ids) throws ErrorCodeException {
     Map<Long, Inode> found = new HashMap<>();
     for (Map.Entry<RaftGroupId, List<Long>> group : meta.reads().byGroup(ids).entrySet()) {
       ReadRequest.Builder read =

@@ -1,42 +1,59 @@
 package io.curvefs.client.meta.bulk;
 
+import io.curvefs.client.meta.session.RoutingSource;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
-import io.curvefs.proto.DrainInlineBlocks;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.Extent;
 import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.InlineBacklog;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
 import io.curvefs.slice.InlineBlocks;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Collectors;
 
 /**
  * Makes one Raft group upload the inline blocks that it has at the first call. Afterwards, every
- * extent that was read before that call is either in the bucket or no longer part of its file. Not
- * thread-safe.
+ * extent that was read before that call is either in the bucket or no longer part of its file. If
+ * the group is split, its successors finish the drain. Not thread-safe.
  */
 public final class InlineBlockDrain {
   private static final int ROUND_MILLIS = 1000;
   private static final int STALLED_ROUNDS_MAX = 60;
 
-  /** Sends a request to the group's leader and waits for the response. */
+  /** Sends a request to a group's leader and waits for the response. */
   @FunctionalInterface
   public interface GroupReader {
-    ReadReply read(ReadRequest.Builder request) throws ErrorCodeException;
+    ReadReply read(RaftGroupId group, ReadRequest.Builder request) throws ErrorCodeException;
   }
 
-  private final GroupReader group;
-  private final DrainInlineBlocks.Builder request;
+  /**
+   * A group that has not finished.
+   *
+   * @param upTo the last log index to drain, which stays valid in the group's children; 0 until the
+   *     first response
+   */
+  private record Part(RaftGroupId group, long upTo) {}
+
+  private final RoutingSource routing;
+  private final GroupReader reader;
+  private final List<Long> inodes;
+  private List<Part> unfinished;
   private long blocksLeft = Long.MAX_VALUE;
   private int stalledRounds;
 
   /** Prepares to drain the given inodes, or the whole file system if there are none. */
-  public InlineBlockDrain(GroupReader group, List<Long> inodes) {
-    this.group = group;
-    this.request = DrainInlineBlocks.newBuilder().addAllInodes(inodes);
+  public InlineBlockDrain(
+      RoutingSource routing, GroupReader reader, RaftGroupId group, List<Long> inodes) {
+    this.routing = routing;
+    this.reader = reader;
+    this.inodes = inodes;
+    this.unfinished = List.of(new Part(group, 0));
   }
 
   /** Returns whether an extent's slice is small enough to be an inline block. */
@@ -61,7 +78,7 @@ public final class InlineBlockDrain {
   }
 
   /**
-   * Waits for up to a second, and returns whether the drain is complete.
+   * Waits for up to a second per group, and returns whether the drain is complete.
    *
    * @throws ErrorCodeException EIO after a minute without progress
    */
@@ -87,15 +104,40 @@ public final class InlineBlockDrain {
     }
   }
 
+  /** Returns the number of blocks left in all groups, and one of their problems. */
   private InlineBacklog send(int waitMillis) throws ErrorCodeException {
+    InlineBacklog.Builder total = InlineBacklog.newBuilder();
+    List<Part> left = new ArrayList<>();
+    Deque<Part> unasked = new ArrayDeque<>(unfinished);
+    while (!unasked.isEmpty()) {
+      Part part = unasked.remove();
+      try {
+        InlineBacklog backlog = send(part, waitMillis);
+        if (backlog.getBlocks() > 0) {
+          left.add(new Part(part.group, backlog.getUpTo()));
+          total.setBlocks(total.getBlocks() + backlog.getBlocks());
+          total.setProblem(
+              total.getProblem().isEmpty() ? backlog.getProblem() : total.getProblem());
+        }
+      } catch (ErrorCodeException e) {
+        routing
+            .successorsAfter(e, part.group)
+            .forEach(group -> unasked.add(new Part(group, part.upTo)));
+      }
+    }
+    unfinished = left;
+    return total.build();
+  }
+
+  private InlineBacklog send(Part part, int waitMillis) throws ErrorCodeException {
+    ReadRequest.Builder request = ReadRequest.newBuilder();
+    request
+        .getDrainInlineBlocksBuilder()
+        .addAllInodes(inodes)
+        .setUpTo(part.upTo)
+        .setWaitMillis(waitMillis);
     try {
-      InlineBacklog backlog =
-          group
-              .read(
-                  ReadRequest.newBuilder().setDrainInlineBlocks(request.setWaitMillis(waitMillis)))
-              .getInlineBacklog();
-      request.setUpTo(backlog.getUpTo());
-      return backlog;
+      return reader.read(part.group, request).getInlineBacklog();
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.BAD_REQUEST) {
         throw e;

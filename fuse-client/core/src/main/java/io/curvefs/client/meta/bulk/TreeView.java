@@ -10,6 +10,7 @@ import io.curvefs.id.InodeId;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.GetChunks;
 import io.curvefs.proto.GetXattr;
+import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.InlineBlock;
 import io.curvefs.proto.InodeContents;
 import io.curvefs.proto.ListDirectory;
@@ -99,6 +100,7 @@ public final class TreeView implements TreeReader, AutoCloseable {
       for (int attempt = 0; !deadline.hasPassed(); attempt++) {
         ViewReply reply = poll(connection, nonce);
         if (reply.getWaiting().isEmpty()) {
+          refreshIfOlder(meta, reply);
           return new TreeView(meta, cancellation, nonce, reply);
         }
         if (!reason.equals(reply.getWaiting())) {
@@ -117,6 +119,14 @@ public final class TreeView implements TreeReader, AutoCloseable {
       }
       connection.coordinate(request(nonce).setClose(0), CLOSE_TIMEOUT);
       throw e;
+    }
+  }
+
+  /** An older routing could place an inode in a retired group, of which the view has no rows. */
+  private static void refreshIfOlder(MetaClient meta, ViewReply view) throws ErrorCodeException {
+    List<Integer> known = meta.routing().getGroupsList().stream().map(GroupInfo::getId).toList();
+    if (!view.getGroupsList().stream().allMatch(group -> known.contains(group.getGroup()))) {
+      meta.refreshFileSystem();
     }
   }
 
@@ -218,10 +228,14 @@ public final class TreeView implements TreeReader, AutoCloseable {
 
   private ViewGroup group(RaftGroupId id) throws ErrorCodeException {
     ViewGroup group = groups.get(id);
-    if (group == null) { // the group, and so the inode, is newer than the view
-      throw new ErrorCodeException(ErrorCode.ENOENT);
+    if (group != null) {
+      return group;
     }
-    return group;
+    if (groups.keySet().stream().anyMatch(meta.splits()::isRetired)) {
+      throw lapsed(); // no split begins while the hold is open
+    }
+    // The group, and so the inode, is newer than the view.
+    throw new ErrorCodeException(ErrorCode.ENOENT);
   }
 
   private ReadReply read(InodeId inode, ViewRead.Builder read) throws ErrorCodeException {

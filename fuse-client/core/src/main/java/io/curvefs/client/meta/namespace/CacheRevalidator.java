@@ -92,7 +92,8 @@ final class CacheRevalidator {
     try {
       revalidate(segment, epoch);
     } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.BAD_REQUEST) { // which an older metaserver returns
+      // An older metaserver returns BAD_REQUEST. The children of a split have other segments.
+      if (e.errorCode() != ErrorCode.BAD_REQUEST && e.errorCode() != ErrorCode.WRONG_GROUP) {
         latest.remove(segment, own);
         throw e;
       }

@@ -451,6 +451,11 @@ public final class MetaClient implements AutoCloseable {
     return routes.retryAfterSplit(call);
   }
 
+  /** Returns the routing for work that continues in the successors of a split group. */
+  public RoutingSource routingSource() {
+    return routes.source();
+  }
+
   /** Returns the splits in the last received routing. */
   public GroupSplits splits() {
     return routes.splits();

@@ -12,7 +12,6 @@ import io.curvefs.proto.Target;
 import io.curvefs.runtime.rpc.ClusterIdTag;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
-import io.curvefs.runtime.rpc.RpcErrors;
 import java.io.IOException;
 import java.util.HashMap;
 import java.util.List;
@@ -28,6 +27,7 @@ final class MountRoutingTable {
   static final RaftGroupId COORDINATOR = new RaftGroupId(0);
 
   private final List<HostPort> seedServers;
+  private final RoutingSource source = new RoutingSource(this::current, this::refresh);
   private volatile Routing routing = Routing.getDefaultInstance();
   private volatile RoutingRefresher refresher = () -> {};
   private volatile @Nullable SplitListener splitListener;
@@ -85,24 +85,13 @@ final class MountRoutingTable {
     return new GroupSplits(routing.getSplitsList());
   }
 
+  RoutingSource source() {
+    return source;
+  }
+
   /** See {@link MetaClient#retryAfterSplit}. */
   <T, E extends IOException> T retryAfterSplit(RoutedCall<T, E> call) throws E, ErrorCodeException {
-    while (true) {
-      int known = routing.getSplitsCount();
-      try {
-        return call.run();
-      } catch (IOException e) {
-        if (!RpcErrors.hasCode(e, ErrorCode.WRONG_GROUP)) {
-          throw e;
-        }
-        if (routing.getSplitsCount() == known) {
-          refresh();
-        }
-        if (routing.getSplitsCount() == known) {
-          throw e;
-        }
-      }
-    }
+    return source.retryAfterSplit(call);
   }
 
   /**

@@ -125,7 +125,7 @@ public final class PendingWriteClient {
         .setMountPoint(rpc.description().getMountPoint());
   }
 
-  /** See {@link AwaitUploads}. */
+  /** See {@link AwaitUploads}. Follows a split by itself only for a single file. */
   public CompletableFuture<ReadReply> await(
       RaftGroupId group, List<AwaitUploads.File> files, Duration wait) {
     AwaitUploads.Builder await =

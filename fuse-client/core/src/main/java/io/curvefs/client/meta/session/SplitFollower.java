@@ -149,6 +149,10 @@ final class SplitFollower {
       case LIST_XATTRS -> request.getListXattrs().getInode();
       case GET_LOCKS -> request.getGetLocks().getInode();
       case GET_INLINE_BLOCK -> request.getGetInlineBlock().getInode();
+      case AWAIT_UPLOADS ->
+          request.getAwaitUploads().getFilesCount() == 1
+              ? request.getAwaitUploads().getFiles(0).getInode()
+              : 0;
       case GET_INODES,
           GET_USAGE,
           GET_FILES,
@@ -165,7 +169,6 @@ final class SplitFollower {
           GET_VERSIONS,
           DRAIN_INLINE_BLOCKS,
           AWAIT_MAPPED_RECALL,
-          AWAIT_UPLOADS,
           LIST_PENDING,
           AWAIT_UPLOAD_REQUESTS,
           GET_HELD_SPACE,

@@ -1,5 +1,6 @@
 package io.curvefs.client.meta.trash;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.RpcFutures;
@@ -11,7 +12,6 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GetUsage;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ListTrash;
-import io.curvefs.proto.MutateReply;
 import io.curvefs.proto.MutateRequest;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.ReadRequest;
@@ -19,8 +19,11 @@ import io.curvefs.proto.Restore;
 import io.curvefs.slice.PendingWrites;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
@@ -47,6 +50,7 @@ public final class TrashClient {
    * trash itself, or no longer exist.
    *
    * @param after empty, or the {@code trash_after} of the previous page
+   * @throws ErrorCodeException WRONG_GROUP if the group has been split
    */
   public ReadReply onePerDirectory(RaftGroupId group, ByteString after, int limit)
       throws ErrorCodeException {
@@ -67,14 +71,9 @@ public final class TrashClient {
   }
 
   private TrashEntryIterator names(ListTrash.Builder list) {
-    List<TrashEntryIterator.GroupCursor> pages = new ArrayList<>();
-    for (RaftGroupId group : meta.groups()) {
-      pages.add(
-          new TrashEntryIterator.GroupCursor(
-              meta.scheduler(),
-              after -> send(group, list.clone().setAfter(after).setLimit(ENTRIES_PER_PAGE))));
-    }
-    return new TrashEntryIterator(pages);
+    return new TrashEntryIterator(
+        meta,
+        (group, after) -> send(group, list.clone().setAfter(after).setLimit(ENTRIES_PER_PAGE)));
   }
 
   /**
@@ -95,7 +94,7 @@ public final class TrashClient {
    * Purges inodes before their retention period ends, even if write-back holds them. Inodes
    * restored since they were listed are kept.
    *
-   * @param inodes between 1 and {@link #INODES_MAX} inodes of one Raft group
+   * @param inodes at most {@link #INODES_MAX}; those of one partition are purged in one step
    */
   public void empty(List<Inode> inodes) throws ErrorCodeException {
     purge(inodes, MutateRequest.newBuilder().setPurgeHeld(true));
@@ -103,20 +102,32 @@ public final class TrashClient {
 
   /** Like {@link #empty}, but skips the inodes that write-back holds, and returns their ids. */
   public Set<Long> emptyUnlessHeld(List<Inode> inodes) throws ErrorCodeException {
-    return Set.copyOf(purge(inodes, MutateRequest.newBuilder().setSkipHeld(true)).getHeldList());
+    return purge(inodes, MutateRequest.newBuilder().setSkipHeld(true));
   }
 
-  private MutateReply purge(List<Inode> inodes, MutateRequest.Builder request)
+  /**
+   * Returns the held inodes. A group silently skips the inodes of other groups, and a split may
+   * separate any two partitions before a request arrives, so each partition gets its own.
+   */
+  @CanIgnoreReturnValue
+  private Set<Long> purge(List<Inode> inodes, MutateRequest.Builder flags)
       throws ErrorCodeException {
-    EmptyTrash.Builder empty = EmptyTrash.newBuilder();
+    Map<Integer, EmptyTrash.Builder> byPartition = new TreeMap<>();
     for (Inode inode : inodes) {
+      EmptyTrash.Builder empty =
+          byPartition.computeIfAbsent(
+              new InodeId(inode.getId()).partition(), partition -> EmptyTrash.newBuilder());
       empty
           .addInodes(inode.getId())
           .setUntil(Math.max(empty.getUntil(), inode.getTrashed().getTime()));
     }
-    return meta.mutations()
-        .change(new InodeId(inodes.get(0).getId()), request.setEmptyTrash(empty))
-        .reply();
+    Set<Long> held = new HashSet<>();
+    for (EmptyTrash.Builder empty : byPartition.values()) {
+      MutateRequest.Builder request = flags.clone().setEmptyTrash(empty);
+      held.addAll(
+          meta.mutations().change(new InodeId(empty.getInodes(0)), request).reply().getHeldList());
+    }
+    return held;
   }
 
   /**
@@ -128,8 +139,7 @@ public final class TrashClient {
     long until = Long.MAX_VALUE;
     if (fileSystem.getWriteBack() != FileSystem.WriteBack.UNUSED
         && !PendingWrites.retention(fileSystem).isZero()) {
-      for (RaftGroupId group : meta.groups()) {
-        ReadReply usage = pendingUsage(group);
+      for (ReadReply usage : meta.retryAfterSplit(this::pendingUsages)) {
         long age =
             usage.getPendingMillis() == 0
                 ? 0
@@ -146,6 +156,10 @@ public final class TrashClient {
    * marks and removals, or 0 if it is too small to measure.
    */
   public long clockSkewMillis() throws ErrorCodeException {
+    return meta.retryAfterSplit(this::measureClockSkewMillis);
+  }
+
+  private long measureClockSkewMillis() throws ErrorCodeException {
     long ahead = Long.MIN_VALUE;
     long behind = Long.MAX_VALUE;
     long roundTripMax = 0;
@@ -161,12 +175,20 @@ public final class TrashClient {
     return ahead - behind > 1 ? ahead - behind + 2 * roundTripMax : 0;
   }
 
+  private List<ReadReply> pendingUsages() throws ErrorCodeException {
+    List<ReadReply> usages = new ArrayList<>();
+    for (RaftGroupId group : meta.groups()) {
+      usages.add(pendingUsage(group));
+    }
+    return usages;
+  }
+
   private ReadReply pendingUsage(RaftGroupId group) throws ErrorCodeException {
     GetUsage.Builder usage = GetUsage.newBuilder().setPending(true);
     return meta.reads().read(group, ReadRequest.newBuilder().setGetUsage(usage), 0);
   }
 
-  /** Returns the Raft group that stores an inode. */
+  /** Returns the Raft group that stores an inode, until that is split. */
   public RaftGroupId groupOf(InodeId inode) throws ErrorCodeException {
     return meta.groupOf(inode);
   }

@@ -1,18 +1,18 @@
 package io.curvefs.client.meta.trash;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.session.MetaClient;
 import io.curvefs.client.meta.session.RpcFutures;
 import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.ReadReply;
-import io.curvefs.runtime.time.Scheduler;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.Deque;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -23,38 +23,48 @@ public final class TrashEntryIterator {
   private static final Comparator<ByteString> ORDER =
       ByteString.unsignedLexicographicalComparator();
 
-  private final List<GroupCursor> groups;
+  private final MetaClient meta;
+  private final PageSource source;
+  private final List<GroupCursor> groups = new ArrayList<>();
+
+  /** Fetches a group's page after a position. An empty position selects the first page. */
+  @FunctionalInterface
+  interface PageSource {
+    CompletableFuture<ReadReply> fetch(RaftGroupId group, ByteString after);
+  }
 
   /** A cursor over the listing of one Raft group. */
-  static final class GroupCursor {
-    private final Scheduler scheduler;
-    private final Function<ByteString, CompletableFuture<ReadReply>> source;
+  private final class GroupCursor {
+    private final RaftGroupId group;
     private final Deque<Inode> buffered = new ArrayDeque<>();
+
+    /** The position before the page in {@link #next}. */
+    private ByteString after;
+
     private @Nullable CompletableFuture<ReadReply> next;
 
-    /**
-     * Requests the first page.
-     *
-     * @param source fetches the page after a position; an empty position selects the first page
-     */
-    GroupCursor(Scheduler scheduler, Function<ByteString, CompletableFuture<ReadReply>> source) {
-      this.scheduler = scheduler;
-      this.source = source;
-      this.next = source.apply(ByteString.EMPTY);
+    GroupCursor(RaftGroupId group, ByteString after) {
+      this.group = group;
+      this.after = after;
+      this.next = source.fetch(group, after);
     }
 
     @Nullable Inode first() throws ErrorCodeException {
       while (buffered.isEmpty() && next != null) {
-        ReadReply page = RpcFutures.await(scheduler, next);
+        ReadReply page = RpcFutures.await(meta.scheduler(), next);
         buffered.addAll(page.getInodesList());
-        next = page.getTrashAfter().isEmpty() ? null : source.apply(page.getTrashAfter());
+        after = page.getTrashAfter();
+        next = after.isEmpty() ? null : source.fetch(group, after);
       }
       return buffered.peek();
     }
   }
 
-  TrashEntryIterator(List<GroupCursor> groups) {
-    this.groups = groups;
+  /** Requests the first page of each group. */
+  TrashEntryIterator(MetaClient meta, PageSource source) {
+    this.meta = meta;
+    this.source = source;
+    meta.groups().forEach(group -> groups.add(new GroupCursor(group, ByteString.EMPTY)));
   }
 
   /**
@@ -63,22 +73,36 @@ public final class TrashEntryIterator {
    */
   public List<Inode> next() throws ErrorCodeException {
     ByteString least = null;
-    for (GroupCursor group : groups) {
-      Inode first = group.first();
+    for (int i = 0; i < groups.size(); i++) {
+      Inode first = first(i);
       if (first != null && (least == null || ORDER.compare(nameOf(first), least) < 0)) {
         least = nameOf(first);
       }
     }
     List<Inode> same = new ArrayList<>();
-    for (GroupCursor group : groups) {
-      Inode first = group.first();
+    for (int i = 0; i < groups.size(); i++) {
+      Inode first = first(i);
       while (first != null && nameOf(first).equals(least)) {
-        same.add(group.buffered.remove());
-        first = group.first();
+        same.add(groups.get(i).buffered.remove());
+        first = first(i);
       }
     }
     same.sort(Comparator.comparingLong((Inode inode) -> inode.getTrashed().getTime()).reversed());
     return same;
+  }
+
+  /** Returns the next inode of a cursor. The cursors of a split group's successors replace it. */
+  private @Nullable Inode first(int index) throws ErrorCodeException {
+    while (true) {
+      GroupCursor cursor = groups.get(index);
+      try {
+        return cursor.first();
+      } catch (ErrorCodeException e) {
+        List<RaftGroupId> successors = meta.routingSource().successorsAfter(e, cursor.group);
+        groups.remove(index);
+        successors.forEach(group -> groups.add(index, new GroupCursor(group, cursor.after)));
+      }
+    }
   }
 
   private static ByteString nameOf(Inode inode) {

@@ -49,15 +49,15 @@ public final class QuotaClient {
   public QuotaUsageReport count(Collection<Long> directories, Duration max)
       throws ErrorCodeException {
     GetQuotas get = GetQuotas.newBuilder().addAllDirectories(directories).build();
+    Deadline deadline = Deadline.in(meta.scheduler(), max);
+    return meta.retryAfterSplit(() -> count(get, deadline));
+  }
+
+  private QuotaUsageReport count(GetQuotas get, Deadline deadline) throws ErrorCodeException {
     List<CompletableFuture<ReadReply>> replies = new ArrayList<>();
     for (RaftGroupId group : meta.groups()) {
       replies.add(
-          meta.reads()
-              .send(
-                  group,
-                  ReadRequest.newBuilder().setGetQuotas(get),
-                  0,
-                  Deadline.in(meta.scheduler(), max)));
+          meta.reads().send(group, ReadRequest.newBuilder().setGetQuotas(get), 0, deadline));
     }
     List<ReadReply> shares = new ArrayList<>();
     for (CompletableFuture<ReadReply> reply : replies) {

@@ -26,6 +26,10 @@ public final class UsageAggregator {
    *     cannot use space in other poolsets
    */
   public static FileSystemUsage of(MetaClient meta, String poolSet) throws ErrorCodeException {
+    return meta.retryAfterSplit(() -> sum(meta, poolSet));
+  }
+
+  private static FileSystemUsage sum(MetaClient meta, String poolSet) throws ErrorCodeException {
     FileSystem fileSystem = meta.fileSystem();
     List<CompletableFuture<ReadReply>> replies = new ArrayList<>();
     List<CompletableFuture<ReadReply>> spaces = new ArrayList<>();

@@ -34,6 +34,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Objects;
+import java.util.Set;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
@@ -382,7 +383,8 @@ final class ImportBatch {
               });
       return true;
     } catch (ErrorCodeException e) {
-      if (e.errorCode() != ErrorCode.EEXIST && e.errorCode() != ErrorCode.CHANGED) {
+      // EXDEV: a split has just separated a replaced file from its directory.
+      if (!Set.of(ErrorCode.EEXIST, ErrorCode.CHANGED, ErrorCode.EXDEV).contains(e.errorCode())) {
         throw e;
       }
       return false;

@@ -15,7 +15,10 @@ import io.curvefs.proto.IndexedChunk;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InodeFacts;
 import io.curvefs.proto.PendingWrite;
+import io.curvefs.proto.Routing;
 import io.curvefs.proto.Volume;
+import io.curvefs.runtime.rpc.HostPort;
+import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.slice.ImportSources;
 import io.curvefs.space.VolumeUri;
 import java.io.IOException;
@@ -45,14 +48,16 @@ public record InodeInfoJob(MetaClient meta) implements TreeJob {
       UncachedInodeReader.ResultVisitor<InodeFacts> results)
       throws IOException {
     boolean isReadable = caller.may(inode, JobCaller.READ);
-    int group = reads.groupOf(new InodeId(inode.getId()));
-    FileSystem fileSystem = reads.fileSystem();
+    Routing routing = reads.reader().routing(); // knows the partition of an inode that was read
+    FileSystem fileSystem = routing.getFileSystem();
+    int group = fileSystem.getPartitionGroups(new InodeId(inode.getId()).partition());
     InodeFacts.Builder facts =
         InodeFacts.newBuilder()
             .setInode(visible(inode, isReadable))
             .setReadable(isReadable)
             .setGroup(group)
-            .addAllMetaservers(reads.servers(group))
+            .addAllMetaservers(
+                LeaderClient.members(routing, group).stream().map(HostPort::toString).toList())
             .setFileSystem(visible(fileSystem, isReadable));
     results.visit(facts.build());
     if (isReadable) {

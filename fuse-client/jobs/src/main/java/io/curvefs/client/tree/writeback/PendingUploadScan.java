@@ -22,8 +22,10 @@ import io.curvefs.proto.AwaitUploads;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
+import io.curvefs.proto.ListPending;
 import io.curvefs.proto.PendingWrite;
 import io.curvefs.proto.ReadReply;
+import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.WritebackResult;
 import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
@@ -185,27 +187,29 @@ final class PendingUploadScan implements ParallelTreeLister.TreeVisitor<ByteStri
     if (!meta.pendingWrites().isEnabled()) {
       return lost;
     }
-    for (RaftGroupId group : meta.groups()) {
-      ByteString after = ByteString.EMPTY;
-      do {
-        ReadReply page = meta.pendingWrites().list(group, after);
-        for (Inode file : page.getInodesList()) {
-          List<PendingWrite> marks =
-              file.getPendingList().stream()
-                  .filter(mark -> page.getLostWritersList().contains(mark.getWriter()))
-                  .toList();
-          if (files.test(file) && !marks.isEmpty()) {
-            lost.put(file.getId(), marks);
+    reads.scan(
+        reads.groups(),
+        after -> ReadRequest.newBuilder().setListPending(ListPending.newBuilder().setAfter(after)),
+        page -> {
+          for (Inode file : page.getInodesList()) {
+            List<PendingWrite> marks =
+                file.getPendingList().stream()
+                    .filter(mark -> page.getLostWritersList().contains(mark.getWriter()))
+                    .toList();
+            if (files.test(file) && !marks.isEmpty()) {
+              lost.put(file.getId(), marks);
+            }
           }
-        }
-        after = page.getScanAfter();
-      } while (!after.isEmpty());
-    }
+        });
     return lost;
   }
 
   /** Returns those that are still pending, in their current state. */
   List<PendingUpload> refresh(List<PendingUpload> uploads) throws IOException {
+    return mount.meta().retryAfterSplit(() -> refreshByGroup(uploads));
+  }
+
+  private List<PendingUpload> refreshByGroup(List<PendingUpload> uploads) throws IOException {
     MetaClient meta = mount.meta();
     Map<RaftGroupId, List<AwaitUploads.File>> byGroup = new HashMap<>();
     for (PendingUpload upload : uploads) {
