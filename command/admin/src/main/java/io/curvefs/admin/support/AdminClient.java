@@ -36,6 +36,7 @@ import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -177,11 +178,12 @@ public final class AdminClient implements AutoCloseable {
     String name = latest.getFileSystem().getName();
     AtomicReference<Routing> known = new AtomicReference<>(latest);
     return new RoutingSource(known::get, () -> known.set(route(name, timeout)))
-        .retryAfterSplit(() -> readGroups(known.get().getFileSystem(), request, timeout));
+        .retryAfterSplit(() -> readGroups(Objects.requireNonNull(known.get()), request, timeout));
   }
 
   private Map<Integer, ReadReply> readGroups(
-      FileSystem fileSystem, ReadRequest.Builder request, Duration timeout) throws IOException {
+      Routing known, ReadRequest.Builder request, Duration timeout) throws IOException {
+    FileSystem fileSystem = known.getFileSystem();
     Map<Integer, CompletableFuture<ReadReply>> pending = new TreeMap<>();
     for (int group : fileSystem.getPartitionGroupsList()) {
       pending.computeIfAbsent(group, absent -> read(group, fileSystem, request, timeout));
