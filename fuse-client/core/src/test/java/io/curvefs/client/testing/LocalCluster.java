@@ -101,6 +101,7 @@ public final class LocalCluster implements AutoCloseable {
   private final HastyTime caretakerTime = new HastyTime();
   private int trashSeconds;
   private @Nullable HostPort relay;
+  private Network network = Network.TCP;
 
   private LocalCluster(
       Path directory, Map<ServerId, HostPort> peers, int groups, LeasePeriods periods)
@@ -447,6 +448,11 @@ public final class LocalCluster implements AutoCloseable {
     relay = address;
   }
 
+  /** Clients that connect from now on send their requests over this network. */
+  public void connectOver(Network next) {
+    network = next;
+  }
+
   public MetaClient connect(String fileSystem) throws ErrorCodeException {
     return connect(fileSystem, MetaOptions.DEFAULTS, new SimpleMeterRegistry());
   }
@@ -466,7 +472,7 @@ public final class LocalCluster implements AutoCloseable {
         options,
         LONG,
         Scheduler.SYSTEM,
-        Network.TCP,
+        network,
         registry,
         state);
   }
