@@ -6,6 +6,7 @@ import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.cli.support.MetaServerRequestCommand;
+import io.curvefs.cli.support.OnOff;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.BalanceLimits;
@@ -19,7 +20,7 @@ import picocli.CommandLine.Option;
 @Command(
     name = "config",
     description = {
-      "Show or change the settings for moving and rebuilding replicas.",
+      "Show or change the settings for moving replicas and splitting groups.",
       "Without options, prints the current settings. Changes take effect immediately;"
           + " other settings keep their values."
     })
@@ -57,6 +58,14 @@ final class BalanceConfigCommand extends MetaServerRequestCommand {
           "Bandwidth limit per server for sending and receiving replicas, in bytes per"
               + " second, such as 50M; at least 1M. Default: 100M")
   private @Nullable String moveRate;
+
+  @Option(
+      names = "--auto-split",
+      paramLabel = "on|off",
+      description =
+          "Split Raft groups without a command when that evens out the load. After the first"
+              + " split, the cluster cannot return to release 0.8. Default: off")
+  private @Nullable OnOff autoSplit;
 
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
@@ -104,6 +113,9 @@ final class BalanceConfigCommand extends MetaServerRequestCommand {
       wanted.setMoveBytesPerSecond(
           moveRate.equals(NO_LIMIT) ? 0 : ByteSize.parse("--move-rate", moveRate));
     }
+    if (autoSplit != null) {
+      wanted.setAutoSplit(autoSplit == OnOff.ON);
+    }
     return wanted.build();
   }
 
@@ -128,7 +140,8 @@ final class BalanceConfigCommand extends MetaServerRequestCommand {
         .row(
             "move-rate",
             rate == 0 ? NO_LIMIT : ByteSize.text(rate) + "/s",
-            "bandwidth limit per server for copying replicas");
+            "bandwidth limit per server for copying replicas")
+        .row("auto-split", limits.getAutoSplit() ? "on" : "off", "split groups without a command");
   }
 
   private static JsonObject toJson(BalanceLimits limits) {
@@ -136,6 +149,7 @@ final class BalanceConfigCommand extends MetaServerRequestCommand {
         .with("lost_after_seconds", limits.getLostAfterSeconds())
         .with("replicas", limits.getReplicas())
         .with("disk_percent_max", limits.getDiskPercentMax())
-        .with("move_bytes_per_second", limits.getMoveBytesPerSecond());
+        .with("move_bytes_per_second", limits.getMoveBytesPerSecond())
+        .with("auto_split", limits.getAutoSplit());
   }
 }

@@ -8,6 +8,7 @@ import io.curvefs.admin.support.CommandTimeouts;
 import io.curvefs.admin.support.DurationFormat;
 import io.curvefs.admin.support.ServerVersions;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
+import io.curvefs.cli.support.OnOff;
 import io.curvefs.cli.volume.VolumeFsCreateOptions;
 import io.curvefs.objectstore.S3Location;
 import io.curvefs.objectstore.S3RequestOptions;

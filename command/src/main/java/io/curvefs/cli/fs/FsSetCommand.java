@@ -10,6 +10,7 @@ import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.admin.support.SmallWritesReport;
 import io.curvefs.cli.support.FileSystemArgumentCommand;
 import io.curvefs.cli.support.FileSystemStatusReport;
+import io.curvefs.cli.support.OnOff;
 import io.curvefs.proto.BucketKeys;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;

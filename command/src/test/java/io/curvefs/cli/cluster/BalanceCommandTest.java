@@ -2,13 +2,21 @@ package io.curvefs.cli.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.protobuf.ByteString;
+import io.curvefs.cli.inspect.InspectionFixture;
+import io.curvefs.cli.inspect.InspectionFixture.Said;
 import io.curvefs.client.cli.Curvefs;
 import io.curvefs.client.testing.LocalCluster;
+import io.curvefs.client.testing.LocalMount;
+import io.curvefs.client.vfs.CallerIdentity;
+import io.curvefs.id.InodeId;
 import io.curvefs.id.ServerId;
 import io.curvefs.proto.BalanceLimits;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceRequest;
+import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.CoordinateRequest;
+import io.curvefs.proto.FileType;
 import io.curvefs.proto.GroupBalance;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.HelloReply;
@@ -30,6 +38,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import tools.jackson.databind.JsonNode;
 
 /** Three metaservers whose leaders move. */
 @Timeout(120)
@@ -111,11 +120,14 @@ class BalanceCommandTest {
     }
   }
 
+  private static String summary(BalanceReply reply) {
+    return new BalanceSummary(reply).text();
+  }
+
   /** The verdict for three servers of which the first leads the only loaded group. */
-  private static String verdict(double operations, double spread) {
-    return BalanceCommand.summary(
+  private static String verdict(double operations) {
+    return summary(
         BalanceReply.newBuilder()
-            .setSpread(spread)
             .addGroups(GroupBalance.newBuilder().setGroup(1).setOperations(operations))
             .addServers(ServerBalance.newBuilder().setServer(1).setOperations(operations))
             .addServers(ServerBalance.newBuilder().setServer(2))
@@ -125,36 +137,89 @@ class BalanceCommandTest {
 
   @Test
   void an_uneven_load_that_needs_no_step_is_explained() {
-    assertThat(verdict(0, 1))
-        .isEqualTo("balanced: the busiest server leads 1.00 times the mean load");
-    assertThat(verdict(6, 1)).startsWith("balanced: ").contains("too small to matter", "6.0 ops/s");
-    assertThat(verdict(0, 3)).contains("3.00 times", "too small to matter");
-    assertThat(verdict(5000, 3))
+    assertThat(verdict(0)).isEqualTo("balanced: the busiest server leads 1.00 times the mean load");
+    assertThat(verdict(6))
+        .startsWith("balanced: ")
+        .contains("3.00 times", "too small to matter", "6.0 ops/s");
+    assertThat(verdict(5000))
         .contains("group 1 alone has 5000.0 ops/s")
         .doesNotContain("too small");
   }
 
-  private static List<String> warnings(double operations, long inodes) {
-    return BalanceCommand.warnings(
-        BalanceReply.newBuilder()
-            .addGroups(GroupBalance.newBuilder().setGroup(0).setOperations(5000))
-            .addGroups(GroupBalance.newBuilder().setGroup(1).setOperations(10).setInodes(1000))
-            .addGroups(
-                GroupBalance.newBuilder().setGroup(2).setOperations(operations).setInodes(inodes))
-            .build());
+  private static ServerBalance.Builder server(int id, long inodes, long planned) {
+    return ServerBalance.newBuilder().setServer(id).setInodes(inodes).setInodesPlanned(planned);
   }
 
   @Test
-  void a_plan_names_the_group_that_holds_the_load() {
-    assertThat(warnings(50, 1500)).isEmpty();
-    assertThat(warnings(990, 1500))
-        .singleElement()
-        .asString()
-        .startsWith("group 2 has 99% of the operations");
-    assertThat(warnings(0, 9000))
-        .singleElement()
-        .asString()
-        .startsWith("group 2 has 90% of the inodes");
+  void a_plan_shows_its_splits_their_gain_and_their_consequence() {
+    BalanceReply reply =
+        BalanceReply.newBuilder()
+            .addPlanned(
+                BalanceStep.newBuilder()
+                    .setKind(BalanceStep.Kind.SPLIT)
+                    .setGroup(1)
+                    .addAllChildren(List.of(4, 5))
+                    .setReason("why"))
+            .addPlanned(
+                BalanceStep.newBuilder()
+                    .setKind(BalanceStep.Kind.CREATE)
+                    .setGroup(6)
+                    .addAllServers(List.of(1, 2)))
+            .setGroupsPlanned(1)
+            .addServers(server(1, 900, 500))
+            .addServers(server(2, 100, 500))
+            .addWithoutSplits(server(1, 900, 750))
+            .addWithoutSplits(server(2, 100, 250))
+            .setSplitFormatVersion(12)
+            .addObstacles("cannot split group 2: it is on volumes")
+            .build();
+
+    assertThat(BalancePlanCommand.text(reply))
+        .containsPattern("split +1 +into groups 4 and 5: why")
+        .containsPattern("create +6 +1,2")
+        .containsPattern("1 +900 -> 500 +90% -> 50%")
+        .containsPattern("INODES +1.80 +1.00 +1.50")
+        .contains("format version 12", "--no-split", "cannot split group 2")
+        .endsWith("1.80 times the mean inodes; 'curvefs balance run' would take 2 steps\n");
+  }
+
+  @Test
+  void a_move_that_copies_nothing_is_no_progress() {
+    BalanceReply.Builder reply =
+        BalanceReply.newBuilder()
+            .addInProgress(
+                BalanceStep.newBuilder()
+                    .setKind(BalanceStep.Kind.MOVE)
+                    .setGroup(2)
+                    .setFrom(1)
+                    .setTo(4));
+
+    assertThat(BalanceRunCommand.stalled(reply.build()))
+        .contains("group 2 is being moved from server 1 to 4");
+    assertThat(BalanceRunCommand.Progress.of(reply.build()))
+        .isEqualTo(BalanceRunCommand.Progress.of(reply.setSpread(2).build()))
+        .isNotEqualTo(BalanceRunCommand.Progress.of(reply.clearInProgress().build()));
+  }
+
+  @Test
+  void a_group_is_split_on_command(@TempDir Path data) throws Exception {
+    try (LocalCluster single = LocalCluster.start(data, 1, 1)) {
+      single.createFileSystem("train");
+      String meta = single.addresses().get(0).toString();
+      CoordinateRequest.Builder show =
+          CoordinateRequest.newBuilder().setBalance(BalanceRequest.newBuilder().setGroup(1));
+      while (single.coordinate(show).getBalance().getHalfCount() == 0) {
+        Thread.sleep(100);
+      }
+
+      assertThat(Curvefs.run("balance", "split", "1", "--meta", meta)).isZero();
+
+      BalanceReply after = single.coordinate(show).getBalance();
+      assertThat(after.getGroupsList()).map(GroupBalance::getGroup).containsExactly(0, 2, 3);
+      assertThat(after.getHistoryList()).map(BalanceStep::getKind).contains(BalanceStep.Kind.SPLIT);
+      assertThat(Curvefs.run("balance", "split", "9", "--meta", meta)).isEqualTo(1);
+      assertThat(Curvefs.run("balance", "split", "0", "--meta", meta)).isEqualTo(1);
+    }
   }
 
   @Test
@@ -165,9 +230,11 @@ class BalanceCommandTest {
       grown.createFileSystem("train");
       grown.join(new ServerId(4));
       grown.awaitHeartbeat(new ServerId(4));
-      assertThat(BalanceCommand.summary(grown.coordinate(show).getBalance()))
-          .contains("15 new Raft groups")
-          .doesNotContain("balanced");
+      BalanceReply before = grown.coordinate(show).getBalance();
+      assertThat(before.getPlannedList())
+          .filteredOn(step -> step.getKind() == BalanceStep.Kind.CREATE)
+          .hasSize(15);
+      assertThat(summary(before)).contains("would take").doesNotContain("balanced");
 
       String meta =
           grown.addresses().stream().map(HostPort::toString).collect(Collectors.joining(","));
@@ -177,6 +244,47 @@ class BalanceCommandTest {
       assertThat(after.getGroupsList()).hasSize(17);
       assertThat(after.getGroupsPlanned()).isZero();
       assertThat(exit).isEqualTo(after.getFailedCount() == 0 ? 0 : 1); // a transfer can time out
+    }
+  }
+
+  private static void makeFiles(LocalMount mount) throws IOException {
+    CallerIdentity root = new CallerIdentity(0, 0);
+    for (int i = 0; i < 100; i++) {
+      ByteString name = ByteString.copyFromUtf8("d" + i);
+      mount.vfs.entries().make(root, InodeId.ROOT, name, FileType.DIRECTORY, 0755, 0);
+      InodeId parent = mount.vfs.paths().child(InodeId.ROOT, name);
+      for (int j = 0; j < 11; j++) {
+        ByteString file = ByteString.copyFromUtf8("f" + j);
+        mount.vfs.entries().make(root, parent, file, FileType.REGULAR, 0644, 0);
+      }
+    }
+  }
+
+  @Test
+  @Timeout(300)
+  void a_run_spreads_the_existing_files_over_added_servers(@TempDir Path data) throws Exception {
+    try (LocalCluster grown = LocalCluster.start(data, 3, 3)) {
+      grown.createFileSystem("train");
+      try (LocalMount mount = new LocalMount(grown, "train")) {
+        makeFiles(mount);
+      }
+      for (int id = 4; id <= 5; id++) {
+        grown.join(new ServerId(id));
+        grown.awaitHeartbeat(new ServerId(id));
+      }
+      String meta = "--meta=" + grown.addresses().get(0);
+      assertThat(InspectionFixture.run("balance", "plan", meta).out())
+          .contains("split ", "WITHOUT SPLITS", "format version 12");
+
+      Said run = InspectionFixture.run("balance", "run", "--wait", meta);
+      if (run.err().contains("has not taken over")) { // a transfer can time out
+        run = InspectionFixture.run("balance", "run", "--wait", meta);
+      }
+
+      assertThat(run.exit()).as(run.err()).isZero();
+      JsonNode spreads = InspectionFixture.run("balance", "plan", "--json", meta).json();
+      assertThat(spreads.at("/spreads/0/now").asDouble()).as("inodes").isLessThan(1.3);
+      assertThat(spreads.at("/spreads/1/now").asDouble()).as("led inodes").isLessThan(1.5);
     }
   }
 
@@ -217,7 +325,9 @@ class BalanceCommandTest {
   @Test
   void limits_are_changed_one_by_one() throws Exception {
     assertThat(balance("config", "--lost-after", "20m", "--move-rate", "50M")).isZero();
-    assertThat(balance("config", "--disk-max=70%", "--move-rate=none", "--json")).isZero();
+    assertThat(
+            balance("config", "--disk-max=70%", "--move-rate=none", "--auto-split=off", "--json"))
+        .isZero();
     assertThat(balance("config", "--replicas", "2")).isEqualTo(1);
     assertThat(balance("config", "--disk-max", "much")).isEqualTo(1);
     assertThat(
@@ -232,6 +342,7 @@ class BalanceCommandTest {
                 .setReplicas(3)
                 .setDiskPercentMax(70)
                 .setMoveBytesPerSecond(0)
+                .setAutoSplit(false)
                 .build());
   }
 }

@@ -131,7 +131,7 @@ final class PathCommands {
           cluster, cluster check, cluster enable-auth, cluster rebuild, cluster replace, cluster remove, cluster rotate-key,
           cluster token create, cluster token list, cluster token revoke, cluster format-version,
           balance status, balance plan, balance run, balance history, balance pause, balance resume,
-          balance lead, balance move, balance config,
+          balance lead, balance move, balance split, balance config,
           cachecluster add, cachecluster add-server, cachecluster remove-server, cachecluster list,
           cachecluster remove, cachecluster bind, cachecluster unbind, site add, site list, site remove\
           """

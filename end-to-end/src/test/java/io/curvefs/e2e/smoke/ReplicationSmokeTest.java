@@ -139,6 +139,20 @@ class ReplicationSmokeTest {
 
   @Test
   @Order(6)
+  @Covers("balance split")
+  void a_group_is_split_under_a_running_mount() {
+    // The command is rejected while a backup is being taken, or a new replica catches up.
+    Await.until("the split", TIMEOUT, () -> cluster.balance("split", 1).exit() == 0);
+
+    assertThat(balance("status").get("groups"))
+        .map(group -> group.get("id").asInt())
+        .containsExactly(0, 2, 3, 4);
+    assertHealthyOn(3, 4, 5);
+    writeAndCheckAll("split");
+  }
+
+  @Test
+  @Order(7)
   @Covers("cluster rebuild")
   void the_cluster_is_rebuilt_from_its_last_server() {
     leadAllGroupsOn(3); // a leader has every committed change

@@ -25,6 +25,9 @@ final class BalanceModel {
   /** Free disk space to keep. Below half of this, a server rejects file creation. */
   private static final long RESERVE_BYTES = 2L << 30;
 
+  /** Number of members needed to tolerate one failure. */
+  private static final int FAULT_TOLERANT_MEMBERS = 3;
+
   private final ClusterPlacementState picture;
   private final BalanceThresholds limits;
   private final Map<ServerId, ServerView> servers = new HashMap<>();
@@ -108,6 +111,27 @@ final class BalanceModel {
    */
   static boolean canMoveReplica(GroupView group, ServerId member) {
     return group.members().size() == 1 || !member.equals(group.leader());
+  }
+
+  /**
+   * Whether the group has enough replicas to be moved. Spreading single replicas over more servers
+   * would make the failure of any of them lose data.
+   */
+  boolean isSafeToMove(GroupView group) {
+    return group.members().size() >= Math.min(FAULT_TOLERANT_MEMBERS, limits.replicas());
+  }
+
+  /**
+   * Whether an optional move respects the disk limit and the failure domains.
+   *
+   * @param receivedBytes what the target is to receive in addition
+   */
+  boolean canMove(GroupView group, ServerId from, ServerId to, long receivedBytes) {
+    ServerView server = servers.get(to);
+    return server != null
+        && !group.members().contains(to)
+        && isWithinDiskLimit(server, receivedBytes + group.load().bytes())
+        && diversity(group.moved(from, to).members()) >= diversity(group.members());
   }
 
   /** Whether the server's disk is so full that it would reject creates as a leader. */

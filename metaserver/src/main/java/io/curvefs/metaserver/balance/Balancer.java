@@ -4,6 +4,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Function;
 
 /** Plans the next steps towards a fully replicated and evenly loaded cluster. */
 public final class Balancer {
@@ -19,12 +20,13 @@ public final class Balancer {
   public static List<RebalanceStep> plan(ClusterPlacementState picture, BalanceThresholds limits) {
     BalanceModel cluster = new BalanceModel(picture, limits);
     InFlightRebalanceSteps inFlight = new InFlightRebalanceSteps(cluster, picture);
+    ServerShares shares = new ServerShares(cluster);
     // first: leader transfers are quick and need a group with no other change in flight
-    new LeaderBalancer(cluster, inFlight).begin();
+    new LeaderBalancer(cluster, inFlight).begin(shares);
     if (limits.movesReplicas()) {
       ReplicaLoads loads = new ReplicaLoads(cluster);
       if (new ReplicaRepairPlanner(cluster, loads, inFlight).begin()) {
-        new ReplicaBalancer(cluster, loads, inFlight).begin();
+        new ReplicaBalancer(cluster, loads, shares, inFlight).begin();
       }
     }
     return List.copyOf(inFlight.started());
@@ -32,17 +34,39 @@ public final class Balancer {
 
   /** Simulates all steps until the cluster is balanced, assuming that nothing else changes. */
   public static Forecast forecast(ClusterPlacementState picture, BalanceThresholds limits) {
+    List<RebalanceStep> steps = simulate(picture, state -> plan(state, limits));
+    return new Forecast(
+        steps, leaderLoadSpread(picture, limits), leaderLoadSpread(picture.after(steps), limits));
+  }
+
+  /** Simulates all steps that are needed regardless of the load. */
+  static List<RebalanceStep> repairs(ClusterPlacementState picture, BalanceThresholds limits) {
+    return simulate(
+        picture,
+        state -> {
+          BalanceModel cluster = new BalanceModel(state, limits);
+          InFlightRebalanceSteps inFlight = new InFlightRebalanceSteps(cluster, state);
+          new LeaderBalancer(cluster, inFlight).beginDrains();
+          if (limits.movesReplicas()) {
+            new ReplicaRepairPlanner(cluster, new ReplicaLoads(cluster), inFlight).begin();
+          }
+          return inFlight.started();
+        });
+  }
+
+  private static List<RebalanceStep> simulate(
+      ClusterPlacementState picture, Function<ClusterPlacementState, List<RebalanceStep>> round) {
     List<RebalanceStep> steps = new ArrayList<>();
     ClusterPlacementState last = picture.after(List.of());
-    for (int round = 0; round < ROUNDS_MAX; round++) {
-      List<RebalanceStep> next = plan(last, limits);
+    for (int i = 0; i < ROUNDS_MAX; i++) {
+      List<RebalanceStep> next = round.apply(last);
       if (next.isEmpty()) {
         break;
       }
       steps.addAll(next);
       last = last.after(next);
     }
-    return new Forecast(steps, leaderLoadSpread(picture, limits), leaderLoadSpread(last, limits));
+    return steps;
   }
 
   /** Returns how evenly leader load, in operations/s, is spread over the servers. */

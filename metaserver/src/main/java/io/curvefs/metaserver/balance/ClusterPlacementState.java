@@ -3,16 +3,21 @@ package io.curvefs.metaserver.balance;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.RebalanceStep.AddReplica;
+import io.curvefs.metaserver.balance.RebalanceStep.AssignLeader;
+import io.curvefs.metaserver.balance.RebalanceStep.CreateGroup;
 import io.curvefs.metaserver.balance.RebalanceStep.MoveLeader;
 import io.curvefs.metaserver.balance.RebalanceStep.MoveReplica;
 import io.curvefs.metaserver.balance.RebalanceStep.RemoveReplica;
+import io.curvefs.metaserver.balance.RebalanceStep.SplitGroup;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -52,26 +57,62 @@ public record ClusterPlacementState(
     if (all.isEmpty()) {
       return this;
     }
-    Map<RaftGroupId, GroupView> changed = new LinkedHashMap<>();
-    groups.forEach(group -> changed.put(group.id(), group));
+    Map<RaftGroupId, GroupView> changed = groupsById();
+    all.forEach(step -> apply(step, changed));
+    return withGroups(List.copyOf(changed.values()));
+  }
+
+  /** Returns the state with these groups, the disk usage that follows, and no step in flight. */
+  ClusterPlacementState withGroups(List<GroupView> newGroups) {
     Map<ServerId, Long> moreBytes = new HashMap<>();
-    for (RebalanceStep step : all) {
-      GroupView before = changed.get(step.group());
-      if (before != null) {
-        GroupView after = before.after(step);
-        changed.put(step.group(), after);
-        long bytes = before.load().bytes();
-        before.members().forEach(member -> moreBytes.merge(member, -bytes, Long::sum));
-        after.members().forEach(member -> moreBytes.merge(member, bytes, Long::sum));
-      }
+    for (GroupView group : groups) {
+      group.members().forEach(member -> moreBytes.merge(member, -group.load().bytes(), Long::sum));
+    }
+    for (GroupView group : newGroups) {
+      group.members().forEach(member -> moreBytes.merge(member, group.load().bytes(), Long::sum));
     }
     return new ClusterPlacementState(
         servers.stream()
             .map(server -> server.with(moreBytes.getOrDefault(server.id(), 0L)))
             .toList(),
-        List.copyOf(changed.values()),
+        newGroups,
         List.of(),
         frozenGroups);
+  }
+
+  /** Returns a new, modifiable map. */
+  public Map<RaftGroupId, GroupView> groupsById() {
+    Map<RaftGroupId, GroupView> byId = new LinkedHashMap<>();
+    groups.forEach(group -> byId.put(group.id(), group));
+    return byId;
+  }
+
+  /** Returns the id that the next new group gets. */
+  RaftGroupId nextGroupId() {
+    return nextId(groups.stream().map(GroupView::id).toList());
+  }
+
+  static RaftGroupId nextId(Collection<RaftGroupId> groups) {
+    return new RaftGroupId(groups.stream().mapToInt(RaftGroupId::value).max().orElse(0) + 1);
+  }
+
+  /** Applies a step, unless the groups already show its result. */
+  static void apply(RebalanceStep step, Map<RaftGroupId, GroupView> groups) {
+    GroupView group = groups.get(step.group());
+    if (step instanceof CreateGroup create) {
+      List<ServerId> members = create.members();
+      ServerId anyLeader = members.get(create.group().value() % members.size());
+      groups.putIfAbsent(
+          create.group(),
+          new GroupView(create.group(), members, anyLeader, Set.of(), new ReplicaCost(0, 0, 0)));
+    } else if (group != null && step instanceof SplitGroup split) {
+      Set<PartitionKey> moved = Set.copyOf(split.moved());
+      groups.remove(split.group());
+      groups.put(split.first(), group.child(split.first(), key -> !moved.contains(key)));
+      groups.put(split.second(), group.child(split.second(), moved::contains));
+    } else if (group != null) {
+      groups.put(group.id(), group.after(step));
+    }
   }
 
   /**
@@ -121,15 +162,27 @@ public record ClusterPlacementState(
       lagging = Set.copyOf(lagging);
     }
 
+    GroupView ledBy(ServerId newLeader) {
+      return new GroupView(id, members, newLeader, lagging, load);
+    }
+
+    /** If the old replica leads, assumes that the new one takes over. */
+    GroupView moved(ServerId from, ServerId to) {
+      GroupView moved = with(to).without(from);
+      return from.equals(leader) ? moved.ledBy(to) : moved;
+    }
+
+    private GroupView child(RaftGroupId childId, Predicate<PartitionKey> isInherited) {
+      return new GroupView(childId, members, leader, lagging, load.part(isInherited));
+    }
+
     GroupView after(RebalanceStep step) {
       if (step instanceof MoveLeader move) {
-        return new GroupView(id, members, move.to(), lagging, load);
+        return ledBy(move.to());
+      } else if (step instanceof AssignLeader assign) {
+        return ledBy(assign.to());
       } else if (step instanceof MoveReplica move) {
-        GroupView moved = with(move.to()).without(move.from());
-        // the only member; otherwise leadership would have moved first
-        return move.from().equals(leader)
-            ? new GroupView(id, moved.members(), move.to(), lagging, load)
-            : moved;
+        return moved(move.from(), move.to());
       } else if (step instanceof AddReplica add) {
         return with(add.to());
       } else if (step instanceof RemoveReplica remove) {
@@ -158,6 +211,36 @@ public record ClusterPlacementState(
    *
    * @param operationsPerSecond averaged over minutes, so that a burst triggers no move
    * @param bytes the disk space of one replica; 0 if unknown
+   * @param partitions empty if unknown
    */
-  public record ReplicaCost(double operationsPerSecond, long inodes, long bytes) {}
+  public record ReplicaCost(
+      double operationsPerSecond, long inodes, long bytes, List<PartitionLoad> partitions) {
+    public ReplicaCost {
+      partitions = List.copyOf(partitions);
+    }
+
+    public ReplicaCost(double operationsPerSecond, long inodes, long bytes) {
+      this(operationsPerSecond, inodes, bytes, List.of());
+    }
+
+    /** Returns the operations/s without those that every group gets, such as lease polls. */
+    double fileOperationsPerSecond() {
+      return partitions.isEmpty()
+          ? operationsPerSecond
+          : partitions.stream().mapToDouble(PartitionLoad::operationsPerSecond).sum();
+    }
+
+    /** Estimates the load of a child with some of the partitions. */
+    private ReplicaCost part(Predicate<PartitionKey> isInherited) {
+      List<PartitionLoad> part =
+          partitions.stream().filter(one -> isInherited.test(one.key())).toList();
+      long partInodes = part.stream().mapToLong(PartitionLoad::inodes).sum();
+      double otherOperations = Math.max(0, operationsPerSecond - fileOperationsPerSecond());
+      return new ReplicaCost(
+          part.stream().mapToDouble(PartitionLoad::operationsPerSecond).sum() + otherOperations / 2,
+          partInodes,
+          inodes == 0 ? bytes / 2 : (long) ((double) bytes * partInodes / inodes),
+          part);
+    }
+  }
 }

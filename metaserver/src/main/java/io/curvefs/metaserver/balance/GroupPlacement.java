@@ -61,7 +61,7 @@ public final class GroupPlacement {
         .orElse(GROUP_STEPS.get(GROUP_STEPS.size() - 1));
   }
 
-  private static List<List<ServerId>> missingGroups(BalanceModel cluster, long groupInodesMax) {
+  static List<List<ServerId>> missingGroups(BalanceModel cluster, long groupInodesMax) {
     List<ServerView> servers =
         cluster.servers().stream().filter(server -> cluster.isStable(server.id())).toList();
     long groups =

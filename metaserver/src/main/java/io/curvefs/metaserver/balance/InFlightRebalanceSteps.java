@@ -1,11 +1,14 @@
 package io.curvefs.metaserver.balance;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.RebalanceStep.AddReplica;
+import io.curvefs.metaserver.balance.RebalanceStep.CreateGroup;
 import io.curvefs.metaserver.balance.RebalanceStep.MoveLeader;
 import io.curvefs.metaserver.balance.RebalanceStep.MoveReplica;
 import io.curvefs.metaserver.balance.RebalanceStep.RemoveReplica;
+import io.curvefs.metaserver.balance.RebalanceStep.SplitGroup;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -45,13 +48,16 @@ final class InFlightRebalanceSteps {
     return replicas.contains(server);
   }
 
-  /** Starts a step unless its group or servers are busy. */
-  void begin(RebalanceStep step) {
+  /** Starts a step and returns true, unless its group or servers are busy. */
+  @CanIgnoreReturnValue
+  boolean begin(RebalanceStep step) {
     Set<ServerId> busy = step instanceof MoveLeader ? leaders : replicas;
-    if (!groups.contains(step.group()) && servers(step).stream().noneMatch(busy::contains)) {
-      markBusy(step);
-      started.add(step);
+    if (groups.contains(step.group()) || servers(step).stream().anyMatch(busy::contains)) {
+      return false;
     }
+    markBusy(step);
+    started.add(step);
+    return true;
   }
 
   /** Returns the newly started steps, excluding those that were already in flight. */
@@ -61,6 +67,10 @@ final class InFlightRebalanceSteps {
 
   private void markBusy(RebalanceStep step) {
     groups.add(step.group());
+    if (step instanceof SplitGroup split) {
+      groups.add(split.first());
+      groups.add(split.second());
+    }
     (step instanceof MoveLeader ? leaders : replicas).addAll(servers(step));
   }
 
@@ -76,6 +86,8 @@ final class InFlightRebalanceSteps {
       return List.of(add.to());
     } else if (step instanceof RemoveReplica remove) {
       return cluster.isResponsive(remove.from()) ? List.of(remove.from()) : List.of();
+    } else if (step instanceof CreateGroup || step instanceof SplitGroup) {
+      return List.of();
     }
     throw new IllegalArgumentException("unknown step: " + step);
   }

@@ -23,7 +23,8 @@ import org.jspecify.annotations.Nullable;
  * another group on.
  *
  * <p>Each move, or pair of moves, reduces the sum of the squared loads, so the process terminates
- * under constant load.
+ * under constant load. Those loads include a minimum for idle groups, so under a light load a move
+ * must also not raise the {@link ServerShares#excess}.
  *
  * <p>A server with a full disk gives up its leaderships, so it takes no part unless all are full.
  */
@@ -40,7 +41,15 @@ final class LeaderBalancer {
   /** Candidate moves, by current leader. */
   private final Map<ServerId, List<CandidateMove>> moves = new HashMap<>();
 
-  private record CandidateMove(RaftGroupId group, ServerId from, ServerId to, double operations) {}
+  private record CandidateMove(GroupView view, ServerId from, ServerId to, double operations) {
+    RaftGroupId group() {
+      return view.id();
+    }
+
+    GroupView after() {
+      return view.ledBy(to);
+    }
+  }
 
   LeaderBalancer(BalanceModel cluster, InFlightRebalanceSteps inFlight) {
     this.cluster = cluster;
@@ -67,18 +76,27 @@ final class LeaderBalancer {
     return new LoadSpread(loads.values().stream().mapToDouble(load -> load).max().orElse(0), mean);
   }
 
-  void begin() {
+  /** Starts only the transfers off leaving servers. */
+  void beginDrains() {
+    for (GroupView group : cluster.groups()) {
+      ServerId leader = group.leader();
+      if (leader != null && !inFlight.isChanging(group.id()) && cluster.isLeaving(leader)) {
+        drainLeader(group, leader);
+      }
+    }
+  }
+
+  void begin(ServerShares shares) {
+    beginDrains();
     for (GroupView group : cluster.groups()) {
       ServerId leader = group.leader();
       if (leader != null && !inFlight.isChanging(group.id())) {
-        if (cluster.isLeaving(leader)) {
-          drainLeader(group, leader);
-        } else if (loads.containsKey(leader) && !group.id().equals(BalanceModel.COORDINATOR)) {
+        if (loads.containsKey(leader) && !group.id().equals(BalanceModel.COORDINATOR)) {
           double operations = cluster.operations(group);
           eligibleLeaders(group)
               .filter(loads::containsKey)
               .filter(cluster::isStable)
-              .map(to -> new CandidateMove(group.id(), leader, to, operations))
+              .map(to -> new CandidateMove(group, leader, to, operations))
               .forEach(move -> moves.computeIfAbsent(leader, id -> new ArrayList<>()).add(move));
         }
       }
@@ -90,16 +108,19 @@ final class LeaderBalancer {
             .sorted(
                 Comparator.comparingDouble(
                         (CandidateMove move) -> -gain(move, load(move.from()), load(move.to())))
+                    .thenComparing(move -> move.view().load().inodes())
                     .thenComparing(move -> move.group().value())
                     .thenComparing(move -> move.to().value()))
             .toList();
     for (CandidateMove move : good) {
-      if (!inFlight.movesLeader(move.from()) && !inFlight.movesLeader(move.to())) {
+      if (!inFlight.movesLeader(move.from())
+          && !inFlight.movesLeader(move.to())
+          && (shares.isHeavilyLoaded() || shares.replaceUnlessWorse(move.view(), move.after()))) {
         begin(move, "server " + move.to() + " " + describeLoad(move.to()));
       }
     }
     if (good.isEmpty()) {
-      beginPair();
+      beginPair(shares);
     }
   }
 
@@ -144,7 +165,7 @@ final class LeaderBalancer {
   }
 
   /** Starts the first move of the best pair. The second then qualifies as a single move. */
-  private void beginPair() {
+  private void beginPair(ServerShares shares) {
     CandidateMove first = null;
     CandidateMove second = null;
     double best = 0;
@@ -161,13 +182,28 @@ final class LeaderBalancer {
         }
       }
     }
-    if (first != null && second != null) {
+    if (first != null
+        && second != null
+        && (shares.isHeavilyLoaded() || isHarmless(first, second, shares))) {
       begin(
           first,
           String.format(
               "and server %s can pass group %s on to server %s",
               first.to(), second.group(), second.to()));
     }
+  }
+
+  /** The second move must be allowed too, or the first would be taken back for ever. */
+  private static boolean isHarmless(
+      CandidateMove first, CandidateMove second, ServerShares shares) {
+    double before = shares.excess();
+    shares.replace(first.view(), first.after());
+    double between = shares.excess();
+    shares.replace(second.view(), second.after());
+    boolean isHarmless = !shares.isWorseThan(Math.min(before, between));
+    shares.replace(second.after(), second.view());
+    shares.replace(first.after(), first.view());
+    return isHarmless;
   }
 
   private @Nullable CandidateMove bestAfter(CandidateMove first) {

@@ -19,17 +19,18 @@ import java.util.stream.Collectors;
  *
  * <p>Servers close to the mean are ignored. A step must reduce the sum of the squared loads by a
  * fraction, {@link BalanceThresholds#replicaGainMin}, of the load it moves, so the process
- * terminates under constant load.
+ * terminates under constant load. It must also not raise the {@link ServerShares#excess}.
  */
-record ReplicaBalancer(BalanceModel cluster, ReplicaLoads loads, InFlightRebalanceSteps inFlight) {
+record ReplicaBalancer(
+    BalanceModel cluster,
+    ReplicaLoads loads,
+    ServerShares shares,
+    InFlightRebalanceSteps inFlight) {
   /** Minimum number of the least loaded servers per zone that are considered as targets. */
   private static final int TARGETS_MIN = 4;
 
   /** In a large zone, one in this many servers is considered instead. */
   private static final int TARGETS_PART = 8;
-
-  /** Number of members needed to tolerate one failure. */
-  private static final int FAULT_TOLERANT_MEMBERS = 3;
 
   private record CandidateMove(GroupView group, ServerId from, ServerId to, double gain) {}
 
@@ -39,7 +40,7 @@ record ReplicaBalancer(BalanceModel cluster, ReplicaLoads loads, InFlightRebalan
     for (GroupView group : cluster.groups()) {
       if (!group.id().equals(BalanceModel.COORDINATOR)
           && !inFlight.isChanging(group.id())
-          && isSafe(group)
+          && cluster.isSafeToMove(group)
           && cluster.isHealthy(group)) {
         consider(group, targets, moves);
       }
@@ -47,25 +48,19 @@ record ReplicaBalancer(BalanceModel cluster, ReplicaLoads loads, InFlightRebalan
     moves.sort(
         Comparator.comparingDouble(CandidateMove::gain)
             .reversed()
+            .thenComparing(move -> move.group().load().inodes())
             .thenComparing(move -> move.group().id().value())
             .thenComparing(move -> move.to().value()));
     for (CandidateMove move : moves) {
       if (!inFlight.isChanging(move.group().id())
           && !inFlight.movesReplica(move.from())
           && !inFlight.movesReplica(move.to())
-          && isLegal(move.group(), move.from(), move.to())) {
+          && cluster.canMove(move.group(), move.from(), move.to(), 0)
+          && shares.replaceUnlessWorse(move.group(), move.group().moved(move.from(), move.to()))) {
         String reason = reason(move.from(), move.to());
         inFlight.begin(new MoveReplica(move.group().id(), move.from(), move.to(), reason));
       }
     }
-  }
-
-  /**
-   * Whether the group has enough replicas to be moved. Spreading single replicas over more servers
-   * would make the failure of any of them lose data.
-   */
-  private boolean isSafe(GroupView group) {
-    return group.members().size() >= Math.min(FAULT_TOLERANT_MEMBERS, cluster.limits().replicas());
   }
 
   private List<ServerId> targets() {
@@ -109,15 +104,6 @@ record ReplicaBalancer(BalanceModel cluster, ReplicaLoads loads, InFlightRebalan
       gain += moved[i] * (from[i] - to[i] - moved[i] - gainMin);
     }
     return isUneven ? gain : 0;
-  }
-
-  private boolean isLegal(GroupView group, ServerId from, ServerId to) {
-    ServerView server = cluster.server(to);
-    return server != null
-        && !group.members().contains(to)
-        && cluster.isWithinDiskLimit(server, group.load().bytes())
-        && cluster.diversity(group.after(new MoveReplica(group.id(), from, to, "")).members())
-            >= cluster.diversity(group.members());
   }
 
   /** Describes a move by the measure in which the two servers differ most. */

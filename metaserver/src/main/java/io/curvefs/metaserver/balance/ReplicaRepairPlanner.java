@@ -14,7 +14,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Plans the replica changes that are required regardless of load: members are lost or leaving, a
- * group has too few or too many, they share a failure domain, or a disk is too full.
+ * group has too few or too many, they share a failure domain, or a disk is too full. Unlike the
+ * moves of {@link ReplicaBalancer}, they are made even if they worsen the balance.
  */
 final class ReplicaRepairPlanner {
   /**

@@ -1,7 +1,8 @@
 /**
- * The placement policy for Raft leaders and replicas: computes the next steps from a view of the
- * cluster. Pure: uses no clock, thread, file, socket or randomness, and depends on neither the
- * coordinator nor Raft.
+ * The placement policy for Raft groups, their leaders and their replicas. {@code Balancer} computes
+ * the next automatic steps from a view of the cluster, and {@code RunPlanner} all steps of a run.
+ * Pure: uses no clock, thread, file, socket or randomness, and depends on neither the coordinator
+ * nor Raft.
  */
 @NullMarked
 package io.curvefs.metaserver.balance;

@@ -62,6 +62,7 @@ public final class MetadataRaftGroup {
   private final Scheduler scheduler;
   private final ClockJumpFilter clockBounds;
   private final LongAdder requests = new LongAdder();
+  private final PartitionRequestCounters partitionRequests = new PartitionRequestCounters();
   private final LongAdder kernelNameWaits = new LongAdder();
   private final RecallCounters recalls = new RecallCounters();
 
@@ -140,6 +141,10 @@ public final class MetadataRaftGroup {
 
   public long requests() {
     return requests.sum();
+  }
+
+  public PartitionRequestCounters partitionRequests() {
+    return partitionRequests;
   }
 
   /** Returns how often a change has waited for a name to expire in another mount's kernel. */

@@ -326,8 +326,15 @@ public final class HostedGroups implements AutoCloseable {
   List<GroupLoad> loads() {
     return Stream.concat(
             Stream.ofNullable(coordinatorGroup).map(group -> replica(group).build()),
-            groups.values().stream().map(HostedGroups::load))
+            groups.values().stream().map(HostedGroups::loadWithPartitions))
         .toList();
+  }
+
+  private static GroupLoad loadWithPartitions(MetadataRaftGroup group) {
+    GroupLoad load = load(group);
+    return load.getLeader()
+        ? load.toBuilder().addAllPartitions(group.partitionRequests().report(group.rows())).build()
+        : load;
   }
 
   /** Returns a replica's position and size, without the counters from its rows. */

@@ -112,6 +112,7 @@ final class CoordinatorJobs {
                 coordinator,
                 groupAdmin,
                 moves,
+                splits,
                 leaving,
                 scheduler,
                 scheduler.newScheduledPool("balance", 1)));

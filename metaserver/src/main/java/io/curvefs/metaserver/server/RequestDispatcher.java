@@ -103,10 +103,12 @@ record RequestDispatcher(
         }
         yield inGroup(
             read.getTarget(),
-            group ->
-                read.hasDrainInlineBlocks()
-                    ? uploader.drain(group, read)
-                    : namespace.read(group, read, deadline));
+            group -> {
+              group.partitionRequests().count(read);
+              return read.hasDrainInlineBlocks()
+                  ? uploader.drain(group, read)
+                  : namespace.read(group, read, deadline);
+            });
       }
       case MUTATE -> {
         MutateRequest mutate = (MutateRequest) request;
@@ -115,7 +117,12 @@ record RequestDispatcher(
         } catch (ErrorCodeException e) {
           yield CompletableFuture.failedFuture(e);
         }
-        yield inGroup(mutate.getTarget(), group -> namespace.mutate(group, mutate, deadline));
+        yield inGroup(
+            mutate.getTarget(),
+            group -> {
+              group.partitionRequests().count(mutate);
+              return namespace.mutate(group, mutate, deadline);
+            });
       }
       case KEEP_OPEN -> {
         KeepOpenRequest keep = (KeepOpenRequest) request;

@@ -48,13 +48,25 @@ class BalancerTest {
   @Test
   void leaders_are_spread_by_operations_and_not_by_number() {
     servers(3);
-    group(1, 900, 1, 2, 3);
-    group(2, 300, 1, 2, 3);
-    group(3, 300, 2, 1, 3);
-    group(4, 300, 2, 1, 3);
-    group(5, 900, 3, 1, 2);
+    group(1, 9000, 1, 2, 3);
+    group(2, 3000, 1, 2, 3);
+    group(3, 3000, 2, 1, 3);
+    group(4, 3000, 2, 1, 3);
+    group(5, 9000, 3, 1, 2);
 
     assertThat(plan()).hasSize(1).allMatch(step -> step.group().equals(new RaftGroupId(2)));
+  }
+
+  @Test
+  void under_a_light_load_no_transfer_concentrates_the_inodes_on_one_leader() {
+    servers(3);
+    group(1, 90, 1, 2, 3);
+    group(2, 30, 1, 2, 3);
+    group(3, 30, 2, 1, 3);
+    group(4, 30, 2, 1, 3);
+    group(5, 90, 3, 1, 2);
+
+    assertThat(plan()).isEmpty();
   }
 
   @Test

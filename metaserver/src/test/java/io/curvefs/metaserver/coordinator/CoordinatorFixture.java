@@ -222,6 +222,7 @@ public abstract class CoordinatorFixture {
             coordinator,
             steering,
             moves,
+            splits,
             leaving,
             WallClock.SYSTEM,
             Executors.newSingleThreadScheduledExecutor());

@@ -7,9 +7,12 @@ import io.curvefs.metaserver.balance.ClusterPlacementState;
 import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
 import io.curvefs.metaserver.balance.RebalanceStep;
 import io.curvefs.metaserver.balance.RebalanceStep.AddReplica;
+import io.curvefs.metaserver.balance.RebalanceStep.AssignLeader;
+import io.curvefs.metaserver.balance.RebalanceStep.CreateGroup;
 import io.curvefs.metaserver.balance.RebalanceStep.MoveLeader;
 import io.curvefs.metaserver.balance.RebalanceStep.MoveReplica;
 import io.curvefs.metaserver.balance.RebalanceStep.RemoveReplica;
+import io.curvefs.metaserver.balance.RebalanceStep.SplitGroup;
 import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.Timestamp;
 import java.time.Duration;
@@ -67,6 +70,8 @@ public final class BalanceStepTracker {
   @GuardedBy("this")
   private boolean running;
 
+  private volatile boolean hasSplitsAhead;
+
   /** A failed step, and how long its retry is delayed if the group is urgent. */
   private record StepFailure(long at, BalanceStep step, Duration urgentRetry) {}
 
@@ -111,6 +116,16 @@ public final class BalanceStepTracker {
       description.setKind(BalanceStep.Kind.ADD).setTo(add.to().value());
     } else if (step instanceof RemoveReplica remove) {
       description.setKind(BalanceStep.Kind.REMOVE).setFrom(remove.from().value());
+    } else if (step instanceof AssignLeader assign) {
+      description.setKind(BalanceStep.Kind.LEADER).setTo(assign.to().value());
+    } else if (step instanceof SplitGroup split) {
+      description
+          .setKind(BalanceStep.Kind.SPLIT)
+          .addChildren(split.first().value())
+          .addChildren(split.second().value());
+    } else if (step instanceof CreateGroup create) {
+      description.setKind(BalanceStep.Kind.CREATE);
+      create.members().forEach(member -> description.addServers(member.value()));
     }
     return description;
   }
@@ -149,7 +164,9 @@ public final class BalanceStepTracker {
       failures.remove(step.step.group());
     }
     // the history of replica moves is in the coordinator's rows
-    if (step.step instanceof MoveLeader) {
+    if (step.step instanceof MoveLeader
+        || step.step instanceof SplitGroup
+        || step.step instanceof CreateGroup) {
       history.add(step.description.build());
     }
     if (history.size() > HISTORY_MAX) {
@@ -160,19 +177,29 @@ public final class BalanceStepTracker {
   /** Stops tracking finished steps that the cluster state reflects. */
   public synchronized void retireReportedSteps(ClusterPlacementState picture) {
     long now = nanoTime.getAsLong();
-    for (GroupView group : picture.groups()) {
-      StartedStep step = started.get(group.id());
-      if (step != null
-          && step.endedAt != null
-          && (isReflected(step.step, group) || now - step.endedAt > REPORT_DELAY_MAX.toNanos())) {
-        started.remove(group.id());
-      }
-    }
+    Map<RaftGroupId, GroupView> groups = picture.groupsById();
+    started
+        .values()
+        .removeIf(
+            step ->
+                step.endedAt != null
+                    && (isReflected(step.step, groups)
+                        || now - step.endedAt > REPORT_DELAY_MAX.toNanos()));
     failures.values().removeIf(failure -> now - failure.at() > FAILURE_BACKOFF.toNanos());
   }
 
-  private static boolean isReflected(RebalanceStep step, GroupView group) {
-    return !(step instanceof MoveLeader move) || move.to().equals(group.leader());
+  private static boolean isReflected(RebalanceStep step, Map<RaftGroupId, GroupView> groups) {
+    if (step instanceof MoveLeader move) {
+      return move.to().equals(leader(groups.get(move.group())));
+    } else if (step instanceof SplitGroup split) {
+      return leader(groups.get(split.first())) != null
+          && leader(groups.get(split.second())) != null;
+    }
+    return !(step instanceof CreateGroup) || leader(groups.get(step.group())) != null;
+  }
+
+  private static @Nullable ServerId leader(@Nullable GroupView group) {
+    return group == null ? null : group.leader();
   }
 
   /**
@@ -225,17 +252,36 @@ public final class BalanceStepTracker {
     return started.containsKey(group);
   }
 
-  /** Starts a run in which all steps are taken immediately, as requested by a command. */
+  /** Lets the groups whose last step failed be tried again at once. */
+  public synchronized void forgetFailures() {
+    failures.clear();
+  }
+
   public synchronized void startRun() {
-    if (!running) {
-      running = true;
-      failed.clear();
-      failures.clear();
-    }
+    running = true;
+    failed.clear();
+  }
+
+  /** Records a step that a run gives up on, whether or not it has started. */
+  public synchronized void abandon(RebalanceStep step, String problem) {
+    BalanceStep description = describe(step).setProblem(problem).build();
+    failed.add(description);
+    failures.put(
+        step.group(), new StepFailure(nanoTime.getAsLong(), description, URGENT_RETRY_MIN));
   }
 
   public synchronized void endRun() {
     running = false;
+    hasSplitsAhead = false;
+  }
+
+  /** Whether the current run has splits that are not finished. */
+  public boolean hasSplitsAhead() {
+    return hasSplitsAhead;
+  }
+
+  public void setSplitsAhead(boolean ahead) {
+    hasSplitsAhead = ahead;
   }
 
   public synchronized boolean isRunning() {

@@ -5,12 +5,19 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.balance.ClusterPlacementState;
 import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
+import io.curvefs.metaserver.balance.ClusterPlacementState.ReplicaCost;
 import io.curvefs.metaserver.balance.ClusterPlacementState.ServerView;
+import io.curvefs.metaserver.balance.PartitionKey;
+import io.curvefs.metaserver.balance.PartitionLoad;
 import io.curvefs.metaserver.balance.RebalanceStep;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
+import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.GroupLoad;
+import io.curvefs.proto.GroupSplit;
+import io.curvefs.proto.PartitionId;
+import io.curvefs.proto.PartitionStats;
 import io.curvefs.proto.ReplicaCopy;
 import io.curvefs.proto.ServerHeartbeatRequest;
 import io.curvefs.proto.ServerInfo;
@@ -26,6 +33,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.LongSupplier;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -55,6 +63,15 @@ public final class ServerReports {
 
   @GuardedBy("this")
   private final Map<Integer, MovingAverageRate> operations = new HashMap<>();
+
+  /** Not kept by group, so that the children of a split start with their parent's figures. */
+  @GuardedBy("this")
+  private final Map<PartitionKey, PartitionFigures> partitions = new HashMap<>();
+
+  private static final class PartitionFigures {
+    private final MovingAverageRate operations = new MovingAverageRate();
+    private long inodes;
+  }
 
   /** When {@link #silence} was first asked about each server that had not reported. */
   @GuardedBy("this")
@@ -86,9 +103,10 @@ public final class ServerReports {
       int group = load.getGroup();
       groups.put(group, load);
       if (load.getLeader()) {
-        loads.put(group, load);
+        loads.put(group, load.toBuilder().clearPartitions().build());
       }
       GroupLoad before = last == null ? null : last.groups.get(group);
+      addPartitions(load, before, last == null ? 0 : now - last.at, now);
       if (last != null && before != null) {
         long more = load.getRequests() - before.getRequests();
         operations
@@ -100,6 +118,38 @@ public final class ServerReports {
       }
     }
     reports.put(server, new Report(now, heartbeat, groups, last == null ? Map.of() : last.groups));
+  }
+
+  private synchronized void addPartitions(
+      GroupLoad load, @Nullable GroupLoad before, long elapsedNanos, long now) {
+    Map<PartitionId, Long> earlier = new HashMap<>();
+    if (before != null) {
+      before.getPartitionsList().forEach(one -> earlier.put(one.getId(), one.getRequests()));
+    }
+    for (PartitionStats stats : load.getPartitionsList()) {
+      PartitionFigures figures =
+          partitions.computeIfAbsent(
+              new PartitionKey(stats.getId().getFileSystem(), stats.getId().getPartition()),
+              absent -> new PartitionFigures());
+      figures.inodes = stats.getInodes();
+      Long requests = earlier.get(stats.getId());
+      if (requests != null && requests <= stats.getRequests()) {
+        figures.operations.add(stats.getRequests() - requests, elapsedNanos, now);
+      }
+    }
+  }
+
+  /** Forgets the groups that have been split, and the partitions of deleted file systems. */
+  public synchronized void forgetRemoved(CoordinatorTables tables) {
+    for (GroupSplit split : tables.splits()) {
+      if (split.getDone()) {
+        loads.remove(split.getParent());
+        operations.remove(split.getParent());
+      }
+    }
+    Set<Integer> fileSystems =
+        tables.fileSystems().stream().map(FileSystem::getId).collect(Collectors.toSet());
+    partitions.keySet().removeIf(key -> !fileSystems.contains(key.fileSystem()));
   }
 
   public synchronized boolean haveAllReported(List<ServerInfo> servers) {
@@ -125,6 +175,14 @@ public final class ServerReports {
   public synchronized boolean hasReplica(int server, int group) {
     Report report = reports.get(server);
     return report != null && report.groups.containsKey(group);
+  }
+
+  /** Returns the disk space of all replicas in a server's latest report. */
+  public synchronized long replicaBytes(ServerId server) {
+    Report report = reports.get(server.value());
+    return report == null
+        ? 0
+        : report.groups.values().stream().mapToLong(GroupLoad::getDiskBytes).sum();
   }
 
   /** Returns the snapshots that running servers are receiving, ordered by group. */
@@ -196,14 +254,32 @@ public final class ServerReports {
     if (tables.serversWithout(ServerFeatures.MOVES).isEmpty()) {
       tables.servers().forEach(server -> eligibleServers.add(server.getId()));
     }
+    Map<Integer, List<PartitionKey>> keys = partitionsByGroup(tables);
     return new ClusterPlacementState(
         servers(tables).stream()
             .filter(server -> eligibleServers.contains(server.id().value()))
             .toList(),
         members.entrySet().stream()
-            .map(group -> group(group.getKey(), group.getValue(), now))
+            .map(
+                group ->
+                    group(
+                        group.getKey(),
+                        group.getValue(),
+                        keys.getOrDefault(group.getKey(), List.of()),
+                        now))
             .toList(),
         inFlight);
+  }
+
+  private static Map<Integer, List<PartitionKey>> partitionsByGroup(CoordinatorTables tables) {
+    Map<Integer, List<PartitionKey>> keys = new HashMap<>();
+    for (FileSystem fileSystem : tables.fileSystems()) {
+      for (int i = 0; i < fileSystem.getPartitionGroupsCount(); i++) {
+        keys.computeIfAbsent(fileSystem.getPartitionGroups(i), absent -> new ArrayList<>())
+            .add(new PartitionKey(fileSystem.getId(), i));
+      }
+    }
+    return keys;
   }
 
   /** All servers of the cluster. */
@@ -230,7 +306,8 @@ public final class ServerReports {
         heartbeat.getDiskFreeBytes());
   }
 
-  private synchronized GroupView group(int group, List<Integer> members, long now) {
+  private synchronized GroupView group(
+      int group, List<Integer> members, List<PartitionKey> keys, long now) {
     Integer leader = leader(group, members, now);
     Set<ServerId> behind = new HashSet<>();
     for (int member : members) {
@@ -238,15 +315,29 @@ public final class ServerReports {
         behind.add(new ServerId(member));
       }
     }
-    GroupLoad load = loads.getOrDefault(group, GroupLoad.getDefaultInstance());
-    MovingAverageRate average = operations.get(group);
     return new GroupView(
         new RaftGroupId(group),
         members.stream().map(ServerId::new).toList(),
         leader == null ? null : new ServerId(leader),
         behind,
-        new ClusterPlacementState.ReplicaCost(
-            average == null ? 0 : average.perSecond(), load.getInodes(), load.getDiskBytes()));
+        cost(group, keys));
+  }
+
+  private synchronized ReplicaCost cost(int group, List<PartitionKey> keys) {
+    List<PartitionLoad> reported = new ArrayList<>();
+    for (PartitionKey key : keys) {
+      PartitionFigures figures = partitions.get(key);
+      if (figures != null) {
+        reported.add(new PartitionLoad(key, figures.inodes, figures.operations.perSecond()));
+      }
+    }
+    GroupLoad load = loads.get(group);
+    MovingAverageRate average = operations.get(group);
+    return new ReplicaCost(
+        average == null ? 0 : average.perSecond(),
+        load == null ? reported.stream().mapToLong(PartitionLoad::inodes).sum() : load.getInodes(),
+        load == null ? 0 : load.getDiskBytes(),
+        reported);
   }
 
   /** Returns the member with the highest term among those that claim leadership. */

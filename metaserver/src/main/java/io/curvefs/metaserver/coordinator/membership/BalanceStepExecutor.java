@@ -8,8 +8,11 @@ import io.curvefs.metaserver.balance.BalanceThresholds;
 import io.curvefs.metaserver.balance.Balancer;
 import io.curvefs.metaserver.balance.ClusterPlacementState;
 import io.curvefs.metaserver.balance.ClusterPlacementState.GroupView;
+import io.curvefs.metaserver.balance.PartitionKey;
 import io.curvefs.metaserver.balance.RebalanceStep;
+import io.curvefs.metaserver.balance.RebalanceStep.CreateGroup;
 import io.curvefs.metaserver.balance.RebalanceStep.MoveLeader;
+import io.curvefs.metaserver.balance.RebalanceStep.SplitGroup;
 import io.curvefs.metaserver.coordinator.leader.BalanceStepTracker;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
@@ -21,6 +24,10 @@ import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.CoordinateReply;
 import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.FormGroups;
+import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.GroupSplit;
+import io.curvefs.proto.PartitionId;
 import io.curvefs.proto.ReconfigureGroupRequest;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.SetBalancing;
@@ -37,6 +44,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -58,13 +66,18 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
   private final Coordinator coordinator;
   private final GroupAdminClient steering;
   private final ReplicaMover moves;
+  private final GroupSplitter splits;
   private final ServerDrainer leaving;
   private final WallClock clock;
+
+  /** That of the last term in which this server led. */
+  private @Nullable BalanceRunner runner;
 
   public BalanceStepExecutor(
       Coordinator coordinator,
       GroupAdminClient steering,
       ReplicaMover moves,
+      GroupSplitter splits,
       ServerDrainer leaving,
       WallClock clock,
       ScheduledExecutorService thread) {
@@ -72,6 +85,7 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
     this.coordinator = coordinator;
     this.steering = steering;
     this.moves = moves;
+    this.splits = splits;
     this.leaving = leaving;
     this.clock = clock;
   }
@@ -92,29 +106,43 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
     JobStepRunner.attempt("removing drained servers", () -> leaving.removeDrained(reign, tables));
     JobStepRunner.attempt(
         "skipping lost servers of an older version", () -> markLostServersUpgraded(reign, tables));
-    boolean onCommand = reign.balance().isRunning();
+    reign.reports().forgetRemoved(tables);
+    for (RebalanceStep step : nextSteps(reign, tables)) {
+      begin(reign, tables, step);
+    }
+  }
+
+  private List<RebalanceStep> nextSteps(LeaderTerm reign, CoordinatorTables tables) {
+    BalanceRunner runs = runner(reign);
     boolean automatic =
         !tables.cluster().hasBalancingPaused()
             && reign.reports().collectionTime().compareTo(OBSERVATION_PERIOD) >= 0;
-    boolean isDraining = tables.cluster().getDrainingServersCount() > 0;
-    if (!onCommand && !automatic && !isDraining) {
-      return;
+    if (automatic && !runs.isRunning() && BalanceLimitsHandler.of(tables).getAutoSplit()) {
+      runs.startIfNeeded(tables);
+    }
+    if (runs.isRunning()) {
+      return runs.advance(tables);
+    }
+    if (!automatic && tables.cluster().getDrainingServersCount() == 0) {
+      return List.of();
     }
     ClusterPlacementState picture = clusterState(reign, tables);
-    if (!onCommand && !automatic) {
-      picture = ServerDrainer.restrictToDrains(picture);
-    }
     BalanceThresholds limits = limits(tables);
-    List<RebalanceStep> next =
-        Balancer.plan(picture, onCommand ? limits.withoutMinimumUptime() : limits);
-    for (RebalanceStep step : next) {
-      begin(reign, tables, step);
+    return Balancer.plan(
+        automatic ? picture : ServerDrainer.restrictToDrains(picture),
+        tables.runningSplit() == null ? limits : limits.leadersOnly());
+  }
+
+  private BalanceRunner runner(LeaderTerm reign) {
+    if (runner == null || runner.term().term() < reign.term()) {
+      runner = new BalanceRunner(reign);
     }
-    if (next.isEmpty()
-        && picture.inFlight().isEmpty()
-        && ClusterExpander.pendingGroups(picture, tables) == 0) {
-      reign.balance().endRun();
-    }
+    return runner;
+  }
+
+  private CoordinateReply report(LeaderTerm reign, BalanceRequest request) {
+    return new BalanceReportBuilder(reign, coordinator.tables(), runner(reign), splits.problem())
+        .build(request);
   }
 
   /**
@@ -169,6 +197,10 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
     tables.runningMoves().stream()
         .map(ReplicaMover::step)
         .forEach(step -> inFlight.put(step.group(), step));
+    GroupSplit split = tables.runningSplit();
+    if (split != null) {
+      inFlight.put(new RaftGroupId(split.getParent()), step(split));
+    }
     ClusterPlacementState picture = reign.reports().picture(tables, List.copyOf(inFlight.values()));
     Set<Integer> old = tables.serversWithout(ServerFeatures.BALANCE);
     Set<RaftGroupId> urgent = urgent(picture, BalanceLimitsHandler.policy(tables));
@@ -181,6 +213,25 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
         .filter(group -> group.leader() != null && old.contains(group.leader().value()))
         .forEach(group -> frozenGroups.add(group.id()));
     return picture.with(frozenGroups);
+  }
+
+  /** Converts a split to the equivalent step of the balancing policy. */
+  static SplitGroup step(GroupSplit split) {
+    return new SplitGroup(
+        new RaftGroupId(split.getParent()),
+        new RaftGroupId(split.getChildren(0)),
+        new RaftGroupId(split.getChildren(1)),
+        split.getMovedList().stream()
+            .map(id -> new PartitionKey(id.getFileSystem(), id.getPartition()))
+            .toList(),
+        "");
+  }
+
+  static PartitionId partitionId(PartitionKey key) {
+    return PartitionId.newBuilder()
+        .setFileSystem(key.fileSystem())
+        .setPartition(key.partition())
+        .build();
   }
 
   /** The groups with a replica on a server that is leaving or lost. */
@@ -217,10 +268,34 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
       return steering.send(
           move.group(), request, Deadline.in(coordinator.scheduler(), STEP_TIMEOUT));
     }
+    if (step instanceof SplitGroup split) {
+      return splits.split(
+          reign,
+          split.group().value(),
+          split.moved().stream().map(BalanceStepExecutor::partitionId).toList());
+    }
+    if (step instanceof CreateGroup create) {
+      return create(reign, create);
+    }
     BalanceStep.Builder move = BalanceStepTracker.describe(step);
     return moves
         .begin(reign, move.getGroup(), move.getFrom(), move.getTo(), step.reason())
         .thenCompose(moves::end);
+  }
+
+  private CompletableFuture<?> create(LeaderTerm reign, CreateGroup create) {
+    int id = create.group().value();
+    GroupInfo.Builder group = GroupInfo.newBuilder().setId(id);
+    create.members().forEach(member -> group.addServers(member.value()));
+    return coordinator
+        .propose(
+            reign,
+            CoordinatorChange.newBuilder().setFormGroups(FormGroups.newBuilder().addGroups(group)))
+        .thenCompose(
+            outcome ->
+                coordinator.tables().membersOf(id).isEmpty()
+                    ? wrongState("a split has begun, or one of its servers has left")
+                    : CompletableFuture.completedFuture(CoordinateReply.getDefaultInstance()));
   }
 
   private static ServerInfo server(CoordinatorTables tables, ServerId id) {
@@ -242,20 +317,14 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
       return busy("the coordinator's leader has just changed: try again");
     }
     return switch (request.getKind()) {
-      case SHOW -> CompletableFuture.completedFuture(BalanceReportBuilder.of(reign, tables));
+      case SHOW -> CompletableFuture.completedFuture(report(reign, request));
       case RUN -> {
-        reign.balance().startRun();
+        runner(reign).start(tables, request.getMaySplit());
         wake();
-        yield CompletableFuture.completedFuture(BalanceReportBuilder.of(reign, tables));
+        yield CompletableFuture.completedFuture(report(reign, request));
       }
-      case PAUSE -> pause(reign, tables, true);
-      case RESUME -> pause(reign, tables, false);
-      case LEAD ->
-          lead(
-              reign,
-              tables,
-              new RaftGroupId(request.getGroup()),
-              new ServerId(request.getServer()));
+      case PAUSE, RESUME -> pause(reign, tables, request);
+      case LEAD -> lead(reign, tables, request);
       case UNRECOGNIZED ->
           RpcErrors.failedWith(
               ErrorCode.BAD_REQUEST, "this metaserver does not support the request");
@@ -263,20 +332,23 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
   }
 
   private CompletableFuture<CoordinateReply> pause(
-      LeaderTerm reign, CoordinatorTables tables, boolean paused) {
+      LeaderTerm reign, CoordinatorTables tables, BalanceRequest request) {
     Set<Integer> old = tables.serversWithout(ServerFeatures.BALANCE);
     if (!old.isEmpty()) {
       return wrongState(
           "some metaservers run an older version that does not support this: upgrade " + old);
     }
-    SetBalancing.Builder set = SetBalancing.newBuilder().setPaused(paused);
+    SetBalancing.Builder set =
+        SetBalancing.newBuilder().setPaused(request.getKind() == BalanceRequest.Kind.PAUSE);
     return coordinator
         .propose(reign, CoordinatorChange.newBuilder().setSetBalancing(set))
-        .thenApplyAsync(outcome -> BalanceReportBuilder.of(reign, coordinator.tables()), thread);
+        .thenApplyAsync(outcome -> report(reign, request), thread);
   }
 
   private CompletableFuture<CoordinateReply> lead(
-      LeaderTerm reign, CoordinatorTables tables, RaftGroupId id, ServerId to) {
+      LeaderTerm reign, CoordinatorTables tables, BalanceRequest request) {
+    RaftGroupId id = new RaftGroupId(request.getGroup());
+    ServerId to = new ServerId(request.getServer());
     ClusterPlacementState picture = reign.reports().picture(tables, List.of());
     reign.balance().retireReportedSteps(picture);
     GroupView group =
@@ -298,7 +370,7 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
       return busy("group " + id + " has no leader: 'curvefs cluster' shows which servers are down");
     }
     if (from.equals(to)) {
-      return CompletableFuture.completedFuture(BalanceReportBuilder.of(reign, tables));
+      return CompletableFuture.completedFuture(report(reign, request));
     }
     if (tables.serversWithout(ServerFeatures.BALANCE).contains(from.value())) {
       return wrongState(
@@ -314,8 +386,7 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
       }
       outcome = begin(reign, tables, new MoveLeader(id, from, to, "asked for"));
     }
-    return outcome.thenApplyAsync(
-        done -> BalanceReportBuilder.of(reign, coordinator.tables()), thread);
+    return outcome.thenApplyAsync(done -> report(reign, request), thread);
   }
 
   private static CompletableFuture<CoordinateReply> wrongState(String why) {

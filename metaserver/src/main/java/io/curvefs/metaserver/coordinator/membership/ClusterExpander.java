@@ -32,26 +32,26 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Groups are added while all have leaders, and the cluster has too few for its inodes, or more
  * than three settled servers and fewer than four groups per server. A new server is not settled at
- * once, because it may be a replacement, unless a command requests balancing.
+ * once, because it may be a replacement. A balancing run creates the missing groups itself, after
+ * its splits, which make some of them unnecessary.
  */
 public record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
   private static final Logger log = LoggerFactory.getLogger(ClusterExpander.class);
   private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
 
   /** The average number of inodes at which groups are added. Tests lower it with the property. */
-  private static final long GROUP_INODES_MAX = Long.getLong("curvefs.group_inodes_max", 10_000_000);
+  static final long GROUP_INODES_MAX = Long.getLong("curvefs.group_inodes_max", 10_000_000);
 
   /** Creates some of the missing groups. */
   public void formGroups(LeaderTerm leaderTerm) throws IOException {
     CoordinatorTables tables = coordinator.tables();
-    if (!mayGrow(leaderTerm, tables)) {
+    if (!mayGrow(leaderTerm, tables)
+        || leaderTerm.balance().isRunning()
+        || BalanceLimitsHandler.of(tables).getAutoSplit()) { // an automatic run follows
       return;
     }
     ClusterPlacementState picture = leaderTerm.reports().picture(tables, List.of());
     BalanceThresholds limits = BalanceStepExecutor.limits(tables);
-    if (leaderTerm.balance().isRunning()) {
-      limits = limits.withoutMinimumUptime();
-    }
     int last = tables.groups().stream().mapToInt(GroupInfo::getId).max().orElse(0);
     FormGroups.Builder form = FormGroups.newBuilder();
     for (List<ServerId> members : GroupPlacement.choose(picture, limits, GROUP_INODES_MAX)) {
@@ -71,16 +71,24 @@ public record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
     if (!isGrowthEnabled(tables)) {
       return 0;
     }
+    BalanceThresholds limits = BalanceStepExecutor.limits(tables).withoutMinimumUptime();
+    return startingGroups(picture, tables)
+        + GroupPlacement.countMissing(picture, limits, GROUP_INODES_MAX);
+  }
+
+  /** Returns the number of groups that exist, but cannot take new directories yet. */
+  static int startingGroups(ClusterPlacementState picture, CoordinatorTables tables) {
+    if (!isGrowthEnabled(tables)) {
+      return 0;
+    }
     List<FileSystem> active =
         tables.fileSystems().stream()
             .filter(one -> one.getState() == FileSystem.State.ACTIVE)
             .toList();
-    long starting =
+    return (int)
         picture.groups().stream()
             .filter(group -> group.id().value() != 0 && !isReady(group, active))
             .count();
-    BalanceThresholds limits = BalanceStepExecutor.limits(tables).withoutMinimumUptime();
-    return (int) starting + GroupPlacement.countMissing(picture, limits, GROUP_INODES_MAX);
   }
 
   /** A group gets its partitions only after it has elected a leader. */
@@ -99,10 +107,12 @@ public record ClusterExpander(Coordinator coordinator, JobStepRunner steps) {
                     .collectionTime()
                     .compareTo(BalanceThresholds.DEFAULT.silentAfter())
                 >= 0;
-    return hasAllReports && isGrowthEnabled(tables);
+    // A partition that is added to a group while it is split could end up in two groups.
+    boolean isSplitting = leaderTerm.balance().hasSplitsAhead() || tables.runningSplit() != null;
+    return hasAllReports && !isSplitting && isGrowthEnabled(tables);
   }
 
-  private static boolean isGrowthEnabled(CoordinatorTables tables) {
+  static boolean isGrowthEnabled(CoordinatorTables tables) {
     return !tables.cluster().hasBalancingPaused()
         && tables.serversWithout(ServerFeatures.REPLICA_MAINTENANCE).isEmpty()
         && tables.servers().stream()

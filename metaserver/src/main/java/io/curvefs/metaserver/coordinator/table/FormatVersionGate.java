@@ -27,6 +27,10 @@ public enum FormatVersionGate {
     this.feature = feature;
   }
 
+  public int version() {
+    return version;
+  }
+
   /** Whether all metaservers are known to support this version, and no hold blocks it. */
   public boolean isSupported(CoordinatorTables tables) {
     return tables.serversWithout(feature).isEmpty()

@@ -109,11 +109,18 @@ class BalanceStepExecutorTest {
     ScheduledExecutorService idle = Executors.newSingleThreadScheduledExecutor();
     ReplicaMover moves =
         new ReplicaMover(coordinator, this::steer, server -> null, nanoTime::get, idle);
+    GroupSplitter splits =
+        new GroupSplitter(
+            coordinator,
+            this::steer,
+            (server, request, timeout) -> CompletableFuture.failedFuture(new AssertionError()),
+            idle);
     jobs =
         new BalanceStepExecutor(
             coordinator,
             this::steer,
             moves,
+            splits,
             new ServerDrainer(coordinator, moves),
             WallClock.SYSTEM,
             thread);
@@ -261,7 +268,8 @@ class BalanceStepExecutorTest {
 
     BalanceReply begun = ask(BalanceRequest.Kind.RUN);
     assertThat(begun.getPlannedCount()).isEqualTo(4);
-    assertThat(begun.getSpread()).isGreaterThan(begun.getSpreadPlanned());
+    assertThat(begun.getServersList()).allMatch(server -> server.getLeadersPlanned() == 2);
+    assertThat(begun.getSpread()).as("no server has any requests").isEqualTo(1);
     pass(10);
     assertThat(leads()).containsExactly(2L, 2L, 2L);
     assertThat(ask(BalanceRequest.Kind.SHOW).getRunning()).isFalse();

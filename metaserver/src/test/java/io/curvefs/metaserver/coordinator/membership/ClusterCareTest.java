@@ -112,8 +112,15 @@ class ClusterCareTest {
     coordinator.attachReplica(raft);
     moves = new ReplicaMover(coordinator, this::steer, server -> null, nanoTime::get, movesThread);
     leaving = new ServerDrainer(coordinator, moves);
+    GroupSplitter splits =
+        new GroupSplitter(
+            coordinator,
+            this::steer,
+            (server, request, timeout) -> CompletableFuture.failedFuture(new AssertionError()),
+            movesThread);
     jobs =
-        new BalanceStepExecutor(coordinator, this::steer, moves, leaving, WallClock.SYSTEM, thread);
+        new BalanceStepExecutor(
+            coordinator, this::steer, moves, splits, leaving, WallClock.SYSTEM, thread);
     while (coordinator.leaderTerm() == null) {
       LockSupport.parkNanos(100_000);
     }

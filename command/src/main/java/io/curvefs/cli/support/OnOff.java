@@ -1,7 +1,7 @@
-package io.curvefs.cli.fs;
+package io.curvefs.cli.support;
 
 /** The value of an option that switches a setting. */
-enum OnOff {
+public enum OnOff {
   ON,
   OFF
 }

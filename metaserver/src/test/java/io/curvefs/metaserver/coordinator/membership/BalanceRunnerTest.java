@@ -1,0 +1,365 @@
+package io.curvefs.metaserver.coordinator.membership;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
+import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.coordinator.LoneGroup;
+import io.curvefs.metaserver.coordinator.leader.Coordinator;
+import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
+import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
+import io.curvefs.metaserver.coordinator.table.ServerFeatures;
+import io.curvefs.metaserver.session.LeasePeriods;
+import io.curvefs.proto.ActivateFileSystem;
+import io.curvefs.proto.BalanceLimits;
+import io.curvefs.proto.BalanceReply;
+import io.curvefs.proto.BalanceRequest;
+import io.curvefs.proto.BalanceStep;
+import io.curvefs.proto.CoordinatorChange;
+import io.curvefs.proto.CreateFileSystem;
+import io.curvefs.proto.FileSystem;
+import io.curvefs.proto.FormCluster;
+import io.curvefs.proto.GroupInfo;
+import io.curvefs.proto.GroupLoad;
+import io.curvefs.proto.ParticipateReply;
+import io.curvefs.proto.PartitionId;
+import io.curvefs.proto.PartitionStats;
+import io.curvefs.proto.ReconfigureGroupReply;
+import io.curvefs.proto.ReconfigureGroupRequest;
+import io.curvefs.proto.RegisterServer;
+import io.curvefs.proto.ServerBalance;
+import io.curvefs.proto.ServerHeartbeatRequest;
+import io.curvefs.proto.ServerInfo;
+import io.curvefs.runtime.rpc.Deadline;
+import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.runtime.time.WallClock;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.locks.LockSupport;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The coordinator on a real log, after two servers have joined three. The servers are made up. */
+@Timeout(60)
+@Tag("extended")
+class BalanceRunnerTest {
+  private static final int PARTITIONS = 24;
+  private static final int MINUTE = 60;
+
+  @TempDir private Path directory;
+
+  private final AtomicLong nanoTime = new AtomicLong();
+  private final ScheduledExecutorService thread = Executors.newSingleThreadScheduledExecutor();
+  private final Map<Integer, Integer> leaders = new ConcurrentHashMap<>();
+  private final Set<Integer> up = new TreeSet<>();
+  private LoneGroup log;
+  private Coordinator coordinator;
+  private ReplicaMover moves;
+  private GroupSplitter splits;
+  private ClusterExpander expander;
+  private BalanceStepExecutor jobs;
+
+  /** The requests a second for partition 0. */
+  private long hotRequests;
+
+  private long hotRequestsTotal;
+  private volatile boolean transfersFail;
+  private volatile boolean movesHang;
+
+  @BeforeEach
+  void start() throws Exception {
+    coordinator =
+        new Coordinator(
+            LeasePeriods.DEFAULT.session(), Scheduler.SYSTEM, WallClock.SYSTEM, nanoTime::get);
+    log = new LoneGroup(directory, coordinator);
+    moves = new ReplicaMover(coordinator, this::steer, server -> null, nanoTime::get, thread);
+    splits =
+        new GroupSplitter(
+            coordinator,
+            this::steer,
+            (server, request, timeout) -> CompletableFuture.completedFuture(null),
+            thread);
+    jobs =
+        new BalanceStepExecutor(
+            coordinator,
+            this::steer,
+            moves,
+            splits,
+            new ServerDrainer(coordinator, moves),
+            WallClock.SYSTEM,
+            thread);
+    expander =
+        new ClusterExpander(
+            coordinator,
+            new JobStepRunner(
+                coordinator,
+                (group, request, deadline) ->
+                    CompletableFuture.completedFuture(ParticipateReply.getDefaultInstance()),
+                WallClock.SYSTEM));
+    while (coordinator.leaderTerm() == null) {
+      LockSupport.parkNanos(1_000_000);
+    }
+    FormCluster.Builder form = FormCluster.newBuilder().setUuid("some");
+    for (int group = 1; group <= 3; group++) {
+      form.addGroups(GroupInfo.newBuilder().setId(group).addAllServers(List.of(1, 2, 3)));
+    }
+    change(CoordinatorChange.newBuilder().setFormCluster(form));
+    IntStream.rangeClosed(1, 5).forEach(this::join);
+    FileSystem.Builder train = FileSystem.newBuilder().setName("train");
+    IntStream.range(0, PARTITIONS).forEach(i -> train.addPartitionGroups(1 + i % 3));
+    change(
+        CoordinatorChange.newBuilder()
+            .setCreateFileSystem(CreateFileSystem.newBuilder().setFileSystem(train)));
+    change(
+        CoordinatorChange.newBuilder()
+            .setActivateFileSystem(ActivateFileSystem.newBuilder().setId(1)));
+    pass(2);
+  }
+
+  @AfterEach
+  void stop() {
+    jobs.close();
+    log.close();
+  }
+
+  private void change(CoordinatorChange.Builder change) {
+    coordinator.propose(coordinator.leaderTerm(), change).join();
+  }
+
+  private static ServerInfo.Builder server(int id) {
+    return ServerInfo.newBuilder()
+        .setId(id)
+        .setHost("host" + id)
+        .setFeatures(ServerFeatures.CURRENT);
+  }
+
+  private void join(int id) {
+    change(
+        CoordinatorChange.newBuilder()
+            .setRegisterServer(RegisterServer.newBuilder().setServer(server(id))));
+    up.add(id);
+  }
+
+  private CompletableFuture<ReconfigureGroupReply> steer(
+      RaftGroupId group, ReconfigureGroupRequest request, Deadline deadline) {
+    if ((request.hasLead() && transfersFail) || (request.hasChangeMembers() && movesHang)) {
+      return CompletableFuture.failedFuture(new ErrorCodeException(ErrorCode.UNREACHABLE, "cut"));
+    }
+    if (request.hasLead()) {
+      leaders.put(group.value(), request.getLead().getId());
+    }
+    return CompletableFuture.completedFuture(
+        ReconfigureGroupReply.newBuilder()
+            .setHasAdded(request.getChangeMembers().hasAdded())
+            .build());
+  }
+
+  private void pass(int seconds) throws Exception {
+    for (int second = 0; second < seconds; second++) {
+      nanoTime.addAndGet(TimeUnit.SECONDS.toNanos(1));
+      hotRequestsTotal += hotRequests;
+      up.forEach(this::report);
+      thread.submit(jobs::tick).get();
+      // The clock must not advance while a step waits for the real log.
+      while (!movesHang && !coordinator.leaderTerm().balance().describeRunning().isEmpty()) {
+        up.forEach(this::report);
+        thread.submit(moves::tick).get();
+        thread.submit(splits::tick).get();
+      }
+      expander.formGroups(coordinator.leaderTerm());
+      expander.spread(coordinator.leaderTerm(), coordinator.tables().fileSystem(1));
+    }
+  }
+
+  private void report(int id) {
+    CoordinatorTables tables = coordinator.tables();
+    Set<Integer> groups = new TreeSet<>(tables.groupsOf(id));
+    tables.runningMoves().stream()
+        .filter(move -> move.getAdd() == id)
+        .forEach(move -> groups.add(move.getGroup()));
+    ServerHeartbeatRequest.Builder beat =
+        ServerHeartbeatRequest.newBuilder()
+            .setServer(server(id))
+            .setUpMillis(TimeUnit.NANOSECONDS.toMillis(nanoTime.get()));
+    List<Integer> owners = tables.fileSystem(1).getPartitionGroupsList();
+    for (int group : groups) {
+      GroupLoad.Builder load = beat.addGroupsBuilder().setGroup(group).setLastIndex(100);
+      List<Integer> living = tables.membersOf(group).stream().filter(up::contains).toList();
+      int leader = leaders.getOrDefault(group, 0);
+      load.setLeader(
+          !living.isEmpty()
+              && id == (living.contains(leader) ? leader : living.get(group % living.size())));
+      for (int i = 0; load.getLeader() && i < owners.size(); i++) {
+        if (owners.get(i) == group) {
+          long inodes = i < PARTITIONS ? 1500 + 50 * i : 0;
+          load.setInodes(load.getInodes() + inodes)
+              .addPartitions(
+                  PartitionStats.newBuilder()
+                      .setId(PartitionId.newBuilder().setFileSystem(1).setPartition(i))
+                      .setInodes(inodes)
+                      .setRequests(i == 0 ? hotRequestsTotal : 0));
+        }
+      }
+    }
+    coordinator.leaderTerm().reports().add(beat.build());
+  }
+
+  private BalanceReply ask(BalanceRequest.Builder request) {
+    return jobs.handle(coordinator.leaderTerm(), request.build()).join().getBalance();
+  }
+
+  private BalanceReply status() {
+    return ask(BalanceRequest.newBuilder().setMaySplit(true));
+  }
+
+  private BalanceReply plan() {
+    return ask(BalanceRequest.newBuilder().setMaySplit(true).setRemembersPlan(true));
+  }
+
+  private BalanceReply run(boolean maySplit) {
+    return ask(BalanceRequest.newBuilder().setKind(BalanceRequest.Kind.RUN).setMaySplit(maySplit));
+  }
+
+  private BalanceReply finish() throws Exception {
+    for (int second = 0; coordinator.leaderTerm().balance().isRunning(); second++) {
+      assertThat(second).as("the run ends").isLessThan(10 * MINUTE);
+      pass(1);
+    }
+    return status();
+  }
+
+  private static List<List<Long>> shares(BalanceReply reply) {
+    return reply.getServersList().stream()
+        .map(one -> List.of(one.getInodes(), one.getLedInodes(), (long) one.getLeaders()))
+        .toList();
+  }
+
+  private static List<List<Long>> plannedShares(BalanceReply reply) {
+    return reply.getServersList().stream()
+        .map(
+            one ->
+                List.of(
+                    one.getInodesPlanned(),
+                    one.getLedInodesPlanned(),
+                    (long) one.getLeadersPlanned()))
+        .toList();
+  }
+
+  @Test
+  void a_run_does_what_the_plan_showed_and_automatic_balancing_leaves_it_so() throws Exception {
+    BalanceReply plan = plan();
+    assertThat(plan.getSplitFormatVersion()).isEqualTo(12);
+    assertThat(run(true).getPlannedList()).isEqualTo(plan.getPlannedList());
+
+    BalanceReply after = finish();
+
+    assertThat(after.getFailedList()).isEmpty();
+    assertThat(after.getDeviationsList()).isEmpty();
+    assertThat(after.getRunEnded() && after.getSettled()).isTrue();
+    assertThat(after.getPlannedList()).isEmpty();
+    assertThat(after.getGroupsList()).hasSize(1 + 20);
+    assertThat(shares(after)).isEqualTo(plannedShares(plan));
+    assertThat(coordinator.leaderTerm().reports().loads()).as("retired groups").hasSize(1 + 20);
+    pass(3 * MINUTE);
+    assertThat(shares(status())).isEqualTo(shares(after));
+  }
+
+  @Test
+  void neither_an_older_command_nor_the_default_settings_split_a_group() throws Exception {
+    run(false);
+    finish();
+    pass(3 * MINUTE);
+
+    assertThat(coordinator.tables().splits()).isEmpty();
+    assertThat(status().getSettled()).isTrue();
+    assertThat(status().getPlanned(0).getKind()).isEqualTo(BalanceStep.Kind.SPLIT);
+  }
+
+  @Test
+  void automatic_splits_come_before_new_groups() throws Exception {
+    change(
+        CoordinatorChange.newBuilder().setSetLimits(BalanceLimits.newBuilder().setAutoSplit(true)));
+    pass(3 * MINUTE);
+
+    BalanceReply after = finish();
+
+    assertThat(coordinator.tables().splits()).isNotEmpty();
+    assertThat(after.getGroupsList()).hasSize(1 + 20);
+    assertThat(after.getServersList()).map(ServerBalance::getLedInodes).allMatch(led -> led > 5000);
+  }
+
+  @Test
+  void a_run_says_why_it_differs_from_the_plan() throws Exception {
+    plan();
+    join(6);
+    pass(1);
+
+    assertThat(run(true).getDeviationsList())
+        .singleElement()
+        .asString()
+        .contains("'curvefs balance plan'", "server 6 has become available");
+  }
+
+  @Test
+  void the_plan_names_an_obstacle_and_the_run_splits_once_it_is_gone() throws Exception {
+    change(
+        CoordinatorChange.newBuilder().setSetLimits(BalanceLimits.newBuilder().setFormatHold(11)));
+    assertThat(run(true).getObstaclesList())
+        .singleElement()
+        .asString()
+        .startsWith("cannot split groups 1, 2, 3: ");
+    pass(1);
+    change(
+        CoordinatorChange.newBuilder().setSetLimits(BalanceLimits.newBuilder().setFormatHold(0)));
+
+    assertThat(finish().getDeviationsList()).anyMatch(why -> why.endsWith("can be split now"));
+    assertThat(coordinator.tables().splits()).isNotEmpty();
+  }
+
+  @Test
+  void the_requests_of_each_partition_are_measured() throws Exception {
+    hotRequests = 500;
+    pass(10);
+
+    assertThat(plan().getWarningsList())
+        .singleElement()
+        .asString()
+        .startsWith("one partition of group 1 has 100% of the requests");
+  }
+
+  @Test
+  void a_run_ends_although_its_steps_fail() throws Exception {
+    transfersFail = true;
+    run(true);
+
+    BalanceReply after = finish();
+
+    assertThat(after.getFailedList()).isNotEmpty();
+    assertThat(after.getDeviationsList()).anyMatch(why -> why.endsWith("failed"));
+  }
+
+  @Test
+  void a_run_ends_although_a_move_hangs() throws Exception {
+    movesHang = true;
+    run(false);
+
+    assertThat(finish().getFailedList())
+        .map(BalanceStep::getProblem)
+        .contains("no progress for 5 minutes");
+  }
+}
