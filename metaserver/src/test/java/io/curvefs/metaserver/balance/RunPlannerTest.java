@@ -30,7 +30,6 @@ import org.junit.jupiter.params.provider.CsvSource;
 /** Three servers have all files in three groups, and more servers have joined. */
 class RunPlannerTest {
   private static final BalanceThresholds LIMITS = BalanceThresholds.DEFAULT;
-  private static final IntToDoubleFunction IDLE = partition -> 0;
 
   private int zones = 1;
   private List<ServerId> firstServers = List.of(id(1), id(2), id(3));
@@ -47,6 +46,10 @@ class RunPlannerTest {
       inodes[random.nextInt(partitions)] += 251;
     }
     return inodes;
+  }
+
+  private ClusterPlacementState cluster(int servers, long[] inodes) {
+    return cluster(servers, inodes, partition -> 0);
   }
 
   private ClusterPlacementState cluster(int servers, long[] inodes, IntToDoubleFunction requests) {
@@ -168,7 +171,7 @@ class RunPlannerTest {
   @CsvSource({"5, 12, 7", "5, 24, 7", "6, 12, 8", "6, 24, 8", "12, 24, 19"})
   void an_idle_cluster_spreads_its_inodes_as_planned(int servers, int partitions, int splitsMax) {
     for (int seed = 0; seed < 30 / servers; seed++) {
-      ClusterPlacementState cluster = cluster(servers, inodes(partitions, seed), IDLE);
+      ClusterPlacementState cluster = cluster(servers, inodes(partitions, seed));
       RunPlan plan = plan(cluster);
 
       ClusterPlacementState after = run(cluster, plan, seed);
@@ -186,7 +189,7 @@ class RunPlannerTest {
   void with_few_partitions_the_largest_one_sets_the_limit(int servers, int partitions) {
     for (int seed = 0; seed < 24 / servers; seed++) {
       long[] inodes = inodes(partitions, seed);
-      ClusterPlacementState cluster = cluster(servers, inodes, IDLE);
+      ClusterPlacementState cluster = cluster(servers, inodes);
       double largest = spread(cluster, id -> id.value() > partitions ? 0 : inodes[id.value() - 1]);
 
       ClusterPlacementState after = run(cluster, plan(cluster), seed);
@@ -236,7 +239,7 @@ class RunPlannerTest {
   void automatic_balancing_keeps_the_result_when_requests_arrive_later() {
     for (int seed = 0; seed < 6; seed++) {
       long[] inodes = inodes(24, seed);
-      List<RebalanceStep> steps = plan(cluster(5, inodes, IDLE)).steps();
+      List<RebalanceStep> steps = plan(cluster(5, inodes)).steps();
       double perInode = 0.001 * Math.pow(3, seed);
       ClusterPlacementState busy = cluster(5, inodes, i -> perInode * inodes[i]).after(steps);
 
@@ -251,13 +254,13 @@ class RunPlannerTest {
   void an_even_or_tiny_cluster_is_not_split() {
     long[] even = new long[12];
     Arrays.fill(even, 4000);
-    assertThat(plan(cluster(3, even, IDLE)).steps()).isEmpty();
-    assertThat(plan(cluster(5, new long[] {90, 80, 70, 90, 80, 70}, IDLE)).hasSplits()).isFalse();
+    assertThat(plan(cluster(3, even)).steps()).isEmpty();
+    assertThat(plan(cluster(5, new long[] {90, 80, 70, 90, 80, 70})).hasSplits()).isFalse();
   }
 
   @Test
   void without_splits_a_run_still_spreads_what_it_can() {
-    ClusterPlacementState cluster = cluster(5, inodes(24, 1), IDLE);
+    ClusterPlacementState cluster = cluster(5, inodes(24, 1));
     RunPlan plan = planner(null).plan(cluster);
 
     assertThat(plan.hasSplits()).isFalse();
@@ -271,18 +274,18 @@ class RunPlannerTest {
   void an_obstacle_is_named_only_if_the_split_would_help() {
     RunPlanner planner = planner(group -> group.value() == 2 ? "volumes" : null);
 
-    RunPlan plan = planner.plan(cluster(6, inodes(24, 1), IDLE));
+    RunPlan plan = planner.plan(cluster(6, inodes(24, 1)));
 
     assertThat(plan.obstacles()).isEqualTo(Map.of(new RaftGroupId(2), "volumes"));
     assertThat(plan.steps())
         .noneMatch(step -> step instanceof SplitGroup && step.group().value() == 2);
-    assertThat(planner.plan(cluster(3, inodes(24, 1), IDLE)).obstacles()).isEmpty();
+    assertThat(planner.plan(cluster(3, inodes(24, 1))).obstacles()).isEmpty();
   }
 
   @Test
   void replicas_stay_in_different_zones() {
     zones = 3;
-    ClusterPlacementState cluster = cluster(6, inodes(24, 1), IDLE);
+    ClusterPlacementState cluster = cluster(6, inodes(24, 1));
 
     ClusterPlacementState after = run(cluster, plan(cluster), 1);
 
@@ -298,7 +301,7 @@ class RunPlannerTest {
   @Test
   void a_single_server_replicates_its_groups_before_it_splits_them() {
     firstServers = List.of(id(1));
-    ClusterPlacementState cluster = cluster(5, inodes(24, 1), IDLE);
+    ClusterPlacementState cluster = cluster(5, inodes(24, 1));
     RunPlan plan = plan(cluster);
 
     ClusterPlacementState after = run(cluster, plan, 1);
@@ -310,7 +313,7 @@ class RunPlannerTest {
 
   @Test
   void a_plan_conflicts_with_a_split_that_it_does_not_know() {
-    ClusterPlacementState cluster = cluster(5, inodes(24, 1), IDLE);
+    ClusterPlacementState cluster = cluster(5, inodes(24, 1));
     RunPlan plan = plan(cluster);
 
     ClusterPlacementState changed = cluster.after(plan.steps().subList(0, 1));
