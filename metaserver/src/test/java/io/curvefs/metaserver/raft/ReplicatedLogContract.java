@@ -5,7 +5,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.store.DerivedRows;
+import io.curvefs.metaserver.store.KeyRange;
 import io.curvefs.metaserver.store.LogEntryApplier;
+import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowSnapshot;
 import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.metaserver.store.WriteSet;
@@ -44,12 +47,15 @@ import org.junit.jupiter.api.io.TempDir;
 public abstract class ReplicatedLogContract {
   protected static final RaftGroupId GROUP = new RaftGroupId(1);
   protected static final RaftSettings SETTINGS = new RaftSettings(500, 3600, 0, 50);
+  private static final RaftGroupId CHILD = new RaftGroupId(2);
   private static final byte[] SUM = {0x77};
 
   /** The prefix of the rows that exist for each number that was added an odd number of times. */
   private static final byte[] ODD = {0x76};
 
   @TempDir protected Path directory;
+
+  private RaftSettings settings = SETTINGS;
 
   protected final List<Server> servers = new ArrayList<>();
   protected final RaftAddresses addresses = new RaftAddresses();
@@ -98,7 +104,7 @@ public abstract class ReplicatedLogContract {
                   logs,
                   16 << 20,
                   16 << 20,
-                  SETTINGS,
+                  settings,
                   stopped::add));
       group =
           host.startGroup(
@@ -542,6 +548,64 @@ public abstract class ReplicatedLogContract {
 
   private static List<Integer> numbers(List<Row> rows) {
     return rows.stream().map(row -> Byte.toUnsignedInt(row.value()[0])).toList();
+  }
+
+  @Test
+  void a_derived_group_continues_from_changed_rows_under_the_member_that_campaigns()
+      throws Exception {
+    settings = new RaftSettings(3000, 3600, 0, 50); // no timeout precedes the campaign
+    List<HostPort> members = start(3);
+    Server parent = leader();
+    for (int number = 1; number <= 4; number++) {
+      await(parent.propose(number));
+    }
+    servers.forEach(server -> awaitSum(server, 10));
+    long index = parent.group.position().lastIndex();
+    for (Server server : servers.subList(0, 2)) { // the third member misses this step
+      WriteSet changes = new WriteSet(server.group.rows());
+      changes.put(oddKey(2), new byte[] {9});
+      changes.put(RowKeys.appliedIndex(), ByteBuffer.allocate(Long.BYTES).putLong(index).array());
+      KeyRange dropped = new KeyRange(oddKey(2), oddKey(4));
+      server.group.derive(
+          childDirectory(server), members, new DerivedRows(List.of(dropped), changes));
+    }
+    List<RaftGroupReplica<Long>> children = new ArrayList<>();
+    try {
+      for (Server server : servers) {
+        children.add(
+            server.host.startGroup(
+                CHILD, childDirectory(server), members, ADDER, kind -> {}, problem -> {}));
+      }
+      RaftGroupReplica<Long> chosen = children.get(1);
+      long started = scheduler().nanoTime();
+      chosen.campaign();
+      until(() -> children.stream().anyMatch(child -> child.leaderTerm() >= 0));
+      assertThat(Duration.ofNanos(scheduler().nanoTime() - started))
+          .isLessThan(Duration.ofMillis(settings.electionMillis()));
+      long term = chosen.leaderTerm();
+      assertThat(await(chosen.propose(add(5), term))).isEqualTo(15);
+      assertThat(chosen.position().lastIndex()).isGreaterThan(index);
+
+      for (RaftGroupReplica<Long> child : children) {
+        until(() -> child.position().appliedIndex() == chosen.position().lastIndex());
+        assertThat(numbers(child.rows().scan(ODD, null, 10))).containsExactly(1, 9, 4);
+        child.campaign(); // too late to have an effect
+      }
+      assertThat(await(chosen.propose(add(5), term))).isEqualTo(20);
+      assertThat(numbers(parent.group.rows().scan(ODD, null, 10))).containsExactly(1, 2, 3, 4);
+    } finally {
+      children.forEach(RaftGroupReplica::close);
+    }
+  }
+
+  private Path childDirectory(Server server) {
+    return directory.resolve(directoryName("child", server.address));
+  }
+
+  private void until(BooleanSupplier condition) {
+    while (!condition.getAsBoolean()) {
+      pause();
+    }
   }
 
   @Test

@@ -15,7 +15,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 
-/** What {@link InitialSnapshotWriter} has written into a group's directory. */
+/** What {@link InitialSnapshotWriter} writes into the directory of a restored or derived group. */
 record RestoredGroup(Checkpoint rows, long term, List<HostPort> members) {
   private static final int MEMORY_BYTES = 8 << 20;
 

@@ -12,6 +12,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -67,14 +68,43 @@ final class SimulatedGroup {
       log = new CommittedLog(id, base);
       term = firstTerm;
       postponeElection();
+    } else if (base.index() > 0) {
+      checkSameStart(firstMembers, base);
+    }
+  }
+
+  private void checkSameStart(List<HostPort> firstMembers, Checkpoint base) {
+    if (base.index() != log.base().index() || base.rows().hash() != log.base().rows().hash()) {
+      raft.fail("replicas of group %s start with different rows".formatted(id));
+    }
+    if (latest == null && !Set.copyOf(firstMembers).equals(Set.copyOf(members))) {
+      raft.fail("replicas of group %s start with different members".formatted(id));
     }
   }
 
   void add(SimulatedReplica<?> replica) {
     replicas.put(replica.name(), replica);
+    if (lacksFirstRows(replica) && members.contains(replica.name())) {
+      raft.count("raft.empty-member");
+      long empty = replicas.values().stream().filter(this::lacksFirstRows).count();
+      if (latest == null && empty > members.size() / 2) {
+        raft.fail("a majority of group %s starts without its first rows".formatted(id));
+      }
+    }
     if (members.equals(List.of(replica.name()))) {
       elect(replica, Uncommitted.RANDOM); // a sole member does not wait for the timeout
     }
+  }
+
+  private boolean lacksFirstRows(SimulatedReplica<?> replica) {
+    return replica.isEmpty() && log.base().index() > 0;
+  }
+
+  List<HostPort> liveReplicas() {
+    return replicas.values().stream()
+        .filter(SimulatedReplica::isAlive)
+        .map(SimulatedReplica::name)
+        .toList();
   }
 
   void runHooks(Step step, LogEntry entry, SimulatedProcess leader) {
@@ -156,7 +186,9 @@ final class SimulatedGroup {
   }
 
   private boolean canLead(SimulatedReplica<?> replica) {
-    return members.contains(replica.name()) && reachesMajority(replica, members);
+    return members.contains(replica.name())
+        && !lacksFirstRows(replica)
+        && reachesMajority(replica, members);
   }
 
   /** Returns whether the leader has handed over to the member. */

@@ -29,11 +29,14 @@ import java.util.random.RandomGenerator;
  * The replicated logs of all groups of one simulated cluster, and the faults that they offer. It
  * follows the partitions of the network, and the suspension and death of processes.
  *
- * <p>The simulation fails if an entry cannot be applied, or if two replicas have different rows at
- * the same index.
+ * <p>The simulation fails if an entry cannot be applied, if two replicas have different rows at the
+ * same index, or if empty replicas could elect each other in a group that starts with rows.
  */
 public final class SimulatedRaft {
   private static final Duration HEARTBEAT = Duration.ofMillis(250);
+
+  /** The entry of a replica's directory that stands for the snapshot of a derived group. */
+  private static final String DERIVED = "derived";
 
   /** What an election does with the entries that the previous leader had not committed. */
   public enum Uncommitted {
@@ -50,6 +53,7 @@ public final class SimulatedRaft {
   private final Map<Path, ReplicaDisk> disks = new HashMap<>();
   private final Map<Path, RestoredGroup> derived = new HashMap<>();
   private final List<EntryHook> hooks = new CopyOnWriteArrayList<>();
+  private DeriveHook deriveHook = server -> {};
   private double slowChance;
 
   public SimulatedRaft(Simulation simulation, SimulatedNetwork network) {
@@ -68,7 +72,7 @@ public final class SimulatedRaft {
     return config -> new SimulatedRaftHost(this, process, config, disks);
   }
 
-  /** Returns the groups that some server has started, in ascending order. */
+  /** Returns the groups that some server has started, in ascending order, also retired ones. */
   public List<RaftGroupId> groups() {
     return List.copyOf(groups.keySet());
   }
@@ -76,6 +80,11 @@ public final class SimulatedRaft {
   /** Returns the Raft names of a group's members. */
   public List<HostPort> members(RaftGroupId group) {
     return existing(group).members();
+  }
+
+  /** Returns the Raft names of the servers that have a group's replica open. */
+  public List<HostPort> replicas(RaftGroupId group) {
+    return groups.containsKey(group) ? existing(group).liveReplicas() : List.of();
   }
 
   /** Returns the leader of the latest term, unless it has stopped or stepped down. */
@@ -119,6 +128,10 @@ public final class SimulatedRaft {
     hooks.remove(hook);
   }
 
+  public void setDeriveHook(DeriveHook hook) {
+    deriveHook = hook;
+  }
+
   private SimulatedGroup existing(RaftGroupId id) {
     return Objects.requireNonNull(groups.get(id), () -> "no server has started group " + id);
   }
@@ -129,16 +142,32 @@ public final class SimulatedRaft {
   }
 
   /** Creates the directory of a replica that starts with the given rows. */
-  void addDerived(Path directory, RestoredGroup rows) throws IOException {
-    Files.createDirectories(directory.resolve("derived"));
+  void addDerived(SimulatedProcess server, Path directory, RestoredGroup rows) throws IOException {
+    deriveHook.during(server);
+    Files.createDirectories(directory.resolve(DERIVED));
     derived.put(directory, rows);
+    simulation.trace(() -> "derived group " + directory.getFileName());
+    deriveHook.during(server);
   }
 
   /** Returns the rows with which a new replica starts, unless it starts empty. */
-  Optional<RestoredGroup> firstRows(Path directory) throws IOException {
-    return Files.exists(directory.resolve("derived"))
-        ? Optional.of(derived.get(directory))
-        : RestoredGroup.read(directory);
+  Optional<RestoredGroup> firstRows(SimulatedProcess server, Path directory) throws IOException {
+    if (Files.exists(directory.resolve(DERIVED))) {
+      return Optional.of(derived.get(directory));
+    }
+    // InitialSnapshotWriter also derives the first term after a restore from the time.
+    long seconds = server.now().getSeconds();
+    return RestoredGroup.read(directory)
+        .map(group -> new RestoredGroup(group.rows(), group.term() + seconds, group.members()));
+  }
+
+  /** Reports a violation, which the server's code cannot catch. */
+  void fail(String violation) {
+    simulation.fail(violation);
+  }
+
+  void count(String name) {
+    simulation.count(name);
   }
 
   void runHooks(Step step, RaftGroupId group, LogEntry entry, SimulatedProcess leader) {

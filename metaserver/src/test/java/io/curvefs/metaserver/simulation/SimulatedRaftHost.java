@@ -38,11 +38,9 @@ record SimulatedRaftHost(
     Path state = directory.resolve("state");
     ReplicaDisk disk = disks.get(directory);
     if (disk == null || !Files.exists(state)) {
-      Optional<RestoredGroup> restored = raft.firstRows(directory);
+      Optional<RestoredGroup> restored = raft.firstRows(process, directory);
       if (restored.isPresent()) {
-        // InitialSnapshotWriter also derives the first term from the time.
-        long term = restored.get().term() + process.now().getSeconds();
-        group.initialize(restored.get().members(), restored.get().rows(), term);
+        group.initialize(restored.get().members(), restored.get().rows(), restored.get().term());
       } else {
         group.initialize(initialMembers, Checkpoint.EMPTY, 0);
       }

@@ -47,6 +47,7 @@ final class SimulatedReplica<O> implements RaftGroupReplica<O> {
   private static final int SNAPSHOT_LAG_MIN = 100;
 
   private static final int FLUSH_ENTRIES = 50;
+  private static final long DERIVED_TERM = 1;
 
   private final SimulatedRaft raft;
   private final SimulatedGroup group;
@@ -98,6 +99,11 @@ final class SimulatedReplica<O> implements RaftGroupReplica<O> {
 
   boolean isRunning() {
     return isAlive() && !process.isSuspended();
+  }
+
+  /** Whether this replica has neither first rows nor any entry. */
+  boolean isEmpty() {
+    return disk.lastIndex == 0;
   }
 
   @Nullable Leadership leadership() {
@@ -423,7 +429,8 @@ final class SimulatedReplica<O> implements RaftGroupReplica<O> {
     }
     ImmutableRows child = store.checkpoint().rows().with(dropped).with(rows.changes());
     long index = ByteBuffer.wrap(child.get(RowKeys.appliedIndex())).getLong();
-    raft.addDerived(directory, new RestoredGroup(new Checkpoint(index, child), 1, members));
+    raft.addDerived(
+        process, directory, new RestoredGroup(new Checkpoint(index, child), DERIVED_TERM, members));
   }
 
   @Override
