@@ -22,7 +22,8 @@ import java.util.stream.Stream;
 
 /**
  * Injects faults for a while, and then repairs everything. Each seed enables a random subset of the
- * faults (swarm testing), because some faults hide the effects of others.
+ * faults (swarm testing), because some faults hide the effects of others. {@link SplitFaults} runs
+ * beside them.
  */
 public final class FaultInjector {
   /** The kinds of faults. Each occurrence is counted as {@code fault.NAME}. */
@@ -47,7 +48,7 @@ public final class FaultInjector {
   private static final Duration OUTAGE_MIN = Duration.ofMillis(200);
 
   /** Longer than a session's lease. */
-  private static final Duration OUTAGE_MAX = Duration.ofSeconds(45);
+  static final Duration OUTAGE_MAX = Duration.ofSeconds(45);
 
   private static final Duration CLOCK_OFFSET_MAX = Duration.ofSeconds(100);
   private static final int ADDED_SERVERS_MAX = 2;
@@ -85,6 +86,9 @@ public final class FaultInjector {
     }
     EntryHook hook = this::afterEntryStep;
     raft.addHook(hook);
+    if (Splits.areUsedBy(simulation.seed())) {
+      simulation.driver().spawn(new SplitFaults(cluster, hosts, admin, this)::run);
+    }
     long end = simulation.nanos() + duration.toNanos();
     for (Fault next = first; simulation.nanos() < end; next = pick(enabled)) {
       simulation.driver().pause(simulation.between(Duration.ofMillis(300), intervalMax));
@@ -134,7 +138,7 @@ public final class FaultInjector {
    */
   private void changeLeaders() {
     if (simulation.chance(0.5)) {
-      raft.depose(pick(raft.groups()), Uncommitted.RANDOM);
+      raft.depose(pick(cluster.groups()), Uncommitted.RANDOM);
       return;
     }
     String host = pick(hosts).name();
@@ -164,14 +168,23 @@ public final class FaultInjector {
     } else if (fault == Fault.PAUSE_AT_ENTRY) {
       suspend(leader);
     } else {
-      cluster.servers().stream()
-          .filter(server -> server.process().equals(leader))
-          .findFirst()
-          .ifPresent(server -> server.crash(outage()));
+      crash(leader);
     }
   }
 
-  private void suspend(SimulatedProcess process) {
+  boolean isStopped() {
+    return isStopped;
+  }
+
+  /** Crashes the server that runs in a process. Does not return to a task of that process. */
+  void crash(SimulatedProcess process) {
+    cluster.servers().stream()
+        .filter(server -> server.process().equals(process))
+        .findFirst()
+        .ifPresent(server -> server.crash(outage()));
+  }
+
+  void suspend(SimulatedProcess process) {
     Duration duration = outage();
     simulation.trace(() -> process + " is suspended for " + duration);
     process.suspend();
@@ -196,7 +209,7 @@ public final class FaultInjector {
     }
   }
 
-  private void block(String from, String to, Duration duration) {
+  void block(String from, String to, Duration duration) {
     simulation.trace(() -> from + " cannot reach " + to + " for " + duration);
     cluster.network().block(from, to);
     undoAfter(duration, () -> cluster.network().unblock(from, to));
@@ -278,7 +291,7 @@ public final class FaultInjector {
     return Stream.<Machine>concat(cluster.servers().stream(), hosts.stream()).toList();
   }
 
-  private Duration outage() {
+  Duration outage() {
     return simulation.between(OUTAGE_MIN, OUTAGE_MAX);
   }
 
@@ -287,7 +300,7 @@ public final class FaultInjector {
     return simulation.chance(0.3) ? 0 : simulation.random().nextDouble(max);
   }
 
-  private <T> T pick(List<T> choices) {
+  <T> T pick(List<T> choices) {
     return choices.get(simulation.random().nextInt(choices.size()));
   }
 }

@@ -148,6 +148,7 @@ public final class Journals {
             try {
               scenario.mountWithJournal(started, disk);
             } catch (IOException e) {
+              SplitChecker.requireNoWrongGroup(e);
               if (mustSucceed) {
                 throw e;
               }

@@ -49,6 +49,7 @@ final class MarkerWorkload implements Workload {
       acknowledged.add(name);
       scenario.simulation().count("markers.created");
     } catch (ErrorCodeException e) {
+      SplitChecker.requireNoWrongGroup(e);
       if (mustSucceed) {
         throw e;
       }

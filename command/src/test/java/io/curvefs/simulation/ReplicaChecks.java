@@ -16,7 +16,6 @@ import io.curvefs.runtime.rpc.RpcMethod;
 import io.curvefs.runtime.simulation.Simulation;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 
 /**
@@ -32,8 +31,7 @@ record ReplicaChecks(Scenario scenario) {
     Simulation simulation = scenario.simulation();
     while (scenario.hasFaults()) {
       simulation.driver().pause(simulation.between(Duration.ofSeconds(2), Duration.ofSeconds(15)));
-      List<RaftGroupId> groups = new ArrayList<>(scenario.cluster().dataGroups());
-      groups.add(RaftGroupId.COORDINATOR);
+      List<RaftGroupId> groups = scenario.cluster().groups();
       start(groups.get(simulation.random().nextInt(groups.size())));
     }
   }

@@ -128,6 +128,7 @@ final class RewriteWorkload implements Workload {
       try {
         mount = scenario.mountWithJournal(started, disk);
       } catch (IOException e) {
+        SplitChecker.requireNoWrongGroup(e);
         crash(Duration.ofSeconds(1));
         return;
       }
@@ -138,6 +139,7 @@ final class RewriteWorkload implements Workload {
           save(scenario.dataMount(mount));
         }
       } catch (IOException e) {
+        SplitChecker.requireNoWrongGroup(e);
         simulation.trace(() -> "REWRITES failed: " + e);
       }
       hasLeft = true;
@@ -194,13 +196,14 @@ final class RewriteWorkload implements Workload {
           scenario.dataMount(mount).vfs().handles().release(handle);
         }
       } catch (IOException e) {
+        SplitChecker.requireNoWrongGroup(e);
         simulation.trace(() -> "REWRITES failed: " + e);
       }
       handle = 0;
     }
 
     private boolean hasEnded(int session) {
-      FileSystem fileSystem = scenario.observer().meta().fileSystem();
+      FileSystem fileSystem = scenario.cluster().tables().fileSystem(Scenario.FILE_SYSTEM);
       RaftGroupId group = new RaftGroupId(fileSystem.getPartitionGroups(file.partition()));
       return scenario.cluster().rows(RaftGroupId.COORDINATOR).get(RowKeys.liveSession(session))
               == null
@@ -222,6 +225,7 @@ final class RewriteWorkload implements Workload {
           vfs.handles().release(rewriter);
         }
       } catch (IOException e) {
+        SplitChecker.requireNoWrongGroup(e);
         simulation.trace(() -> "REWRITES failed: " + e);
       }
     }

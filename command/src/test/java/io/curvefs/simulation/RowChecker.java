@@ -17,8 +17,9 @@ final class RowChecker {
     this.cluster = scenario.cluster();
   }
 
-  /** All transactions end, directories form a tree, and link counts and usage add up. */
+  /** All splits and transactions end, directories form a tree, and links and usage add up. */
   void checkConsistent() throws Exception {
+    new SplitChecker(cluster).awaitSettled();
     scenario.await(
         "all transactions end", () -> isEmpty(RowKeys.prepared()) && isEmpty(RowKeys.decisions()));
     Invariants.check(scenario.fileSystem().getId(), rows());

@@ -25,6 +25,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
@@ -234,6 +235,8 @@ public final class Scenario {
     driver.pause(RECOVERY_TIME);
     await("all servers are ready", cluster::isReady);
     enter(Phase.HEALTHY);
+    Splits splits = new Splits(cluster, admin);
+    splits.splitWithChance(0.5); // no operation may fail now
     await("all actors finish", () -> hosts.stream().allMatch(SimulatedHost::hasFinished));
     journals.awaitDrained();
     for (Workload workload : workloads) {
@@ -243,6 +246,7 @@ public final class Scenario {
     new ReplicaChecks(this).requireNoAlarm();
 
     enter(Phase.CLEAN_UP);
+    CompletableFuture<Void> lastSplit = driver.spawn(() -> splits.splitWithChance(0.3));
     for (Workload workload : workloads) {
       workload.cleanUp();
     }
@@ -252,6 +256,7 @@ public final class Scenario {
     for (Workload workload : workloads) {
       workload.checkReclaimed();
     }
+    driver.join(lastSplit);
     new RowChecker(this).checkReclaimed();
     deleteFileSystem();
   }

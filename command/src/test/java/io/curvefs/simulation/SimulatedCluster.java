@@ -3,12 +3,14 @@ package io.curvefs.simulation;
 import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
+import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
 import io.curvefs.metaserver.node.ClusterKeyConfig;
 import io.curvefs.metaserver.node.MetaServerConfig;
 import io.curvefs.metaserver.raft.RaftSettings;
 import io.curvefs.metaserver.session.LeasePeriods;
 import io.curvefs.metaserver.simulation.SimulatedRaft;
 import io.curvefs.metaserver.store.RowView;
+import io.curvefs.proto.GroupSplit;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.simulation.SimulatedNetwork;
 import io.curvefs.runtime.simulation.Simulation;
@@ -52,6 +54,7 @@ public final class SimulatedCluster {
     this.bucket = bucket;
     this.config = config;
     raft = new SimulatedRaft(simulation, network);
+    raft.addHook(new SplitChecker(this));
     directory = newTemporaryDirectory(simulation);
     Map<ServerId, HostPort> peers = new LinkedHashMap<>();
     for (int id = 1; id <= config.servers(); id++) {
@@ -122,11 +125,34 @@ public final class SimulatedCluster {
   /** Whether every server is ready and every group has a leader. */
   public boolean isReady() {
     return servers.stream().allMatch(SimulatedServer::isReady)
-        && raft.groups().stream().allMatch(group -> raft.leader(group).isPresent());
+        && groups().stream().allMatch(group -> raft.leader(group).isPresent());
+  }
+
+  /**
+   * Returns the coordinator and the data groups that have started. The children of a split replace
+   * their parent when the coordinator commits it.
+   */
+  public List<RaftGroupId> groups() {
+    List<RaftGroupId> groups = new ArrayList<>(raft.groups());
+    if (groups.contains(RaftGroupId.COORDINATOR)) {
+      for (GroupSplit split : tables().splits()) {
+        groups.removeIf(
+            group ->
+                split.getDone()
+                    ? group.value() == split.getParent()
+                    : split.getChildrenList().contains(group.value()));
+      }
+    }
+    return groups;
+  }
+
+  /** Returns the coordinator's newest applied tables, without any request. */
+  public CoordinatorTables tables() {
+    return new CoordinatorTables(rows(RaftGroupId.COORDINATOR));
   }
 
   public List<RaftGroupId> dataGroups() {
-    return raft.groups().stream().filter(group -> !group.equals(RaftGroupId.COORDINATOR)).toList();
+    return groups().stream().filter(group -> !group.equals(RaftGroupId.COORDINATOR)).toList();
   }
 
   /** Returns an immutable copy of a group's newest applied rows, without any request. */
@@ -148,6 +174,13 @@ public final class SimulatedCluster {
 
   public SimulatedRaft raft() {
     return raft;
+  }
+
+  /** Returns whether any server has the directory of a group. */
+  boolean hasDirectoryOf(RaftGroupId group) {
+    return servers.stream()
+        .map(server -> server.config().dataDirectory().resolve("groups/" + group))
+        .anyMatch(Files::exists);
   }
 
   /** Returns whether any replica is marked as damaged, or has been repaired. */

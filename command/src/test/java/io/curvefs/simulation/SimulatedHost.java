@@ -59,6 +59,7 @@ public final class SimulatedHost extends Machine {
       }
       mount = connected;
     } catch (IOException e) {
+      SplitChecker.requireNoWrongGroup(e);
       if (mustSucceed) {
         throw e;
       }

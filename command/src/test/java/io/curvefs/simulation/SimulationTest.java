@@ -88,6 +88,7 @@ class SimulationTest {
         .containsKeys("network.lost", "network.late", "network.repeated", "network.partitioned")
         .containsKeys("store.PUT", "store.DELETE", "store.error", "raft.elections")
         .containsKeys(WORKLOAD_COUNTERS.toArray(String[]::new))
+        .containsKeys("splits.done", "splits.of-a-child", "splits.refused-on-volumes")
         .containsKeys("rollback.restore", "rollback.recover")
         .containsKeys("volumes.late-write", "volumes.read-exact", "volumes.cache-hit");
   }

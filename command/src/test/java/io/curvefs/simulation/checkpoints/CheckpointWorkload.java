@@ -31,6 +31,7 @@ import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.DataMount;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.SplitChecker;
 import io.curvefs.simulation.StoredFile;
 import io.curvefs.simulation.Workload;
 import io.curvefs.simulation.views.Snapshots;
@@ -99,6 +100,7 @@ public final class CheckpointWorkload implements Workload {
     try {
       operation.step();
     } catch (IOException e) {
+      SplitChecker.requireNoWrongGroup(e);
       if (mustSucceed) {
         throw e;
       }

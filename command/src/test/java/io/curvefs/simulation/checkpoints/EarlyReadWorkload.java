@@ -14,6 +14,7 @@ import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.DataMount;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.SplitChecker;
 import io.curvefs.simulation.Workload;
 import io.curvefs.simulation.checkpoints.ChangeHistory.Change;
 import java.io.IOException;
@@ -105,6 +106,7 @@ public final class EarlyReadWorkload implements Workload {
     try {
       operation.step();
     } catch (IOException e) {
+      SplitChecker.requireNoWrongGroup(e);
       if (mustSucceed) {
         throw e;
       }

@@ -19,6 +19,7 @@ import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.DataMount;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.SplitChecker;
 import io.curvefs.simulation.StoredFile;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -156,6 +157,7 @@ final class SavedFiles {
       boolean wasPending = before.get().inode().getPendingCount() > 0;
       simulation.count(wasPending ? "checkpoints.read-pending" : "checkpoints.read");
     } catch (ErrorCodeException e) {
+      SplitChecker.requireNoWrongGroup(e);
       checkFailure(file, e);
     }
   }

@@ -9,6 +9,7 @@ import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.SplitChecker;
 import io.curvefs.simulation.StoredFile;
 import io.curvefs.simulation.Workload;
 import io.curvefs.simulation.data.FileContent.Window;
@@ -111,6 +112,7 @@ public final class DataWorkload implements Workload {
     try {
       operation.run();
     } catch (IOException e) {
+      SplitChecker.requireNoWrongGroup(e);
       if (mustSucceed) {
         throw e;
       }

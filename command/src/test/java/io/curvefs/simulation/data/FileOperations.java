@@ -12,6 +12,7 @@ import io.curvefs.runtime.simulation.Simulation;
 import io.curvefs.simulation.DataMount;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.SplitChecker;
 import io.curvefs.simulation.data.FileContent.Window;
 import io.curvefs.slice.ChunkLayout;
 import java.io.IOException;
@@ -124,6 +125,7 @@ final class FileOperations {
       vfs.writes().flush(handle);
       return true;
     } catch (IOException e) {
+      SplitChecker.requireNoWrongGroup(e);
       simulation.trace(() -> "DATA fsync fails: " + e);
       if (attempt == FLUSH_ATTEMPTS_MAX) {
         throw e;

@@ -16,6 +16,7 @@ import io.curvefs.proto.Dentry;
 import io.curvefs.proto.FileType;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.SplitChecker;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -102,6 +103,7 @@ final class Kernel {
     try {
       namespace.attributes(child);
     } catch (ErrorCodeException e) {
+      SplitChecker.requireNoWrongGroup(e);
       return child; // the name was valid, even if the inode has been removed since
     }
     pinAtRandom(entry, child, 0.8);

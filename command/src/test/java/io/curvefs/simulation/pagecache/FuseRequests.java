@@ -9,6 +9,7 @@ import io.curvefs.client.vfs.OpenResult;
 import io.curvefs.client.vfs.Vfs;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.SetAttributes;
+import io.curvefs.simulation.SplitChecker;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
@@ -174,6 +175,7 @@ final class FuseRequests {
             return 0;
           });
     } catch (IOException e) {
+      SplitChecker.requireNoWrongGroup(e);
       kernel.count("release-failed");
     }
   }

@@ -1,6 +1,7 @@
 package io.curvefs.simulation.pagecache;
 
 import io.curvefs.id.InodeId;
+import io.curvefs.simulation.SplitChecker;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -252,6 +253,7 @@ final class KernelInode {
       try {
         fill(handle, index, ahead);
       } catch (IOException e) {
+        SplitChecker.requireNoWrongGroup(e);
         kernel.count("read-ahead-failed");
       }
       ahead.forEach(this::unlock);
@@ -407,6 +409,7 @@ final class KernelInode {
                   .writeBack(id, file.handle, first * PAGE, Arrays.copyOf(copy, inFile));
             }
           } catch (IOException e) {
+            SplitChecker.requireNoWrongGroup(e);
             writeBackErrors++;
           }
           inWriteBack.removeIf(index -> index >= first && index < first + count);

@@ -11,6 +11,7 @@ import io.curvefs.simulation.Journals;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedHost;
 import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.SplitChecker;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -69,6 +70,7 @@ final class Programs {
     try {
       program.run(host);
     } catch (IOException e) {
+      SplitChecker.requireNoWrongGroup(e);
       if (mustSucceed) {
         throw e;
       }

@@ -8,6 +8,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.runtime.simulation.Simulation;
+import io.curvefs.simulation.SplitChecker;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.HashMap;
@@ -175,6 +176,7 @@ public final class SimulatedKernel implements Kernel {
     try {
       fetchAttributes(file, () -> requests.getattr(file));
     } catch (IOException e) {
+      SplitChecker.requireNoWrongGroup(e);
       dropPages(file, 0);
       return;
     }

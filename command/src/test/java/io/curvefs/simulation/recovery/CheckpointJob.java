@@ -12,6 +12,7 @@ import io.curvefs.simulation.Machine;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedCluster;
 import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.SplitChecker;
 import java.io.IOException;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
@@ -52,6 +53,7 @@ final class CheckpointJob extends Machine {
         process.pause(process.simulation().between(Duration.ofSeconds(1), Duration.ofSeconds(8)));
       }
     } catch (IOException e) {
+      SplitChecker.requireNoWrongGroup(e);
       process.simulation().trace(() -> name() + " fails: " + e.getMessage());
       crash(RESTART_DELAY);
     }

@@ -29,6 +29,8 @@ import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedBucket;
 import io.curvefs.simulation.SimulatedCluster;
 import io.curvefs.simulation.SimulatedServer;
+import io.curvefs.simulation.SplitChecker;
+import io.curvefs.simulation.Splits;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -95,7 +97,13 @@ final class Installation {
     new FaultInjector(cluster, List.of(host), admin)
         .run(simulation.between(Duration.ofSeconds(8), Duration.ofSeconds(30)));
     driver.pause(Scenario.RECOVERY_TIME);
+    new SplitChecker(cluster).awaitSettled();
     Scenario.await(simulation, "the cluster is ready", cluster::isReady);
+  }
+
+  /** Often splits a group, so that the next backup has children. */
+  void maySplit() {
+    new Splits(cluster, admin).splitWithChance(0.5);
   }
 
   void awaitCheckpoint() throws Exception {

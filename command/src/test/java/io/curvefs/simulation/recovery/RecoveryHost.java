@@ -3,6 +3,7 @@ package io.curvefs.simulation.recovery;
 import io.curvefs.admin.dump.SimulatedRecoverCommand;
 import io.curvefs.runtime.simulation.SimulatedProcess;
 import io.curvefs.simulation.Machine;
+import io.curvefs.simulation.SplitChecker;
 import java.io.IOException;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
@@ -37,6 +38,7 @@ final class RecoveryHost extends Machine {
       }
       hasFinished = true;
     } catch (IOException e) {
+      SplitChecker.requireNoWrongGroup(e);
       lastError = String.valueOf(e.getMessage());
       process.simulation().trace(() -> "recover fails: " + lastError);
       crash(RETRY_DELAY);

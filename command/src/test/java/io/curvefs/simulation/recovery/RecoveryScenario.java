@@ -76,6 +76,7 @@ public final class RecoveryScenario {
     createFileSystem();
     first.job.start();
     first.awaitCheckpoint();
+    first.maySplit();
     byte[] nightly = first.backUpToFile();
     first.awaitCheckpoint();
     first.backUpToBucket(false);

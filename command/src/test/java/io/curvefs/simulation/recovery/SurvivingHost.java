@@ -13,6 +13,7 @@ import io.curvefs.simulation.Machine;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedCluster;
 import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.SplitChecker;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -62,6 +63,7 @@ final class SurvivingHost extends Machine {
         process.pause(process.simulation().between(Duration.ofSeconds(1), Duration.ofSeconds(8)));
       }
     } catch (ErrorCodeException e) {
+      SplitChecker.requireNoWrongGroup(e);
       process.simulation().trace(() -> name() + " must mount again: " + e.getMessage());
       crash(RESTART_DELAY);
     }
@@ -74,6 +76,7 @@ final class SurvivingHost extends Machine {
       InodeId earlier = held.get(process.random().nextInt(held.size()));
       identities.check(namespace.freshAttributes(earlier));
     } catch (ErrorCodeException e) {
+      SplitChecker.requireNoWrongGroup(e);
       if (e.errorCode() == ErrorCode.NO_SUCH_FILE_SYSTEM) {
         throw e;
       }

@@ -62,7 +62,7 @@ final class StoredTree {
   /** Returns the cluster's current state. */
   static StoredTree live(Scenario scenario) {
     Map<Integer, RowView> rows = new TreeMap<>();
-    for (RaftGroupId group : scenario.cluster().raft().groups()) {
+    for (RaftGroupId group : scenario.cluster().groups()) {
       rows.put(group.value(), scenario.cluster().rows(group));
     }
     return new StoredTree(scenario, rows);

@@ -8,6 +8,7 @@ import io.curvefs.proto.Create;
 import io.curvefs.proto.FileType;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.SplitChecker;
 import io.curvefs.simulation.views.TreeHistory.Lane;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -81,6 +82,7 @@ final class TreeWriter {
       }
       idleLanes.add(lane);
     } catch (IOException e) {
+      SplitChecker.requireNoWrongGroup(e);
       if (mustSucceed) {
         throw e;
       }

@@ -9,6 +9,7 @@ import io.curvefs.proto.FileType;
 import io.curvefs.proto.RemoveTree;
 import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.SplitChecker;
 import io.curvefs.simulation.Workload;
 import io.curvefs.simulation.views.TreeHistory.Period;
 import java.io.IOException;
@@ -80,6 +81,7 @@ public final class ViewWorkload implements Workload {
         default -> {} // the collector runs only while no hold is open
       }
     } catch (IOException e) {
+      SplitChecker.requireNoWrongGroup(e);
       if (mustSucceed) {
         throw e;
       }

@@ -25,6 +25,7 @@ import io.curvefs.simulation.Scenario;
 import io.curvefs.simulation.SimulatedBucket;
 import io.curvefs.simulation.SimulatedCluster;
 import io.curvefs.simulation.SimulatedMount;
+import io.curvefs.simulation.SplitChecker;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.VolumeLayout;
 import java.io.IOException;
@@ -107,6 +108,7 @@ public final class VolumeScenario {
     recoverWithoutOneHost();
 
     simulation.trace(() -> "PHASE CHECKS");
+    new SplitChecker(cluster).awaitSettled();
     files.checkAll(observer);
     unrelated.check(observer);
     files.removeAll(observer, file -> !file.isExact());

@@ -13,7 +13,6 @@ import io.curvefs.proto.FileSpan;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.HeldLocks;
 import io.curvefs.proto.Inode;
-import io.curvefs.proto.QuotaUse;
 import io.curvefs.proto.Slice;
 import io.curvefs.slice.ChunkLayout;
 import io.curvefs.slice.ReferencedObjectSet;
@@ -24,7 +23,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.TreeMap;
 import java.util.stream.Stream;
 
 /**
@@ -49,7 +47,7 @@ record ExtrasInvariants(int fileSystem, RowView view) {
         rows(RowKeys.inodes(fileSystem)).stream()
             .map(row -> all.get(RowKeys.inodeOf(row.key())))
             .toList();
-    checkQuotaRows(own);
+    own.forEach(ExtrasInvariants::checkOwnQuota);
     checkTrees(all, linked);
     own.forEach(this::checkPromises);
     checkSharedSlices();
@@ -65,25 +63,12 @@ record ExtrasInvariants(int fileSystem, RowView view) {
     return rows(Arrays.copyOf(key, 1 + 4));
   }
 
-  private void checkQuotaRows(List<Inode> inodes) {
-    Map<Long, QuotaUse.Builder> sums = new TreeMap<>();
-    for (Inode inode : inodes) {
-      List<Long> trees = inode.getExtras().getTreesList();
-      assertThat(trees).as("trees of %d", inode.getId()).doesNotHaveDuplicates();
-      assertThat(trees.contains(inode.getId()))
-          .as("%d counts for a quota of its own", inode.getId())
-          .isEqualTo(inode.getExtras().hasQuota());
-      for (long tree : inode.getNlink() == 0 ? List.<Long>of() : trees) {
-        QuotaUse.Builder sum =
-            sums.computeIfAbsent(tree, id -> QuotaUse.newBuilder().setDirectory(id));
-        sum.setInodes(sum.getInodes() + 1).setBytes(sum.getBytes() + charge(inode));
-      }
-    }
-    assertThat(
-            rows(RowKeys.quotaUses(fileSystem)).stream()
-                .map(row -> RowView.parse(row.value(), QuotaUse.parser())))
-        .as("rows of quotas")
-        .containsExactlyElementsOf(sums.values().stream().map(QuotaUse.Builder::build).toList());
+  private static void checkOwnQuota(Inode inode) {
+    List<Long> trees = inode.getExtras().getTreesList();
+    assertThat(trees).as("trees of %d", inode.getId()).doesNotHaveDuplicates();
+    assertThat(trees.contains(inode.getId()))
+        .as("%d counts for a quota of its own", inode.getId())
+        .isEqualTo(inode.getExtras().hasQuota());
   }
 
   private void checkTrees(Map<Long, Inode> inodes, Set<Long> linked) {

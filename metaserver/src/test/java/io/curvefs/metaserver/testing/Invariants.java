@@ -113,6 +113,7 @@ public final class Invariants {
     views.forEach(view -> checkPendingWrites(fileSystem, view));
     checkSums(inodes, views, fileSystem);
     views.forEach(view -> new ExtrasInvariants(fileSystem, view).check(inodes, linked));
+    new QuotaInvariants(fileSystem).check(views);
   }
 
   private static void checkPendingWrites(int fileSystem, RowView view) {
