@@ -26,7 +26,7 @@ import org.junit.jupiter.api.io.TempDir;
 class ClusterGrowthTest {
   private static final CallerIdentity CALLER = new CallerIdentity(0, 0);
   private static final ByteString FILE = ByteString.copyFromUtf8("file");
-  private static final int FIRST_PARTITIONS = 12;
+  private static final int FIRST_PARTITIONS = 24;
 
   @TempDir private Path directory;
 
