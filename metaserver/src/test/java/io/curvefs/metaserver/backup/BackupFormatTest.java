@@ -155,9 +155,9 @@ class BackupFormatTest {
   @Test
   void one_of_a_newer_format_is_refused_by_its_number() throws IOException {
     byte[] newer = backup();
-    newer[BackupFormat.FILE_HEADER_BYTES - 1] = 9;
+    newer[BackupFormat.FILE_HEADER_BYTES - 1] = 99;
     assertThatThrownBy(() -> read(newer))
-        .hasMessageContaining("night.backup is a backup in format 9")
+        .hasMessageContaining("night.backup is a backup in format 99")
         .hasMessageContaining("newer one");
   }
 }
