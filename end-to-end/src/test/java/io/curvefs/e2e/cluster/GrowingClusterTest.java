@@ -209,7 +209,8 @@ class GrowingClusterTest {
         awaitHealth(cluster);
 
         cluster.balance("config", "--lost-after", "1m").ok();
-        int lost = leaderOf(cluster, 1);
+        // The run may have split group 1, so this takes the first data group that exists now.
+        int lost = balance(cluster).getGroups(1).getLeader();
         work.during(
             lost + " is lost for good",
             ELECTION_MAX,
