@@ -29,9 +29,11 @@ import io.curvefs.client.testing.LocalMount;
 import io.curvefs.client.testing.LossySegments;
 import io.curvefs.client.vfs.OpenMode;
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.objectstore.ObjectStore;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.objectstore.fault.FaultyObjectStore;
+import io.curvefs.proto.BackupHold;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateBatch;
 import io.curvefs.proto.Extent;
@@ -56,7 +58,9 @@ import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -162,6 +166,28 @@ class CallersAcrossSplitTest extends InspectionFixture {
           .forEach(id -> files.add(new InodeId(id)));
     }
     return files;
+  }
+
+  @Test
+  void a_dump_that_starts_with_the_old_routing_reads_the_children() throws IOException {
+    makeDirectories(root);
+    Deque<Routing> outdated = new ArrayDeque<>(List.of(client.route("", LONG)));
+    split();
+    MetadataSnapshot.Source source =
+        new MetadataSnapshot.Source(
+            client.rpc(),
+            client.leaders(),
+            timeout -> {
+              Routing current = client.route("", timeout);
+              return outdated.isEmpty() ? current : outdated.remove();
+            },
+            MetadataSnapshot.ExitHooks.NONE);
+
+    try (MetadataSnapshot view = MetadataSnapshot.take(source, BackupHold.Purpose.MANUAL)) {
+      assertThat(view.header().getGroupsList())
+          .containsAll(split.getChildrenList())
+          .doesNotContain(split.getParent());
+    }
   }
 
   @Test

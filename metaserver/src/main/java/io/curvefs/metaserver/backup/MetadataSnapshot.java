@@ -211,7 +211,8 @@ public final class MetadataSnapshot implements AutoCloseable {
       try {
         await(source.rpc.scheduler(), probe);
       } catch (ErrorCodeException e) {
-        if (e.errorCode() != ErrorCode.BAD_REQUEST) { // from an older metaserver
+        // An older metaserver knows no probe. After a split, the pause reads the routing again.
+        if (e.errorCode() != ErrorCode.BAD_REQUEST && e.errorCode() != ErrorCode.WRONG_GROUP) {
           throw e;
         }
       }

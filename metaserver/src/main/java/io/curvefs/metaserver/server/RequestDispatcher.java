@@ -153,13 +153,18 @@ record RequestDispatcher(
       case HELLO -> CompletableFuture.completedFuture(hello.apply((HelloRequest) request));
       case BACKUP -> {
         BackupRequest backup = (BackupRequest) request;
-        yield withLeaderHint(
-            new RaftGroupId(backup.getGroup()), leaders, () -> backups.handle(backup));
+        RaftGroupId group = new RaftGroupId(backup.getGroup());
+        // A view that has begun goes on reading a retired group.
+        yield (backup.hasProbe() || backup.hasHold()) && isRetired.test(group)
+            ? RpcErrors.failed(RpcErrors.retired(group))
+            : withLeaderHint(group, leaders, () -> backups.handle(backup));
       }
       case RECONFIGURE_GROUP -> {
         ReconfigureGroupRequest steer = (ReconfigureGroupRequest) request;
-        yield withLeaderHint(
-            new RaftGroupId(steer.getGroup()), leaders, () -> reconfigure.apply(steer));
+        RaftGroupId group = new RaftGroupId(steer.getGroup());
+        yield isRetired.test(group)
+            ? RpcErrors.failed(RpcErrors.retired(group))
+            : withLeaderHint(group, leaders, () -> reconfigure.apply(steer));
       }
       case AUTHENTICATE, KEY ->
           RpcErrors.failedWith(
