@@ -63,6 +63,9 @@ final class JRaftNode extends NodeImpl {
   /** The requests that {@link #appendThread} has not finished. No later request overtakes them. */
   private final AtomicInteger queued = new AtomicInteger();
 
+  /** The mean size of the entries that were last refused, or 0 if none ever were. */
+  private volatile int refusedEntryBytes;
+
   JRaftNode(String group, PeerId self, RaftGroupLogStorage entries, long committedElsewhere) {
     super(group, self);
     this.entries = entries;
@@ -101,24 +104,36 @@ final class JRaftNode extends NodeImpl {
   @Override
   public @Nullable Message handleAppendEntriesRequest(
       AppendEntriesRequest request, RpcRequestClosure done) {
-    int count = request.getEntriesCount();
-    if (count > 0
-        && request.getCommittedIndex() > request.getPrevLogIndex() + count
-        && unappliedEntriesBefore(request)
-                * (ENTRY_OVERHEAD_BYTES + request.getData().size() / count)
-            > UNAPPLIED_BYTES_MAX) {
-      return RpcFactoryHelper.responseFactory()
-          .newResponse(
-              AppendEntriesResponse.getDefaultInstance(), RaftError.EBUSY, "applying a backlog");
-    }
-    return super.handleAppendEntriesRequest(request, done);
+    return mustWait(request)
+        ? RpcFactoryHelper.responseFactory()
+            .newResponse(
+                AppendEntriesResponse.getDefaultInstance(), RaftError.EBUSY, "applying a backlog")
+        : super.handleAppendEntriesRequest(request, done);
   }
 
-  private long unappliedEntriesBefore(AppendEntriesRequest request) {
+  /**
+   * After a refusal, the leader sends a probe, and reads its log again as soon as that is accepted.
+   * Probes therefore wait until there is room for many entries. That needs no help from the leader,
+   * because only committed entries count. A heartbeat has no data, and never waits.
+   */
+  private boolean mustWait(AppendEntriesRequest request) {
+    int count = request.getEntriesCount();
+    if (!request.hasData() || request.getCommittedIndex() <= request.getPrevLogIndex() + count) {
+      return false;
+    }
     try {
-      return request.getPrevLogIndex() - getLastAppliedLogIndex();
+      long applied = getLastAppliedLogIndex();
+      if (count == 0) {
+        return (getLastCommittedIndex() - applied) * refusedEntryBytes > UNAPPLIED_BYTES_MAX / 2;
+      }
+      int entryBytes = ENTRY_OVERHEAD_BYTES + request.getData().size() / count;
+      boolean isFull = (request.getPrevLogIndex() - applied) * entryBytes > UNAPPLIED_BYTES_MAX;
+      if (isFull) {
+        refusedEntryBytes = entryBytes;
+      }
+      return isFull;
     } catch (IllegalStateException stopped) {
-      return 0; // JRaft rejects the request
+      return false; // JRaft rejects the request
     }
   }
 

@@ -8,6 +8,7 @@ import ch.qos.logback.classic.Logger;
 import ch.qos.logback.classic.spi.ILoggingEvent;
 import ch.qos.logback.core.read.ListAppender;
 import com.alipay.sofa.jraft.NodeManager;
+import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnknownFieldSet;
@@ -35,6 +36,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
+import org.assertj.core.util.introspection.FieldSupport;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -214,6 +216,8 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
     Server follower = servers.get((servers.indexOf(leader()) + 1) % servers.size());
     follower.stop();
     addBacklog(800, 64 << 10);
+    Server leader = leader();
+    long sentBefore = appendRequests(leader);
 
     slow = follower;
     follower.start(members);
@@ -225,6 +229,21 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
     }
 
     assertThat(unappliedMax * (64 << 10)).isLessThan(18 << 20);
+    // 100 requests are needed. At most 32 more are refused for each 8 MiB that are accepted.
+    assertThat(appendRequests(leader) - sentBefore).isLessThan(500);
+  }
+
+  private static long appendRequests(Server leader) {
+    Object node = NodeManager.getInstance().get("test-" + GROUP, JRaftHost.peer(leader.address));
+    return FieldSupport.EXTRACTION
+        .fieldValue("replicatorGroup", ReplicatorGroup.class, node)
+        .listReplicators()
+        .stream()
+        .mapToLong(
+            member ->
+                FieldSupport.EXTRACTION.fieldValue(
+                    "appendEntriesCounter", Long.class, member.getData()))
+        .sum();
   }
 
   /** A follower, and the heartbeat that it handles on the calling thread. */
