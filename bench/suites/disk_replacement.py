@@ -1,4 +1,4 @@
-"""The copy to a replaced disk, a backup and fsck, on three metaservers with millions of files.
+"""The copy to a replaced disk, a backup, fsck and a split, on three metaservers with millions of files.
 
 Each size gets a new cluster, whose tree consists of clones of up to 25,000 files of 100 bytes. The
 suite then kills one metaserver, deletes its data directory and starts it again. The copy lasts from
@@ -12,6 +12,7 @@ A second mount finally verifies every file that they wrote. A failed call ends t
 A backup to the bucket and fsck follow. Costs are given for each file, and are compared with those
 at the smallest size. The CPU time is that of the three metaservers and the command, which includes
 the start of its JVM. Memory is the peak resident size of one metaserver, on average, or of the command.
+Finally, each of the three groups is split in turn while the same job runs again.
 The metaservers use the compilers of a large host, unless CURVEFS_JAVA_FLAGS is set.
 """
 
@@ -60,8 +61,8 @@ def content(writer: int, number: int) -> bytes:
 class Job:
     """Writers that verify what they read, and time each system call."""
 
-    def __init__(self, root: Path) -> None:
-        self.root, self.done = root, threading.Event()
+    def __init__(self, root: Path, name: str) -> None:
+        self.root, self.name, self.done = root, name, threading.Event()
         self.written, self.call_seconds = [0] * WRITERS, list[float]()
 
     def timed(self, call: Callable[..., T], *arguments: object) -> T:
@@ -77,7 +78,7 @@ class Job:
         require(found == expected, f"{path} has wrong data")
 
     def write(self, writer: int) -> None:
-        directory, choice = self.root / f"job-{writer}", random.Random(writer)
+        directory, choice = self.root / f"{self.name}-{writer}", random.Random(writer)
         directory.mkdir()
         units = [unit.name for unit in (self.root / "data").iterdir()]
         while not self.done.wait(PAUSE_SECONDS):
@@ -105,7 +106,7 @@ class Job:
 
     def verify(self, root: Path) -> None:
         def is_right(file: tuple[int, int]) -> bool:
-            return (root / f"job-{file[0]}" / str(file[1])).read_bytes() == content(*file)
+            return (root / f"{self.name}-{file[0]}" / str(file[1])).read_bytes() == content(*file)
 
         files = [(writer, number) for writer, count in enumerate(self.written) for number in range(count)]
         require(all(parallel(is_right, files, 32)), "a second mount reads wrong data from the job's files")
@@ -168,7 +169,7 @@ def measure(bench: Fixture, cluster: Cluster, size: int) -> None:
 
     mount = cluster.mount("cache_size=0")
     files = build_tree(bench, mount, size)
-    data, job = cluster.directory / str(METASERVERS), Job(mount.root)
+    data, job = cluster.directory / str(METASERVERS), Job(mount.root, "copy")
     with job.running():
         deadline = time.monotonic() + bench.options.timeout
         cluster.servers[-1].stop()
@@ -190,6 +191,14 @@ def measure(bench: Fixture, cluster: Cluster, size: int) -> None:
     with timed("fsck") as run:
         charge(run, cluster.curvefs("fsck", FILE_SYSTEM))
     record("fsck, memory of the command", "MiB", run["peak_mib"]["command"])
+    mount = cluster.mount("cache_size=0")
+    job = Job(mount.root, "split")
+    with job.running():
+        for group in range(1, METASERVERS + 1):
+            cluster.curvefs("balance", "split", group)
+    record("the job's longest call during the splits", "ms", 1e3 * max(job.call_seconds))
+    job.verify(mount.root)
+    mount.unmount()
 
 
 def run(bench: Fixture) -> None:
