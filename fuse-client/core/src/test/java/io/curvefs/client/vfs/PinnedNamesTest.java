@@ -14,6 +14,7 @@ import io.curvefs.client.state.MountState;
 import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.client.testing.LocalMount;
 import io.curvefs.error.ErrorCode;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.CoordinateRequest;
@@ -23,6 +24,7 @@ import io.curvefs.proto.Timestamp;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -70,12 +72,27 @@ class PinnedNamesTest {
   }
 
   @BeforeAll
-  static void start(@TempDir Path directory) throws IOException {
+  static void start(@TempDir Path directory) throws Exception {
     cluster = LocalCluster.start(directory, 3, 2, LocalCluster.SHORT_COOLDOWN);
     // A new leader makes the next removal wait for all names, which these tests would count.
-    cluster.coordinate(
-        CoordinateRequest.newBuilder()
-            .setBalance(BalanceRequest.newBuilder().setKind(BalanceRequest.Kind.PAUSE)));
+    Instant end = Instant.now().plusSeconds(60);
+    while (!tryPause()) {
+      assertThat(Instant.now()).isBefore(end);
+      Thread.sleep(20);
+    }
+  }
+
+  /** Returns false until every server has reported its version. */
+  private static boolean tryPause() throws IOException {
+    try {
+      cluster.coordinate(
+          CoordinateRequest.newBuilder()
+              .setBalance(BalanceRequest.newBuilder().setKind(BalanceRequest.Kind.PAUSE)));
+      return true;
+    } catch (ErrorCodeException e) {
+      assertThat(e.errorCode()).isEqualTo(ErrorCode.WRONG_STATE);
+      return false;
+    }
   }
 
   @AfterAll
