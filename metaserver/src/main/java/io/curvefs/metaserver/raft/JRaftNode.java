@@ -113,8 +113,8 @@ final class JRaftNode extends NodeImpl {
 
   /**
    * After a refusal, the leader sends a probe, and reads its log again as soon as that is accepted.
-   * Probes therefore wait until there is room for many entries. That needs no help from the leader,
-   * because only committed entries count. A heartbeat has no data, and never waits.
+   * Probes therefore wait until there is room for many entries. They wait only while this member
+   * applies entries, so the wait always ends. A heartbeat has no data, and never waits.
    */
   private boolean mustWait(AppendEntriesRequest request) {
     int count = request.getEntriesCount();
@@ -124,7 +124,8 @@ final class JRaftNode extends NodeImpl {
     try {
       long applied = getLastAppliedLogIndex();
       if (count == 0) {
-        return (getLastCommittedIndex() - applied) * refusedEntryBytes > UNAPPLIED_BYTES_MAX / 2;
+        return getLastCommittedIndex() > applied
+            && (request.getPrevLogIndex() - applied) * refusedEntryBytes > UNAPPLIED_BYTES_MAX / 2;
       }
       int entryBytes = ENTRY_OVERHEAD_BYTES + request.getData().size() / count;
       boolean isFull = (request.getPrevLogIndex() - applied) * entryBytes > UNAPPLIED_BYTES_MAX;

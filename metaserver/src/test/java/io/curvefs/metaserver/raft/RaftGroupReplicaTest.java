@@ -55,6 +55,8 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
   /** The server that takes a while to apply each entry; null: none. */
   private volatile @Nullable Server slow;
 
+  private volatile @Nullable Server blocked;
+
   @Override
   protected Scheduler scheduler() {
     return Scheduler.SYSTEM;
@@ -79,6 +81,9 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
   protected void beforeApply(Server server) {
     if (broken == server) {
       throw new RowStoreFailedException(directory, new IOException("no disk"));
+    }
+    while (blocked == server) {
+      scheduler().pause(Duration.ofMillis(5));
     }
     if (slow == server) {
       scheduler().pause(Duration.ofMillis(5));
@@ -216,8 +221,6 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
     Server follower = servers.get((servers.indexOf(leader()) + 1) % servers.size());
     follower.stop();
     addBacklog(800, 64 << 10);
-    Server leader = leader();
-    long sentBefore = appendRequests(leader);
 
     slow = follower;
     follower.start(members);
@@ -229,20 +232,41 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
     }
 
     assertThat(unappliedMax * (64 << 10)).isLessThan(18 << 20);
-    // 100 requests are needed. At most 32 more are refused for each 8 MiB that are accepted.
-    assertThat(appendRequests(leader) - sentBefore).isLessThan(500);
   }
 
-  private static long appendRequests(Server leader) {
+  @Test
+  void a_leader_sends_only_probes_to_a_member_that_has_refused_entries() throws Exception {
+    List<HostPort> members = start(3);
+    Server follower = servers.get((servers.indexOf(leader()) + 1) % servers.size());
+    follower.stop();
+    addBacklog(640, 64 << 10);
+    Server leader = leader();
+    long sentBefore = sent(leader, "appendEntriesCounter");
+
+    blocked = follower;
+    try {
+      follower.start(members);
+      long probes = sent(leader, "probeCounter") + 20;
+      while (leader() == leader && sent(leader, "probeCounter") < probes) {
+        pause();
+      }
+
+      // The member accepts 32 requests, and as many can be in flight when it first refuses one.
+      assertThat(sent(leader, "appendEntriesCounter") - sentBefore).isLessThan(200);
+    } finally {
+      blocked = null;
+    }
+  }
+
+  /** Returns the sum of one of JRaft's counters of requests over the other members. */
+  private static long sent(Server leader, String counter) {
     Object node = NodeManager.getInstance().get("test-" + GROUP, JRaftHost.peer(leader.address));
     return FieldSupport.EXTRACTION
         .fieldValue("replicatorGroup", ReplicatorGroup.class, node)
         .listReplicators()
         .stream()
         .mapToLong(
-            member ->
-                FieldSupport.EXTRACTION.fieldValue(
-                    "appendEntriesCounter", Long.class, member.getData()))
+            member -> FieldSupport.EXTRACTION.fieldValue(counter, Long.class, member.getData()))
         .sum();
   }
 
