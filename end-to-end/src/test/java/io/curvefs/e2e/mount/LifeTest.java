@@ -189,7 +189,8 @@ class LifeTest {
             + "/relative dir -o cache_dir=cache,log_file=log,access_log=access && echo f > dir/f");
     assertThat(here).isDirectoryContaining(file -> file.endsWith("cache"));
     assertThat(here.resolve("log")).isNotEmptyFile();
-    assertThat(here.resolve("access")).isNotEmptyFile();
+    Await.until(
+        "a request is logged", Duration.ofMinutes(1), () -> Files.size(here.resolve("access")) > 0);
     Path process = Path.of("/proc", "" + MountControlClient.containing(dir).pid());
     assertThat(process.resolve("cwd").toRealPath()).isEqualTo(Path.of("/"));
     assertThat(Files.readString(process.resolve("cmdline")).split("\0")).contains(dir.toString());
