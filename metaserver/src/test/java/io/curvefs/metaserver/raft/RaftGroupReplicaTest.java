@@ -171,13 +171,15 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
     Server leader = leaderOtherThan(follower);
     leader.host.limitSnapshotRate(1); // the second piece would take hours
     follower.start(members);
-    while (!follower.group.snapshotTraffic().getReceiving()) {
+    long first = leader.group.firstLogIndex();
+    // The copy can begin before the follower has answered a heartbeat, and so counts as running.
+    while (!follower.group.snapshotTraffic().getReceiving()
+        || node(leader).nextIndexMin() > first) {
       pause();
     }
-    long first = leader.group.firstLogIndex();
 
     await(leader.propose(1));
-    assertThat(await(leader.group.snapshot())).isFalse();
+    assertThat(leader.snapshot()).isFalse();
     assertThat(leader.group.firstLogIndex()).isEqualTo(first);
     assertThat(follower.group.snapshotTraffic().getReceivedBytes())
         .isLessThan(leader.group.snapshotTraffic().getSentBytes());
@@ -186,7 +188,7 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
     awaitSum(follower, 50 * 51 / 2 + 3);
     assertThat(follower.group.snapshotTraffic().getReceiving()).isFalse();
     for (Server server : List.of(leader, follower)) {
-      while (!await(server.group.snapshot())) {
+      while (!server.snapshot()) {
         pause();
       }
     }
@@ -258,11 +260,15 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
     }
   }
 
+  private static JRaftNode node(Server server) {
+    return (JRaftNode)
+        NodeManager.getInstance().get("test-" + GROUP, JRaftHost.peer(server.address));
+  }
+
   /** Returns the sum of one of JRaft's counters of requests over the other members. */
   private static long sent(Server leader, String counter) {
-    Object node = NodeManager.getInstance().get("test-" + GROUP, JRaftHost.peer(leader.address));
     return FieldSupport.EXTRACTION
-        .fieldValue("replicatorGroup", ReplicatorGroup.class, node)
+        .fieldValue("replicatorGroup", ReplicatorGroup.class, node(leader))
         .listReplicators()
         .stream()
         .mapToLong(
@@ -278,9 +284,7 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
     while (true) { // real heartbeats compete for the node's lock, and the leader may change
       Server leader = leader();
       Server follower = servers.get((servers.indexOf(leader) + 1) % servers.size());
-      JRaftNode node =
-          (JRaftNode)
-              NodeManager.getInstance().get("test-" + GROUP, JRaftHost.peer(follower.address));
+      JRaftNode node = node(follower);
       AppendEntriesRequest heartbeat =
           AppendEntriesRequest.newBuilder()
               .setServerId(JRaftHost.peer(leader.address).toString())

@@ -137,6 +137,17 @@ public abstract class ReplicatedLogContract {
       return group.propose(add(number), term.get());
     }
 
+    /**
+     * A proposal completes before JRaft counts it as applied. A request in between would succeed
+     * without a new snapshot.
+     */
+    boolean snapshot() throws Exception {
+      while (group.position().appliedIndex() < group.position().committedIndex()) {
+        pause();
+      }
+      return await(group.snapshot());
+    }
+
     void stop() {
       term.set(-1);
       group.close();
@@ -260,7 +271,7 @@ public abstract class ReplicatedLogContract {
     follower.stop();
     for (int snapshot = 0; snapshot < 2; snapshot++) { // JRaft keeps the log up to the one before
       await(leader.propose(1));
-      while (!await(leader.group.snapshot())) { // until the follower counts as down
+      while (!leader.snapshot()) { // until the follower counts as down
         pause();
       }
     }
@@ -351,7 +362,7 @@ public abstract class ReplicatedLogContract {
         await(sum);
       }
       if (round == 2) {
-        assertThat(await(server.group.snapshot())).isTrue();
+        assertThat(server.snapshot()).isTrue();
       }
       server.stop();
       server.start(members);
