@@ -17,7 +17,7 @@ from harness.host import HOME, Environment, Finished, Host, Process, install, is
 from harness.store import CERTIFICATE
 from harness.usage import fuse_processes
 
-RAFT_GROUPS = 4  # the coordinator and the default data groups
+DATA_GROUPS = 3  # the default of a new cluster
 FILE_SYSTEM = "bench"
 KEYS = "--access-key", "access", "--secret-key", "secret"
 UNMOUNT_SECONDS_MAX = 20
@@ -93,11 +93,14 @@ class Cluster(System):
         self.commands: list[list[object]] = []
         self.metrics_ports: list[int] = []
         self.servers: list[Process] = []
+        self.data_groups = DATA_GROUPS
 
-    def start(self, metaservers: int, auth: bool) -> None:
+    def start(self, metaservers: int, auth: bool, data_groups: int = DATA_GROUPS) -> None:
+        self.data_groups = data_groups
         addresses = {n + 1: f"127.0.0.1:{self.host.ports(2)}" for n in range(metaservers)}
         self.address = self.env["CURVEFS_META"] = ",".join(addresses.values())
         shared = ["--peers", ",".join(f"{n}={at}" for n, at in addresses.items()), *([] if auth else ["--open"])]
+        shared += "--groups", str(data_groups)
         for n, address in addresses.items():
             self.commands.append(["--id", n, "--listen", address, "--data-dir", self.directory / str(n), *shared])
             self.metrics_ports.append(self.host.ports())
@@ -115,7 +118,7 @@ class Cluster(System):
         self.servers = [self.launch(words) for words in self.commands]
         leader = re.compile(r"group (\d+): became leader")
         self.servers[0].wait_until(
-            lambda: len({group for server in self.servers for group in leader.findall(server.logged())}) >= RAFT_GROUPS
+            lambda: len({group for server in self.servers for group in leader.findall(server.logged())}) > self.data_groups
         )
 
     def processes(self) -> dict[str, list[int]]:

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from harness import usage
-from harness.cluster import FILE_SYSTEM, KEYS, Build, Cluster, Directory, System
+from harness.cluster import DATA_GROUPS, FILE_SYSTEM, KEYS, Build, Cluster, Directory, System
 from harness.host import HOME, MIB, Finished, Host, T, install, progress, require
 from harness.report import Json, number
 from harness.store import Store, start_store
@@ -63,6 +63,7 @@ class Fixture:
         empty: bool = False,
         existing: str = "",
         metaservers: int | None = None,
+        data_groups: int = DATA_GROUPS,
     ) -> Cluster:
         """Starts metaservers with a file system in the store, or with none if empty. 'existing' is HOST:PORT/NAME."""
         require(os.geteuid() == 0, "mounting needs root: use sudo")
@@ -75,7 +76,7 @@ class Fixture:
         if not existing:
             progress(f"starting a cluster of {build.name}")
             self.results["cluster"] = {"metaservers": self.options.metaservers, "auth": not self.options.no_auth}
-            cluster.start(metaservers or self.options.metaservers, auth and not self.options.no_auth)
+            cluster.start(metaservers or self.options.metaservers, auth and not self.options.no_auth, data_groups)
         if endpoint:
             cluster.curvefs("fs", "create", FILE_SYSTEM, "--bucket", cluster.bucket, "--endpoint", endpoint, *KEYS)
         return cluster

@@ -1,4 +1,4 @@
-"""The copy to a replaced disk, a backup, fsck and a split, on three metaservers with millions of files.
+"""The copy to a replaced disk, a backup and fsck, on three metaservers with millions of files.
 
 Each size gets a new cluster, whose tree consists of clones of up to 25,000 files of 100 bytes. The
 suite then kills one metaserver, deletes its data directory and starts it again. The copy lasts from
@@ -12,7 +12,6 @@ A second mount finally verifies every file that they wrote. A failed call ends t
 A backup to the bucket and fsck follow. Costs are given for each file, and are compared with those
 at the smallest size. The CPU time is that of the three metaservers and the command, which includes
 the start of its JVM. Memory is the peak resident size of one metaserver, on average, or of the command.
-Finally, each of the three groups is split in turn while the same job runs again.
 The metaservers use the compilers of a large host, unless CURVEFS_JAVA_FLAGS is set.
 """
 
@@ -191,14 +190,6 @@ def measure(bench: Fixture, cluster: Cluster, size: int) -> None:
     with timed("fsck") as run:
         charge(run, cluster.curvefs("fsck", FILE_SYSTEM))
     record("fsck, memory of the command", "MiB", run["peak_mib"]["command"])
-    mount = cluster.mount("cache_size=0")
-    job = Job(mount.root, "split")
-    with job.running():
-        for group in range(1, METASERVERS + 1):
-            cluster.curvefs("balance", "split", group)
-    record("the job's longest call during the splits", "ms", 1e3 * max(job.call_seconds))
-    job.verify(mount.root)
-    mount.unmount()
 
 
 def run(bench: Fixture) -> None:

@@ -29,7 +29,7 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from harness.cluster import FILE_SYSTEM, RAFT_GROUPS, Cluster, System
+from harness.cluster import DATA_GROUPS, FILE_SYSTEM, Cluster, System
 from harness.fixture import Fixture, charge
 from harness.host import progress, require
 from harness.options import Parser, at_least
@@ -143,7 +143,7 @@ class Dataset:
 
         def creates(action: Callable[[], object]) -> Json:
             """Uses several directories, because each belongs to one Raft group."""
-            parents, begun = [tempfile.mkdtemp(dir=mount.root) for _ in range(RAFT_GROUPS - 1)], time.monotonic()
+            parents, begun = [tempfile.mkdtemp(dir=mount.root) for _ in range(DATA_GROUPS)], time.monotonic()
             took = latencies_during(action, lambda i: Path(parents[i % len(parents)], str(i)).touch(exist_ok=False), 0.005)
             ranks = {"median_millis": len(took) // 2, "p99_millis": len(took) * 99 // 100, "max_millis": -1}
             millis = {key: 1e3 * took[rank] for key, rank in ranks.items()}

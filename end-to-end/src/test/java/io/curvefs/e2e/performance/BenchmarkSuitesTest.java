@@ -168,6 +168,7 @@ class BenchmarkSuitesTest {
         "shared-cache",
         "small-files --metaservers=3",
         "snapshots",
+        "split",
         "training --volume-mbps=50",
         "volumes",
         "workspace"
