@@ -88,11 +88,7 @@ public record SessionRequestHandler(
             }
             case NOT_DRAINED -> throw smallWrites.suspendForOlderClient(fileSystem);
             case NOT_FOUND -> throw coordinator.tables().noSuchFileSystem(name);
-            case CLIENT_TOO_OLD ->
-                throw new ErrorCodeException(
-                    ErrorCode.WRONG_STATE,
-                    "the cluster has split a Raft group, which needs release 0.9 or later on"
-                        + " every host that mounts it: upgrade CurveFS on this host");
+            case CLIENT_TOO_OLD -> throw cannotFollowSplits();
             default ->
                 throw new ErrorCodeException(
                     ErrorCode.WRONG_STATE,
@@ -106,6 +102,13 @@ public record SessionRequestHandler(
         });
   }
 
+  private static ErrorCodeException cannotFollowSplits() {
+    return new ErrorCodeException(
+        ErrorCode.WRONG_STATE,
+        "the cluster has split a Raft group, which needs release 0.9 or later on"
+            + " every host that mounts it: upgrade CurveFS on this host");
+  }
+
   private CoordinateReply.Builder lease(CoordinatorTables tables) {
     return CoordinateReply.newBuilder()
         .setLeaseMillis(coordinator.sessionLease().toMillis())
@@ -114,6 +117,10 @@ public record SessionRequestHandler(
 
   public CompletableFuture<CoordinateReply> heartbeat(
       LeaderTerm leaderTerm, HeartbeatRequest heartbeat, CallerIdentity caller) {
+    // A downgraded worker inherits its session, and serves nothing until a heartbeat succeeds.
+    if (!heartbeat.getWorker().getFollowsSplits() && !coordinator.tables().splits().isEmpty()) {
+      return CompletableFuture.failedFuture(cannotFollowSplits());
+    }
     // also before the read barrier, which can be slow or fail on an overloaded server
     int session = heartbeat.getSession();
     if (session > 0) {
