@@ -8,6 +8,7 @@ import io.curvefs.admin.support.DurationFormat;
 import io.curvefs.admin.support.SmallWritesReport;
 import io.curvefs.admin.support.TimeFormat;
 import io.curvefs.client.text.ByteSize;
+import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GroupBalance;
 import io.curvefs.proto.GroupInfo;
@@ -94,6 +95,7 @@ public final class ClusterHealthReport {
       checkCoordinatorDown(view.problem());
     }
     checkLeaders();
+    checkSplit();
     problems.addAll(ReplicaIntegrityReport.problems(view.servers(), this::hasLeader));
     if (hasLostMajority) {
       notes.add(
@@ -211,6 +213,17 @@ public final class ClusterHealthReport {
                     + (groups.size() == 1 ? " has no leader, its" : " have no leader, their")
                     + " files are unavailable: "
                     + advice));
+  }
+
+  /** A sealed group still has a Raft leader, but serves nothing until its split has finished. */
+  private void checkSplit() {
+    for (BalanceStep step : view.balance().getInProgressList()) {
+      if (step.getKind() == BalanceStep.Kind.SPLIT && !step.getProblem().isEmpty()) {
+        problems.add(
+            "the split of group %d is delayed, so its files may be unavailable and backups wait: %s. The split finishes by itself once that is fixed"
+                .formatted(step.getGroup(), step.getProblem()));
+      }
+    }
   }
 
   /**

@@ -7,6 +7,7 @@ import io.curvefs.admin.cluster.ReportedClusterStatus.MetaserverStatus;
 import io.curvefs.admin.cluster.ReportedClusterStatus.PeerConnectivity;
 import io.curvefs.admin.cluster.ReportedClusterStatus.ServerHealthState;
 import io.curvefs.proto.BalanceReply;
+import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.GroupBalance;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.ReplicaIntegrity;
@@ -496,5 +497,16 @@ class ClusterHealthReportTest {
         new InlineBacklog(4096, age),
         ReportedIntegrity.NONE,
         "");
+  }
+
+  @Test
+  void a_split_is_a_problem_only_if_it_cannot_finish() {
+    third(CONNECTED, 500);
+    balance.addInProgressBuilder().setKind(BalanceStep.Kind.SPLIT).setGroup(2);
+    assertThat(lines().get(0)).startsWith("healthy");
+
+    balance.getInProgressBuilder(0).setProblem("no space left");
+
+    assertThat(lines().get(0)).startsWith("the split of group 2").contains("no space left");
   }
 }

@@ -14,6 +14,7 @@ import io.curvefs.metaserver.balance.StepSchedule;
 import io.curvefs.metaserver.coordinator.leader.BalanceStepTracker;
 import io.curvefs.metaserver.coordinator.leader.Coordinator.LeaderTerm;
 import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
+import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.BalanceStep;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -154,11 +155,14 @@ final class BalanceRunner {
         : obstacle;
   }
 
-  /** Starts a run on command, or joins the one in progress. */
-  void start(CoordinatorTables tables, boolean maySplit) {
-    Mode wanted = requested(maySplit);
+  /**
+   * Starts a run on command, or joins the one in progress. The latest command decides whether that
+   * run goes on splitting, unless it is of a release that knows no splits.
+   */
+  void start(CoordinatorTables tables, BalanceRequest request) {
+    Mode wanted = requested(request.getMaySplit());
     if (attempt != null) {
-      if (maySplit && mode != wanted) {
+      if (request.hasMaySplit() && mode != wanted) {
         mode = wanted;
         replan(tables, "a command has taken over the run in progress");
       }
@@ -211,7 +215,8 @@ final class BalanceRunner {
 
   /** Starts a run without a command if groups should be split or created. */
   void startIfNeeded(CoordinatorTables tables) {
-    if (now().compareTo(nextAutomaticCheck) < 0) {
+    // A run would wait for a split that hangs, and keep the other groups from being repaired.
+    if (now().compareTo(nextAutomaticCheck) < 0 || tables.runningSplit() != null) {
       return;
     }
     nextAutomaticCheck = now().plus(AUTOMATIC_PERIOD);

@@ -127,10 +127,8 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
       return List.of();
     }
     ClusterPlacementState picture = clusterState(reign, tables);
-    BalanceThresholds limits = limits(tables);
     return Balancer.plan(
-        automatic ? picture : ServerDrainer.restrictToDrains(picture),
-        tables.runningSplit() == null ? limits : limits.leadersOnly());
+        automatic ? picture : ServerDrainer.restrictToDrains(picture), limits(tables));
   }
 
   private BalanceRunner runner(LeaderTerm reign) {
@@ -319,7 +317,7 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
     return switch (request.getKind()) {
       case SHOW -> CompletableFuture.completedFuture(report(reign, request));
       case RUN -> {
-        runner(reign).start(tables, request.getMaySplit());
+        runner(reign).start(tables, request);
         wake();
         yield CompletableFuture.completedFuture(report(reign, request));
       }

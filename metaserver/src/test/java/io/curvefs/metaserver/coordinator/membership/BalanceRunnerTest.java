@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.metaserver.coordinator.CoordinatorFixture;
 import io.curvefs.metaserver.coordinator.LoneGroup;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.leader.JobStepRunner;
@@ -53,6 +54,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The coordinator on a real log, after two servers have joined three. The servers are made up. */
 @Timeout(60)
@@ -80,6 +83,7 @@ class BalanceRunnerTest {
   private long hotRequestsTotal;
   private volatile boolean transfersFail;
   private volatile boolean movesHang;
+  private volatile boolean splitsHang;
 
   @BeforeEach
   void start() throws Exception {
@@ -157,7 +161,9 @@ class BalanceRunnerTest {
 
   private CompletableFuture<ReconfigureGroupReply> steer(
       RaftGroupId group, ReconfigureGroupRequest request, Deadline deadline) {
-    if ((request.hasLead() && transfersFail) || (request.hasChangeMembers() && movesHang)) {
+    if ((request.hasLead() && transfersFail)
+        || (request.hasChangeMembers() && movesHang)
+        || (request.hasSeal() && splitsHang)) {
       return CompletableFuture.failedFuture(new ErrorCodeException(ErrorCode.UNREACHABLE, "cut"));
     }
     if (request.hasLead()) {
@@ -176,7 +182,9 @@ class BalanceRunnerTest {
       up.forEach(this::report);
       thread.submit(jobs::tick).get();
       // The clock must not advance while a step waits for the real log.
-      while (!movesHang && !coordinator.leaderTerm().balance().describeRunning().isEmpty()) {
+      while (!movesHang
+          && coordinator.leaderTerm().balance().describeRunning().stream()
+              .anyMatch(step -> !splitsHang || step.getKind() != BalanceStep.Kind.SPLIT)) {
         up.forEach(this::report);
         thread.submit(moves::tick).get();
         thread.submit(splits::tick).get();
@@ -361,5 +369,42 @@ class BalanceRunnerTest {
     assertThat(finish().getFailedList())
         .map(BalanceStep::getProblem)
         .contains("no progress for 5 minutes");
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void other_groups_are_repaired_while_a_split_hangs(boolean autoSplit) throws Exception {
+    change(
+        CoordinatorChange.newBuilder()
+            .setSetLimits(BalanceLimits.newBuilder().setAutoSplit(autoSplit)));
+    splitsHang = true;
+    int parent = run(true).getPlanned(0).getGroup();
+    pass(1);
+    CoordinatorFixture.until(() -> coordinator.tables().runningSplit() != null);
+
+    up.remove(3);
+    pass(11 * MINUTE);
+
+    assertThat(coordinator.tables().groupsOf(3))
+        .filteredOn(group -> group != 0)
+        .containsExactly(parent);
+    assertThat(status().getInProgressList())
+        .map(BalanceStep::getProblem)
+        .anyMatch(why -> why.contains("cut"));
+  }
+
+  @Test
+  void no_split_cancels_the_splits_of_a_run_but_an_older_command_only_joins_it() throws Exception {
+    splitsHang = true;
+    run(true);
+
+    assertThat(ask(BalanceRequest.newBuilder().setKind(BalanceRequest.Kind.RUN)).getPlannedList())
+        .map(BalanceStep::getKind)
+        .contains(BalanceStep.Kind.SPLIT);
+    assertThat(run(false).getDeviationsList()).singleElement().asString().contains("taken over");
+    splitsHang = false;
+
+    assertThat(finish().getFailedList()).isEmpty();
+    assertThat(coordinator.tables().splits()).as("those that had begun").hasSizeLessThan(2);
   }
 }
