@@ -19,6 +19,7 @@ import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.AllocationRequest;
 import io.curvefs.metaserver.space.VolumePool;
 import io.curvefs.metaserver.state.ChangedInodes;
+import io.curvefs.metaserver.state.ChildRows;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.metaserver.store.RowSnapshot;
@@ -187,6 +188,7 @@ record MutationService(
         if (answered != null) {
           return conclude(leadership, answered);
         }
+        requireCurrentPlacement();
         leadership.refusals().requireNotRefused(request);
         leadership.sentRefusals().requireNotRefused(request);
         if (request.hasCompact()) {
@@ -236,6 +238,18 @@ record MutationService(
                 closeUnlessApplied(leadership, created, changed == null ? null : changed.outcome());
               })
           .thenCompose(changed -> conclude(leadership, changed.outcome(), changed.leaseInfo()));
+    }
+
+    /**
+     * A mount can learn of a split before this server does. A plan would then take the child's own
+     * partitions for those of another group.
+     */
+    private void requireCurrentPlacement() throws ErrorCodeException {
+      if (!placement.fileSystem(fileSystem).getPartitionGroupsList().contains(group.id().value())
+          && !ChildRows.ancestors(group.rows()).isEmpty()) {
+        throw new ErrorCodeException(
+            ErrorCode.BUSY, "the partitions of group " + group.id() + " are not known here yet");
+      }
     }
 
     private Mutation.Builder mutation(LeaderState leadership, MutationPlan plan) {
