@@ -15,6 +15,7 @@ import java.util.EnumSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 
 /**
@@ -30,7 +31,9 @@ final class SplitFaults {
     /** The group has applied a mutation, and the hosts get no reply before the split is done. */
     LOST_REPLY,
     /** The group has a part in a transaction, which a change of leaders leaves unfinished. */
-    TRANSACTION
+    TRANSACTION,
+    /** The group has prepared a transaction, and the other groups are slow to decide it. */
+    SLOW_DECISION
   }
 
   /** Where a fault strikes. Each occurrence is counted as {@code splits.fault-at.NAME}. */
@@ -110,11 +113,12 @@ final class SplitFaults {
             yield Optional.of(chosen);
           }
           case LOST_REPLY ->
-              afterEntry(entry -> entry.getMutation().hasRequest(), this::dropReplies);
+              afterEntry(entry -> entry.getMutation().hasRequest(), any -> dropReplies());
           case TRANSACTION ->
               afterEntry(
                   entry -> entry.hasPrepare() || entry.getMutation().hasDecision(),
-                  () -> cluster.dataGroups().forEach(one -> raft.depose(one, Uncommitted.RANDOM)));
+                  any -> cluster.dataGroups().forEach(one -> raft.depose(one, Uncommitted.RANDOM)));
+          case SLOW_DECISION -> afterEntry(LogEntry::hasPrepare, this::delayOtherGroups);
         };
     if (group.isPresent()) {
       simulation.count("splits.after." + prelude);
@@ -132,6 +136,15 @@ final class SplitFaults {
     }
   }
 
+  private void delayOtherGroups(RaftGroupId prepared) {
+    for (RaftGroupId group : cluster.dataGroups()) {
+      if (!group.equals(prepared) && raft.groups().contains(group)) {
+        raft.delayNextCommit(
+            group, simulation.between(Duration.ofMillis(100), Duration.ofSeconds(3)));
+      }
+    }
+  }
+
   private void dropReplies() {
     for (Machine host : hosts) {
       Duration duration = simulation.between(Duration.ofMillis(200), Duration.ofSeconds(6));
@@ -140,7 +153,8 @@ final class SplitFaults {
   }
 
   /** Injects a fault when a group next applies a matching entry, and returns that group. */
-  private Optional<RaftGroupId> afterEntry(Predicate<LogEntry> matches, Runnable fault) {
+  private Optional<RaftGroupId> afterEntry(
+      Predicate<LogEntry> matches, Consumer<RaftGroupId> fault) {
     CompletableFuture<Optional<RaftGroupId>> found =
         driver.completeOnTimeout(new CompletableFuture<>(), Optional.empty(), TRIGGER_WAIT_MAX);
     EntryHook hook =
@@ -150,7 +164,7 @@ final class SplitFaults {
               && matches.test(entry)
               && splits.isDivisible(group)
               && found.complete(Optional.of(group))) {
-            fault.run();
+            fault.accept(group);
           }
         };
     raft.addHook(hook);

@@ -25,6 +25,7 @@ final class SimulatedGroup {
   private final SimulatedRaft raft;
   private final RaftGroupId id;
   private final Duration electionTimeout;
+  private Duration nextCommitDelay = Duration.ZERO;
 
   /** The latest replica that each server has started. */
   private final Map<HostPort, SimulatedReplica<?>> replicas = new LinkedHashMap<>();
@@ -242,11 +243,20 @@ final class SimulatedGroup {
     return true;
   }
 
+  void delayNextCommit(Duration delay) {
+    nextCommitDelay = delay;
+  }
+
   /** Commits the leader's entries after the time that a majority needs to store them. */
   void scheduleCommit(Leadership leadership) {
     if (!leadership.isCommitScheduled && !leadership.uncommitted.isEmpty()) {
       leadership.isCommitScheduled = true;
-      leadership.replica.process().after(raft.roundTrip()).execute(() -> commit(leadership));
+      leadership
+          .replica
+          .process()
+          .after(raft.roundTrip().plus(nextCommitDelay))
+          .execute(() -> commit(leadership));
+      nextCommitDelay = Duration.ZERO;
     }
   }
 

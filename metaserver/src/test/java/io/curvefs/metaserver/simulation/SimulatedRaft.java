@@ -120,6 +120,10 @@ public final class SimulatedRaft {
     slowChance = probability;
   }
 
+  public void delayNextCommit(RaftGroupId group, Duration delay) {
+    existing(group).delayNextCommit(delay);
+  }
+
   public void addHook(EntryHook hook) {
     hooks.add(hook);
   }
