@@ -20,6 +20,7 @@ import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.error.RemotingException;
 import com.alipay.sofa.jraft.option.NodeOptions;
 import com.alipay.sofa.jraft.option.RpcOptions;
+import com.alipay.sofa.jraft.rpc.Connection;
 import com.alipay.sofa.jraft.rpc.InvokeCallback;
 import com.alipay.sofa.jraft.rpc.InvokeContext;
 import com.alipay.sofa.jraft.rpc.RaftRpcServerFactory;
@@ -103,6 +104,22 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
   /** Lets each group's node choose the thread for an AppendEntries request. */
   private record AppendEntriesDispatcher(AppendEntriesRequestProcessor processor)
       implements RpcProcessor<AppendEntriesRequest> {
+    private static final String PROCESSOR = "curvefs.append-entries";
+
+    /**
+     * Gives each connection its own processor, which puts the responses in order. When a peer
+     * closes one group's connection, JRaft's shared processor drops the pending responses of all
+     * groups to that peer, which then commit nothing for five seconds.
+     */
+    private static AppendEntriesRequestProcessor processorOf(Connection connection) {
+      if (connection.getAttribute(PROCESSOR) instanceof AppendEntriesRequestProcessor own) {
+        return own;
+      }
+      AppendEntriesRequestProcessor created = new AppendEntriesRequestProcessor(Runnable::run);
+      connection.setAttribute(PROCESSOR, created); // only the connection's I/O thread gets here
+      return created;
+    }
+
     @Override
     public String interest() {
       return processor.interest();
@@ -117,7 +134,8 @@ public final class AddressedRpcFactory extends BoltRaftRpcFactory {
     public void handleRequest(RpcContext context, AppendEntriesRequest request) {
       PeerId self = PeerId.parsePeer(request.getPeerId());
       if (NodeManager.getInstance().get(request.getGroupId(), self) instanceof JRaftNode node) {
-        node.dispatch(request, () -> processor.handleRequest(context, request));
+        AppendEntriesRequestProcessor own = processorOf(context.getConnection());
+        node.dispatch(request, () -> own.handleRequest(context, request));
       } else {
         context.sendResponse(
             RpcFactoryHelper.responseFactory()

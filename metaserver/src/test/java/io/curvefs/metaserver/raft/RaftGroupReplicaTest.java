@@ -9,7 +9,12 @@ import ch.qos.logback.classic.spi.ILoggingEvent;
 import ch.qos.logback.core.read.ListAppender;
 import com.alipay.sofa.jraft.NodeManager;
 import com.alipay.sofa.jraft.ReplicatorGroup;
+import com.alipay.sofa.jraft.entity.PeerId;
+import com.alipay.sofa.jraft.option.RpcOptions;
+import com.alipay.sofa.jraft.rpc.RpcClient;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
+import com.alipay.sofa.jraft.util.RpcFactoryHelper;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnknownFieldSet;
 import io.curvefs.metaserver.store.RowStoreFailedException;
@@ -35,6 +40,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Lock;
 import java.util.stream.Stream;
 import org.assertj.core.util.introspection.FieldSupport;
 import org.jspecify.annotations.Nullable;
@@ -257,6 +263,58 @@ class RaftGroupReplicaTest extends ReplicatedLogContract {
       assertThat(sent(leader, "appendEntriesCounter") - sentBefore).isLessThan(200);
     } finally {
       blocked = null;
+    }
+  }
+
+  /** Each group of a server has its own connection, which closes when the group moves or splits. */
+  @Test
+  void a_response_is_sent_although_another_connection_of_that_server_closes() throws Exception {
+    PeerId receiver = JRaftHost.peer(start(1).get(0));
+    Lock lock = FieldSupport.EXTRACTION.fieldValue("writeLock", Lock.class, node(leader()));
+    AppendEntriesRequest probe =
+        AppendEntriesRequest.newBuilder()
+            .setGroupId("test-" + GROUP)
+            .setServerId(JRaftHost.peer(newAddress()).toString())
+            .setPeerId(receiver.toString())
+            .setTerm(0)
+            .setPrevLogTerm(0)
+            .setPrevLogIndex(0)
+            .setCommittedIndex(0)
+            .setData(ByteString.EMPTY)
+            .build();
+    RpcClient staying = RpcFactoryHelper.rpcFactory().createRpcClient();
+    RpcClient leaving = RpcFactoryHelper.rpcFactory().createRpcClient();
+    try {
+      for (RpcClient client : List.of(staying, leaving)) {
+        RpcOptions options = new RpcOptions();
+        options.setEnableBoltReconnect(false);
+        client.init(options);
+        client.invokeSync(receiver.getEndpoint(), probe, 30_000);
+      }
+      CompletableFuture<Object> response = new CompletableFuture<>();
+      lock.lock();
+      try {
+        staying.invokeAsync(
+            receiver.getEndpoint(),
+            probe,
+            (result, failure) -> response.complete(failure == null ? result : failure),
+            30_000);
+        // The server starts on the probe, and then notices the close, during these round trips.
+        for (int i = 0; i < 200; i++) {
+          if (i == 100) {
+            leaving.closeConnection(receiver.getEndpoint());
+          }
+          staying.invokeSync(
+              receiver.getEndpoint(), probe.toBuilder().setGroupId("none").build(), 30_000);
+        }
+      } finally {
+        lock.unlock();
+      }
+
+      assertThat(response.get()).isInstanceOf(AppendEntriesResponse.class);
+    } finally {
+      staying.shutdown();
+      leaving.shutdown();
     }
   }
 
