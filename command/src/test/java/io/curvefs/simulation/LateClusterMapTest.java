@@ -14,7 +14,7 @@ import java.util.Optional;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/** A mount learns of a split before the leader of one of its children does. */
+/** A child's leader or a mount learns of a split later than the others. */
 @Tag("extended")
 class LateClusterMapTest {
   @Test
@@ -59,6 +59,31 @@ class LateClusterMapTest {
 
           assertThat(test.observer.namespace().batches().create(batch.build())).isNotNull();
           test.checkRows();
+        });
+  }
+
+  @Test
+  void a_mount_with_the_old_routing_waits_through_an_outage_of_the_coordinator() {
+    ScriptedCluster.run(
+        3,
+        test -> {
+          SimulatedProcess host = test.simulation.newProcess("host", 0);
+          SimulatedMount mount = test.mount(host, false);
+          test.pause(Duration.ofSeconds(5));
+          String coordinator = test.raft.leader(RaftGroupId.COORDINATOR).orElseThrow().name();
+          test.cluster.network().block(coordinator, host.name());
+          new Splits(test.cluster, test.admin).split(mount.meta().groupOf(InodeId.ROOT));
+          test.simulation
+              .driver()
+              .after(Duration.ofSeconds(30))
+              .execute(test.cluster.network()::heal);
+
+          assertThat(test.cluster.tables().splits()).hasSize(1);
+          assertThat(
+                  test.await(
+                          test.start(host, () -> mount.namespace().freshAttributes(InodeId.ROOT)))
+                      .id())
+              .isEqualTo(InodeId.ROOT);
         });
   }
 }

@@ -17,6 +17,7 @@ import io.curvefs.proto.BalanceRequest;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.GroupBalance;
+import io.curvefs.runtime.io.DirectoryTrees;
 import io.curvefs.runtime.rpc.HostPort;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -310,6 +311,31 @@ class SplitTest {
       return client
           .callCoordinator(CoordinateRequest.newBuilder().setBalance(show), SOON)
           .getBalance();
+    }
+  }
+
+  @Test
+  void a_waiting_call_continues_after_the_restore_of_a_backup_from_before_the_splits()
+      throws Exception {
+    try (Cluster cluster = new Cluster(1);
+        Python job = new Python("")) {
+      cluster.createFileSystem(Storage.BUCKET, "train", "--backup-interval=off");
+      Mount mount = cluster.mount("train");
+      Files.writeString(mount.path("kept"), "kept");
+      backUp(cluster, "before");
+      cluster.balance("split", 1).ok();
+      Files.writeString(mount.path("undone"), "undone");
+      cluster.metaserver(1).stop();
+
+      job.begin("open('%s', 'r+').read()".formatted(mount.path("kept")));
+      DirectoryTrees.remove(cluster.dataDirectory(1));
+      Path backup = cluster.directory().resolve("before.backup");
+      InProcessCommand.curvefs("restore", backup, "--data-dir", cluster.dataDirectory(1)).ok();
+      cluster.startMetaserver(1);
+
+      assertThat(job.answer()).contains("kept");
+      Files.writeString(mount.path("new"), "new");
+      assertThat(mount.root().toFile().list()).containsExactlyInAnyOrder("kept", "new");
     }
   }
 }

@@ -22,6 +22,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -49,6 +50,7 @@ public final class LeaderClient {
 
   private final RpcTransport rpc;
   private final Function<RaftGroupId, List<HostPort>> members;
+  private final Predicate<RaftGroupId> exists;
   private final ScheduledExecutorService timer;
   private final Map<RaftGroupId, HostPort> leaders = new ConcurrentHashMap<>();
 
@@ -61,6 +63,19 @@ public final class LeaderClient {
       RpcTransport rpc,
       Function<RaftGroupId, List<HostPort>> members,
       ScheduledExecutorService timer) {
+    this(rpc, members, group -> true, timer);
+  }
+
+  /**
+   * @param exists whether a group without known members is worth waiting for. If not, its calls
+   *     fail with WRONG_GROUP
+   */
+  public LeaderClient(
+      RpcTransport rpc,
+      Function<RaftGroupId, List<HostPort>> members,
+      Predicate<RaftGroupId> exists,
+      ScheduledExecutorService timer) {
+    this.exists = exists;
     this.rpc = rpc;
     this.members = members;
     this.timer = timer;
@@ -180,6 +195,12 @@ public final class LeaderClient {
       }
       HostPort leader = leaders.get(group);
       List<HostPort> known = leader == null ? members.apply(group) : List.of(leader);
+      if (known.isEmpty() && !exists.test(group)) {
+        result.completeExceptionally(
+            new ErrorCodeException(
+                ErrorCode.WRONG_GROUP, "the cluster no longer has Raft group " + group));
+        return;
+      }
       if (known.isEmpty()) {
         retryAfterBackoff(
             new ErrorCodeException(

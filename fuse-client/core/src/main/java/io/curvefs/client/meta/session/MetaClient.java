@@ -121,7 +121,8 @@ public final class MetaClient implements AutoCloseable {
     this.rpc = network.connect(IO_THREADS, credentials);
     this.timer = scheduler.newScheduledPool("meta-timer", 1);
     this.routes = new MountRoutingTable(servers);
-    this.leaders = new LeaderClient(new PollSharingTransport(rpc, timer), routes::members, timer);
+    this.leaders =
+        new LeaderClient(new PollSharingTransport(rpc, timer), routes::members, routes::has, timer);
     MetaRequestMetrics requests = new MetaRequestMetrics(scheduler, registry);
     OpenFileTracker openFiles = new OpenFileTracker(state);
     this.kernelNames =

@@ -147,7 +147,7 @@ final class MetadataLeaseRenewer implements AutoCloseable {
     if (closed) {
       return;
     }
-    if (routes.splits().isRetired(group)) {
+    if (!routes.has(group)) {
       awaitingLease.remove(group);
       Objects.requireNonNull(groups.remove(group)).complete(true);
       return;

@@ -85,6 +85,15 @@ final class MountRoutingTable {
     return new GroupSplits(routing.getSplitsList());
   }
 
+  /**
+   * Whether a group is in the routing. A split removes its parent, and the restore of a backup from
+   * before the split removes the children.
+   */
+  boolean has(RaftGroupId group) {
+    return group.equals(COORDINATOR)
+        || routing.getGroupsList().stream().anyMatch(info -> info.getId() == group.value());
+  }
+
   RoutingSource source() {
     return source;
   }

@@ -144,8 +144,8 @@ final class OpenFileReporter {
     Deadline deadline = Deadline.in(scheduler, REPORT_TIMEOUT);
     Map<RaftGroupId, CompletableFuture<KeepOpenReply>> responses = new HashMap<>();
     for (RaftGroupId group : groups) {
-      if (routes.splits().isRetired(group)) {
-        continue; // its children get a full report, which has no earlier close to undo
+      if (!routes.has(group)) {
+        continue; // its successors get a full report, which has no earlier close to undo
       }
       boolean nothingToReport = !closed.containsKey(group) && !held.containsKey(group);
       if (nothingToReport && leases.hasLease(group) && term(session, group) != 0) {

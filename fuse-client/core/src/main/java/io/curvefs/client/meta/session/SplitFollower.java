@@ -36,7 +36,7 @@ final class SplitFollower {
   private final Consumer<RaftGroupId> admission;
 
   /** The running fetches of the routing, by the group that was found to be retired. */
-  private final Map<RaftGroupId, CompletableFuture<?>> refreshes = new ConcurrentHashMap<>();
+  private final Map<RaftGroupId, CompletableFuture<Boolean>> refreshes = new ConcurrentHashMap<>();
 
   /**
    * @param refresh fetches the routing
@@ -64,6 +64,7 @@ final class SplitFollower {
         leaders.call(groupOf(target), RpcMethod.READ, request, ReadReply.class, deadline, attempt),
         target,
         onlyInodeOf(request),
+        deadline,
         next -> read(request.toBuilder().setTarget(next).clearLease().build(), deadline, attempt));
   }
 
@@ -81,6 +82,7 @@ final class SplitFollower {
         leaders.call(groupOf(target), RpcMethod.MUTATE, request, MutateReply.class, deadline),
         target,
         where == null ? 0 : where.value(),
+        deadline,
         next ->
             mutate(
                 request.toBuilder()
@@ -96,13 +98,14 @@ final class SplitFollower {
       CompletableFuture<T> reply,
       Target target,
       long inode,
+      Deadline deadline,
       Function<Target, CompletableFuture<T>> resend) {
     return inode == 0
         ? reply
         : reply.exceptionallyCompose(
             failure ->
                 RpcErrors.hasCode(failure, ErrorCode.WRONG_GROUP)
-                    ? awaitChildren(groupOf(target))
+                    ? awaitChildren(groupOf(target), deadline)
                         .thenCompose(known -> resend(target, new InodeId(inode), resend))
                     : CompletableFuture.failedFuture(failure));
   }
@@ -124,13 +127,37 @@ final class SplitFollower {
     return resend.apply(target.toBuilder().setGroup(child.value()).build());
   }
 
-  /** Completes when the routing has a retired group's children, or could not be fetched. */
-  CompletableFuture<?> awaitChildren(RaftGroupId retired) {
-    if (routes.splits().isRetired(retired)) {
+  /** Waits through an outage of the coordinator, as a call does through that of any group. */
+  private CompletableFuture<Boolean> awaitChildren(RaftGroupId retired, Deadline deadline) {
+    return awaitChildren(retired)
+        .thenCompose(
+            isAnswered ->
+                isAnswered || deadline.hasPassed()
+                    ? CompletableFuture.completedFuture(isAnswered)
+                    : awaitChildren(retired, deadline));
+  }
+
+  /**
+   * Fetches the routing, unless it already lacks a retired group.
+   *
+   * @return a future of false if the fetch has timed out
+   */
+  CompletableFuture<Boolean> awaitChildren(RaftGroupId retired) {
+    if (!routes.has(retired)) {
       return CompletableFuture.completedFuture(true);
     }
-    CompletableFuture<?> fetched =
-        refreshes.computeIfAbsent(retired, absent -> refresh.get().handle((done, failure) -> true));
+    CompletableFuture<Boolean> fetched =
+        refreshes.computeIfAbsent(
+            retired,
+            absent ->
+                refresh
+                    .get()
+                    .handle(
+                        (done, failure) ->
+                            failure == null
+                                || !(RpcErrors.hasCode(failure, ErrorCode.UNREACHABLE)
+                                    || RpcErrors.hasCode(failure, ErrorCode.TIMED_OUT)
+                                    || RpcErrors.hasCode(failure, ErrorCode.BUSY))));
     return fetched.whenComplete((done, failure) -> refreshes.remove(retired, fetched));
   }
 
