@@ -28,7 +28,7 @@ import picocli.CommandLine.Parameters;
     name = "restore",
     description = {
       "Bring back what lost files replaced, and leave the rest to you.",
-      "Unlike 'curvefs writeback resume', it leaves lost steps in place, where they can still heal.",
+      "Unlike 'curvefs writeback resume', it leaves lost steps in place, where they become readable if their host mounts again.",
       "Restores what you have removed or replaced below the directory, on any host, since its lost"
           + " files were written: the newest version of each name that has no lost file. A lost file"
           + " or directory that has the name now is renamed to NAME.lost.",

@@ -128,7 +128,7 @@ final class MetricHelpTexts {
       curvefs.replicas.differing Replicas on this server whose rows differ from another replica's, while no version has a majority.
       curvefs.replicas.repaired Damaged replicas that this server has repaired in the last seven days.
       curvefs.replicas.check.age.seconds Time since the last check of this server's least recently checked replica.
-      curvefs.sessions Mounts that have a lease; 0 unless this server leads group 0.
+      curvefs.sessions Mounts that have a session; 0 unless this server leads group 0.
       curvefs.raft.entries Entries that this server proposed and that were applied.
       curvefs.raft.commits Latency from proposing an entry to its response.
       curvefs.raft.log.writes Latency of Raft log writes, each with one fsync.

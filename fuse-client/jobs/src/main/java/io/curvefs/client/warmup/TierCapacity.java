@@ -82,7 +82,7 @@ record TierCapacity(PersistentCacheTier tier, TierSpace room, long blocksMax, lo
             : "needs %s files in the disk cache, which can take %s"
                 .formatted(need.blocks(), blocksObtainable());
     return lack
-        + " while running warmup jobs hold their space: wait until they end, cancel one ('curvefs"
+        + " while running warmup jobs protect their files from eviction: wait until they end, cancel one ('curvefs"
         + " warmup list' shows your jobs, and root sees all), warm less data, or continue with"
         + " --force";
   }

@@ -100,7 +100,11 @@ final class WarmupHoldLimiter {
     usedNanos.values().removeIf(used -> used <= 0);
     for (JobHolds job : List.copyOf(holding)) {
       if (job.limited && usedNanos.getOrDefault(job.uid, 0L) == max) {
-        revoke(job, "its user's jobs had held space for " + HOLD_TIME_MAX.toHours() + " hours");
+        revoke(
+            job,
+            "its user's jobs had used eviction protection for "
+                + HOLD_TIME_MAX.toHours()
+                + " hours");
       }
     }
   }
@@ -174,7 +178,9 @@ final class WarmupHoldLimiter {
         return;
       }
       for (JobHolds job : overShare(uid, disk)) {
-        revoke(job, "its user held more than a share of the cache, and another user needed space");
+        revoke(
+            job,
+            "its user protected more than a share of the cache, and another user needed space");
       }
     }
   }
@@ -188,7 +194,7 @@ final class WarmupHoldLimiter {
     tiers.releaseHolds(job.hold.job());
     revocations++;
     log.info(
-        "warmup job {} of uid {} no longer holds its blocks: {}",
+        "warmup job {} of uid {} has lost its eviction protection: {}",
         job.hold.job(),
         Integer.toUnsignedString(job.uid),
         why);

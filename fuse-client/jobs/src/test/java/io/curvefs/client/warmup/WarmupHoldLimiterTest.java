@@ -107,7 +107,8 @@ class WarmupHoldLimiterTest extends JobsInMemory {
 
     assertThat(refused.state()).isEqualTo(WarmupJobState.REFUSED);
     assertThat(refused.message())
-        .startsWith("needs 6.0 MiB, the disk cache can take 4.5 MiB while running warmup jobs hold")
+        .startsWith(
+            "needs 6.0 MiB, the disk cache can take 4.5 MiB while running warmup jobs protect")
         .doesNotContain("unpin", "secret", "private");
     assertThat(warm(ANN, "huge", 17).message()).contains("larger cache_size");
   }
@@ -127,7 +128,7 @@ class WarmupHoldLimiterTest extends JobsInMemory {
       pause();
     }
 
-    assertThat(status(second).message()).contains("had held space for 3 hours");
+    assertThat(status(second).message()).contains("had used eviction protection for 3 hours");
     assertThat(tiers.heldBy(ann).blocks()).isOne();
     assertThat(tiers.heldBy(admin).blocks()).isOne();
     passed.addAndGet(LIMIT_NANOS / 3);

@@ -256,7 +256,9 @@ final class MetadataLeaseRenewer implements AutoCloseable {
       var unused = follower.awaitChildren(group); // they delay changes until this mount reports
     }
     log.debug(
-        "cannot get a lease from group {}: {}", group, RpcErrors.unwrap(failure).getMessage());
+        "cannot get a metadata lease from group {}: {}",
+        group,
+        RpcErrors.unwrap(failure).getMessage());
     pollLater(group, NO_RECALL, FAILED_PAUSE_MILLIS);
   }
 
