@@ -1,4 +1,4 @@
-/** Generates the man pages from the definitions of the commands. */
+/** Generates the man pages and the command reference from the definitions of the commands. */
 @NullMarked
 package io.curvefs.cli.manual;
 

@@ -91,17 +91,17 @@ public record ManPage(CommandLine command, String invocation, int section) {
     }
   }
 
-  private static String description(CommandLine command) {
+  public static String description(CommandLine command) {
     return singleLine(String.join(" ", command.getCommandSpec().usageMessage().description()));
   }
 
   /** Returns the first sentence of the description. */
-  static String summary(CommandLine command) {
+  public static String summary(CommandLine command) {
     return description(command).replaceFirst("\\.( .*)?$", "");
   }
 
   /** Joins the text into one line, and undoes picocli's format escapes. */
-  private static String singleLine(String text) {
+  public static String singleLine(String text) {
     return text.replace("%n", " ").replace("%%", "%").replaceAll("\\s+", " ").strip();
   }
 
