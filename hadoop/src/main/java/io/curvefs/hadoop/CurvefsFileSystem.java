@@ -263,28 +263,15 @@ public final class CurvefsFileSystem extends FileSystem {
             if (mount.hasMountPointIn(tree)) {
               throw new IOException("cannot delete " + path + ": it is or contains a mount point");
             }
-            return delete(mount.resolve(tree), recursive);
+            java.nio.file.Path file = mount.resolve(tree);
+            return recursive ? RecursiveDelete.delete(file) : Files.deleteIfExists(file);
           });
     } catch (ParentNotDirectoryException e) {
       return false;
     }
   }
 
-  private static boolean delete(java.nio.file.Path file, boolean recursive) throws IOException {
-    try {
-      if (recursive && Files.isDirectory(file, NOFOLLOW_LINKS)) {
-        for (java.nio.file.Path entry : entries(file)) {
-          delete(entry, true);
-        }
-      }
-      Files.delete(file);
-      return true;
-    } catch (NoSuchFileException e) {
-      return false;
-    }
-  }
-
-  private static List<java.nio.file.Path> entries(java.nio.file.Path directory) throws IOException {
+  static List<java.nio.file.Path> entries(java.nio.file.Path directory) throws IOException {
     List<java.nio.file.Path> entries = new ArrayList<>();
     try (DirectoryStream<java.nio.file.Path> stream = Files.newDirectoryStream(directory)) {
       stream.forEach(entries::add);
@@ -306,6 +293,9 @@ public final class CurvefsFileSystem extends FileSystem {
           }
           List<FileStatus> statuses = new ArrayList<>();
           for (java.nio.file.Path entry : entries(file)) {
+            if (RecursiveDelete.isDeleted(entry)) {
+              continue;
+            }
             try {
               statuses.add(status(child(path, entry.getFileName().toString()), entry));
             } catch (NoSuchFileException e) {

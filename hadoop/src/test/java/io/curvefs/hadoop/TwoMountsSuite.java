@@ -314,4 +314,57 @@ class TwoMountsSuite {
     bash("until umount -n $local; do ((SECONDS < 120)); sleep 0.2; done");
     assertThatThrownBy(() -> write(bound, "new", "")).hasMessageContaining("not mounted");
   }
+
+  @Test
+  void a_late_task_neither_fails_a_delete_nor_sees_a_part_of_the_tree() throws Exception {
+    bash("mkdir -p tree/late; touch tree/a{10..40} tree/z");
+    ExecutorService other = Executors.newSingleThreadExecutor();
+    CyclicBarrier start = new CyclicBarrier(2);
+    Future<Boolean> seesPart =
+        other.submit(
+            () -> {
+              start.await();
+              for (int i = 0; there.exists(path("tree/a10")); i++) {
+                var unused = new File(THERE, directory.getName() + "/tree/late/" + i).mkdir();
+              }
+              return there.exists(path("tree/z"));
+            });
+    other.shutdown();
+    start.await();
+
+    assertThat(here.delete(path("tree"), true)).isTrue();
+
+    assertThat(seesPart.get()).isFalse();
+    assertThat(bash("ls -A")).isEmpty();
+  }
+
+  @Test
+  void the_remains_of_a_killed_delete_are_hidden_and_go_with_the_next_one() throws Exception {
+    bash("mkdir -p .curvefs-deleting-00000000-{gone,again}/a again/b .curvefs-deleting-notes");
+    assertThat(here.listStatus(directory)).hasSize(2);
+
+    assertThat(here.delete(path("gone"), true)).isFalse();
+    assertThat(here.delete(path("again"), true)).isTrue();
+
+    assertThat(bash("ls -A")).isEqualTo(".curvefs-deleting-notes");
+  }
+
+  @Test
+  void a_delete_spares_the_hidden_tree_of_another_user() throws Exception {
+    bash("mkdir -p {.curvefs-deleting-00000000-,}tree/a; chown 1234 .curvefs-*");
+
+    assertThat(here.delete(path("tree"), true)).isTrue();
+
+    assertThat(bash("find . -name a")).isEqualTo("./.curvefs-deleting-00000000-tree/a");
+    bash("rm -r .curvefs-*");
+  }
+
+  @Test
+  void a_tree_with_the_longest_name_is_deleted() throws Exception {
+    write(here, "n".repeat(255) + "/file", "");
+
+    assertThat(here.delete(path("n".repeat(255)), true)).isTrue();
+
+    assertThat(bash("ls -A")).isEmpty();
+  }
 }

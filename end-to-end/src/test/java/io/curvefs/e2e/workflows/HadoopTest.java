@@ -10,6 +10,7 @@ import io.curvefs.e2e.fixture.Shell;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -61,6 +62,37 @@ class HadoopTest {
     assertThat(results.lines())
         .filteredOn(line -> line.startsWith("ABORTED"))
         .allMatch(line -> line.contains("less than or equal to page size: 1"));
+  }
+
+  @Test
+  void a_user_deletes_a_tree_entirely_or_not_at_all_and_the_trash_keeps_its_path()
+      throws IOException {
+    Cluster cluster = SharedCluster.get();
+    String name = here.fileSystem();
+    cluster.fs("set", name, "--trash", "1d").ok();
+    Shell.bash(
+        here.path("team"),
+        """
+        mkdir -p {own,locked,sticky}/z saved/z .curvefs-deleting-00000000-..
+        rmdir .curvefs-*
+        touch {own,locked,sticky}/{a,z/file}
+        chown -R nobody .; chown -R root {locked,sticky}/z; chmod 1777 sticky/z
+        """);
+    Shell.run(Checkout.CURVEFS, "snapshot", "create", here.path("team/saved/z"), "v1").ok();
+    cluster.run(List.of("quota", "set", name, "/team", "--inodes", "1")).ok();
+    // The capability lets the user read the class path.
+    String asUser =
+        "; setpriv --reuid nobody --inh-caps +dac_read_search --ambient-caps +dac_read_search ";
+    String remove =
+        "org.apache.hadoop.fs.FsShell -rm -r curvefs://" + name + "/team/{own,locked,sticky,saved}";
+
+    assertThat(Shell.inMountNamespace(java().replace("; ", asUser) + remove, here).err())
+        .contains("locked: Permission denied", "sticky: Permission denied", "not empty");
+
+    assertThat(Shell.bash(there.root(), "ls -A | xargs; echo */a").lines())
+        .containsExactly("locked saved sticky", "locked/a sticky/a");
+    cluster.trash("restore", name, "/team/own", "/team/.curvefs-deleting-00000000-..").ok();
+    assertThat(there.path("own/z/file")).exists();
   }
 
   @Tag("long")
