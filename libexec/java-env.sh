@@ -249,6 +249,7 @@ curvefs_java() {
   flags=(-Xss768k -XX:MaxDirectMemorySize=64g "-Xmx${heap}m" -XX:+ExitOnOutOfMemoryError -Xshare:auto
     -Dsun.jnu.encoding=UTF-8 -Dio.netty.tryReflectionSetAccessible=false --enable-native-access=ALL-UNNAMED
     -Dcurvefs.home="$CURVEFS_HOME" "${compiler[@]+"${compiler[@]}"}")
+  flags+=(-Dsun.net.inetaddr.ttl=5) # S3 spreads its load by changing its addresses; the default is 30 s
   user_selects_collector || flags+=("${collector[@]}")
   archive=$(class_archive "$java" "$CURVEFS_LIB")
   # The archive needs compressed object pointers, which ZGC and heaps of about 32 GiB or more do not have.

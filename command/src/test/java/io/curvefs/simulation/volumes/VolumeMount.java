@@ -57,7 +57,7 @@ final class VolumeMount {
             namespace,
             meta,
             (number, timeout) -> gateway.open(process, timeout),
-            new HostIdentity(process.name(), "boot" + boot),
+            new HostIdentity(List.of(process.name()), "boot" + boot),
             DataMount.newBuffer(process),
             COMMIT_AGE,
             kernelCache,

@@ -312,4 +312,10 @@ class JavaFlagsTest {
     assertThat(nobody.oneLineError()).startsWith("mount.curvefs: ");
     assertThat(nobody.out()).isEmpty();
   }
+
+  @Test
+  void addresses_are_cached_for_five_seconds_unless_the_user_overrides_that() {
+    assertThat(mount("-Dsun.net.inetaddr.ttl=60", "ro"))
+        .containsSubsequence("-Dsun.net.inetaddr.ttl=5", "-Dsun.net.inetaddr.ttl=60");
+  }
 }

@@ -33,12 +33,19 @@ final class UpdatedbExclusion {
     return Path.of(System.getenv().getOrDefault("CURVEFS_UPDATEDB_CONF", "/etc/updatedb.conf"));
   }
 
-  /** Edits an updatedb.conf(5), if it exists and this process may write it. Only logs a failure. */
+  /**
+   * Edits an updatedb.conf(5), if it exists and this process is root or may write it. Only logs a
+   * failure, such as a read-only /etc.
+   */
   static void addTo(Path configuration) {
-    if (!Files.isRegularFile(configuration) || !Files.isWritable(configuration)) {
+    if (!Files.isRegularFile(configuration)) {
       return;
     }
     try {
+      if (!Files.isWritable(configuration)
+          && (int) Files.getAttribute(Path.of("/proc/self"), "unix:uid") != 0) {
+        return;
+      }
       Path file = configuration.toRealPath();
       if (Files.size(file) > FILE_BYTES_MAX) {
         throw new IOException("the file is too large");

@@ -3,12 +3,17 @@ package io.curvefs.client.mount;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import ch.qos.logback.classic.Logger;
+import ch.qos.logback.classic.spi.ILoggingEvent;
+import ch.qos.logback.core.read.ListAppender;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.slf4j.LoggerFactory;
 
 class UpdatedbExclusionTest {
   @TempDir Path directory;
@@ -49,5 +54,30 @@ class UpdatedbExclusionTest {
     assertThat(link).isSymbolicLink().hasContent("PRUNEFS=\"fuse.curvefs\"");
     assertThat(old).hasContent("PRUNEFS=\"\"");
     assertThat(Files.getPosixFilePermissions(file)).isEqualTo(Files.getPosixFilePermissions(old));
+  }
+
+  @Test
+  @Tag("root")
+  void a_read_only_file_causes_a_warning_only_if_it_lacks_the_type() throws Exception {
+    Path complete = Files.writeString(directory.resolve("complete"), "PRUNEFS=\"fuse.curvefs\"");
+    Path lacking = Files.writeString(directory.resolve("lacking"), "PRUNEFS=\"nfs\"");
+    Logger logger = (Logger) LoggerFactory.getLogger(UpdatedbExclusion.class);
+    ListAppender<ILoggingEvent> logged = new ListAppender<>();
+    logged.start();
+    run("mount", "-n", "-o", "bind,ro", directory.toString(), directory.toString());
+    logger.addAppender(logged);
+    try {
+      UpdatedbExclusion.addTo(complete);
+      UpdatedbExclusion.addTo(lacking);
+    } finally {
+      logger.detachAppender(logged);
+      run("umount", "-nl", directory.toString());
+    }
+
+    assertThat(logged.list).singleElement().asString().contains("WARN", "cannot edit " + lacking);
+  }
+
+  private static void run(String... command) throws Exception {
+    assertThat(new ProcessBuilder(command).start().waitFor()).isZero();
   }
 }

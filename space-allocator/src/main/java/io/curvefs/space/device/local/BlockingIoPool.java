@@ -139,8 +139,14 @@ final class BlockingIoPool {
     }
   }
 
-  /** Runs a call that changes the device, and reports it if it may still take effect afterwards. */
-  <T> T runWrite(String what, UnansweredWriteListener listener, BlockingCall<T> call)
+  /**
+   * Runs a call that changes the device, and reports it if it may still take effect afterwards.
+   *
+   * @param resendNanos after this time the driver may have sent a second copy, so the call's result
+   *     says nothing about the first
+   */
+  <T> T runWrite(
+      String what, long resendNanos, UnansweredWriteListener listener, BlockingCall<T> call)
       throws IOException {
     AtomicReference<WriteState> state = new AtomicReference<>(WriteState.QUEUED);
     try {
@@ -150,12 +156,19 @@ final class BlockingIoPool {
             if (!state.compareAndSet(WriteState.QUEUED, WriteState.UNANSWERED)) {
               throw timeout(what + " did not start", timeoutNanos);
             }
+            long start = System.nanoTime();
+            Runnable onReply =
+                () -> {
+                  if (System.nanoTime() - start < resendNanos) {
+                    state.set(WriteState.OVER);
+                  }
+                };
             try {
               T result = call.run();
-              state.set(WriteState.OVER);
+              onReply.run();
               return result;
             } catch (RejectedIoException e) {
-              state.set(WriteState.OVER);
+              onReply.run();
               throw e;
             }
           });

@@ -76,6 +76,7 @@ public final class LocalDevice implements BlockDevice {
 
   private final AtomicBoolean closed = new AtomicBoolean();
   private final Duration writeDelayMax;
+  private final long resendNanos;
   private volatile boolean discards;
   private volatile long size;
 
@@ -100,6 +101,7 @@ public final class LocalDevice implements BlockDevice {
     this.reads = new AioReader(directDescriptor, ioPool);
     this.discards = options.discards() && mapping.mayDiscard();
     this.writeDelayMax = mapping.writeDelayMax();
+    this.resendNanos = mapping.resendNanos();
   }
 
   /**
@@ -223,6 +225,7 @@ public final class LocalDevice implements BlockDevice {
       requireOpen();
       ioPool.runWrite(
           "a write",
+          resendNanos,
           listener,
           () -> {
             transfers.write(address, range.length(), offset);
@@ -296,7 +299,11 @@ public final class LocalDevice implements BlockDevice {
       long piece = Math.min(DISCARD_BYTES_MAX, range.end() - at);
       requireOpen();
       discards =
-          ioPool.runWrite("a discard", listener, () -> kind.discard(name, descriptor, from, piece));
+          ioPool.runWrite(
+              "a discard",
+              resendNanos,
+              listener,
+              () -> kind.discard(name, descriptor, from, piece));
     }
     return discards;
   }

@@ -23,10 +23,19 @@ import java.util.List;
  * @param isExclusive whether curve-nbd is known to run without {@code --no-exclusive}. It then
  *     caches unallocated chunks as zeros, and nothing keeps other hosts from writing to them
  * @param writeDelayMax see {@link io.curvefs.space.device.BlockDevice#writeDelayMax}
+ * @param resendNanos the earliest time after which the kernel sends a request again on another
+ *     connection. NBD cannot cancel the first copy
  */
-record NbdMapping(boolean mayDiscard, boolean isExclusive, Duration writeDelayMax) {
+record NbdMapping(
+    boolean mayDiscard, boolean isExclusive, Duration writeDelayMax, long resendNanos) {
   /** No known restrictions. */
-  static final NbdMapping NONE = new NbdMapping(true, false, Duration.ZERO);
+  static final NbdMapping NONE = new NbdMapping(true, false, Duration.ZERO, Long.MAX_VALUE);
+
+  /** The default of the block layer. */
+  private static final Duration KERNEL_TIMEOUT = Duration.ofSeconds(30);
+
+  /** A timeout can expire this much too early. */
+  private static final Duration KERNEL_TICK_MAX = Duration.ofMillis(10);
 
   private static final String CURVE_NBD = "curve-nbd";
 
@@ -83,15 +92,19 @@ record NbdMapping(boolean mayDiscard, boolean isExclusive, Duration writeDelayMa
     return new NbdMapping(
         mayDiscard && other.mayDiscard,
         isExclusive || other.isExclusive,
-        writeDelayMax.compareTo(other.writeDelayMax) > 0 ? writeDelayMax : other.writeDelayMax);
+        writeDelayMax.compareTo(other.writeDelayMax) > 0 ? writeDelayMax : other.writeDelayMax,
+        Math.min(resendNanos, other.resendNanos));
   }
 
   private static NbdMapping ofNbdDevice(Path root, Path device) throws IOException {
+    Duration timeout = kernelTimeout(device);
+    long resendNanos =
+        (timeout.isZero() ? KERNEL_TIMEOUT : timeout).minus(KERNEL_TICK_MAX).toNanos();
     Path namespace = root.resolve("proc/self/ns/pid");
     if (!Files.readSymbolicLink(namespace).toString().equals(INITIAL_PID_NAMESPACE)) {
       // In a container, the pid refers to another process or to none, so assume that it may be
       // curve-nbd.
-      return new NbdMapping(false, false, kernelTimeout(device));
+      return new NbdMapping(false, false, timeout, resendNanos);
     }
     String process = Files.readString(device.resolve("pid")).strip();
     Path commandLine = root.resolve("proc/" + process + "/cmdline");
@@ -100,8 +113,8 @@ record NbdMapping(boolean mayDiscard, boolean isExclusive, Duration writeDelayMa
             ? List.of(Files.readString(commandLine, StandardCharsets.ISO_8859_1).split("\0"))
             : List.of(); // for example nbd-client, which exits after setup
     return isCurve(command)
-        ? new NbdMapping(false, !command.contains("--no-exclusive"), timeout(command))
-        : NONE;
+        ? new NbdMapping(false, !command.contains("--no-exclusive"), timeout(command), resendNanos)
+        : new NbdMapping(true, false, Duration.ZERO, resendNanos);
   }
 
   private static boolean isCurve(List<String> command) {

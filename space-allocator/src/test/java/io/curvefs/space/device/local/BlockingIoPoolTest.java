@@ -120,6 +120,7 @@ class BlockingIoPoolTest {
             () ->
                 full.runWrite(
                     "a write",
+                    Long.MAX_VALUE,
                     unanswered::add,
                     () -> {
                       throw RejectedIoException.classify(Errno.ENOSPC, "full");
@@ -130,7 +131,7 @@ class BlockingIoPoolTest {
     BlockingIoPool slept =
         new BlockingIoPool(
             "file:///x", Duration.ofSeconds(30), () -> lease.getAndAdd(PATIENT_NANOS));
-    assertThatThrownBy(() -> slept.runWrite("a write", unanswered::add, () -> true))
+    assertThatThrownBy(() -> slept.runWrite("a write", Long.MAX_VALUE, unanswered::add, () -> true))
         .hasMessageContaining("did not start");
     assertThat(unanswered).isEmpty();
   }

@@ -15,6 +15,9 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -169,5 +172,27 @@ class NbdMappingTest {
     try (BlockDevice device = IdentityCheckedDevice.of(open(), DeviceOptions.DEFAULT)) {
       return device.mappingWarning().orElse("");
     }
+  }
+
+  @Test
+  void a_successful_write_stays_unanswered_if_the_kernel_may_have_sent_it_twice()
+      throws IOException {
+    servedBy("nbd-client", "host", "/dev/nbd0");
+    assertThat(unansweredCopies()).isEmpty();
+
+    Files.writeString(nbd.resolve("queue/io_timeout"), "10\n");
+    assertThat(unansweredCopies()).hasSize(2).noneMatch(BooleanSupplier::getAsBoolean);
+
+    Files.delete(nbd.resolve("pid"));
+    assertThat(unansweredCopies()).as("on another driver").isEmpty();
+  }
+
+  private List<BooleanSupplier> unansweredCopies() throws IOException {
+    List<BooleanSupplier> copies = new ArrayList<>();
+    try (BlockDevice device = open()) {
+      device.write(Blocks.random(1 << 20, 1), 0, copies::add);
+      assertThat(device.discard(0, 1 << 20, copies::add)).isTrue();
+    }
+    return copies;
   }
 }

@@ -14,7 +14,6 @@ import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.WriteIntent;
 import io.curvefs.proto.WriterHold;
-import io.curvefs.proto.WriterHost;
 import io.curvefs.runtime.rpc.Deadline;
 import io.curvefs.slice.FormatHold;
 import java.time.Duration;
@@ -96,15 +95,18 @@ public final class HeldSpaceClient implements WriteIntentStore {
   }
 
   /** Releases the space of this host's earlier boots, and returns it. */
-  List<HostHold> releaseEarlierBoots(WriterHost self) throws ErrorCodeException {
-    return self.getMachine().isEmpty()
-        ? List.of()
-        : release(
-            self.getMachine(),
-            hold ->
-                !hold.getHasSession()
-                    && hold.getHost().getName().equals(self.getName())
-                    && !hold.getHost().getBoot().equals(self.getBoot()));
+  List<HostHold> releaseEarlierBoots(HostIdentity self) throws ErrorCodeException {
+    List<HostHold> released = new ArrayList<>();
+    for (String machine : self.machines()) {
+      released.addAll(
+          release(
+              machine,
+              hold ->
+                  !hold.getHasSession()
+                      && hold.getHost().getName().equals(meta.host())
+                      && !hold.getHost().getBoot().equals(self.boot())));
+    }
+    return released;
   }
 
   private List<HostHold> release(String machine, Predicate<WriterHold> isOver)

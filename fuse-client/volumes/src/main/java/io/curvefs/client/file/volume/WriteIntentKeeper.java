@@ -32,6 +32,7 @@ final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
   private static final int HOSTS_LOGGED_MAX = 3;
 
   private final MetaClient meta;
+  private final HostIdentity host;
   private final Scheduler scheduler;
   private final HeldSpaceClient held;
   private final WriteIntents intents;
@@ -46,6 +47,7 @@ final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
 
   WriteIntentKeeper(MetaClient meta, VolumeDevices devices, HostIdentity host) {
     this.meta = meta;
+    this.host = host;
     this.scheduler = meta.scheduler();
     this.held = new HeldSpaceClient(meta);
     WriteIntent template =
@@ -102,7 +104,7 @@ final class WriteIntentKeeper implements AutoCloseable, HandoverParticipant {
           meta.refreshFileSystem(); // the end of a hold starts no routing epoch
         }
         if (held.enable()) {
-          for (HostHold hold : held.releaseEarlierBoots(intents.host())) {
+          for (HostHold hold : held.releaseEarlierBoots(host)) {
             log.info(
                 "released {} that writes from before this host's reboot could reach",
                 ByteSize.text(hold.reachableBytes()));

@@ -11,7 +11,6 @@ import io.curvefs.id.SessionId;
 import io.curvefs.proto.EndWriteIntents;
 import io.curvefs.proto.Reserve;
 import io.curvefs.proto.WriteIntent;
-import io.curvefs.proto.WriterHost;
 import io.curvefs.space.BlockRange;
 import io.curvefs.space.device.UnansweredWriteListener;
 import java.io.IOException;
@@ -109,10 +108,6 @@ final class WriteIntents {
           new UnansweredWrite(
               write, () -> wasInFlight && devices.hasCompletedEarlierWrites(volume), List.of()));
     }
-  }
-
-  WriterHost host() {
-    return template.getHost();
   }
 
   boolean isEnabled() {
