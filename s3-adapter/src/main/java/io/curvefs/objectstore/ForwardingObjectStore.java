@@ -51,6 +51,11 @@ public abstract class ForwardingObjectStore implements ObjectStore {
   }
 
   @Override
+  public boolean keepsOldVersions(String prefix) {
+    return store.keepsOldVersions(prefix);
+  }
+
+  @Override
   public ObjectStoreMetrics metrics() {
     return store.metrics();
   }

@@ -145,6 +145,16 @@ public interface ObjectStore extends AutoCloseable {
     return objects;
   }
 
+  /**
+   * Whether deleted objects below a prefix are known to stay for ever as old versions. Blocks the
+   * calling thread, but does not retry.
+   *
+   * @return false also if the bucket's settings cannot be read
+   */
+  default boolean keepsOldVersions(String prefix) {
+    return false;
+  }
+
   /** Returns this store's request counters. */
   ObjectStoreMetrics metrics();
 

@@ -15,6 +15,7 @@ import io.curvefs.objectstore.S3RequestOptions;
 import io.curvefs.proto.BucketOptions;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.CreateFsRequest;
+import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.ObjectStoreConfig;
 import java.io.IOException;
 import java.util.UUID;
@@ -151,8 +152,9 @@ final class FsCreateCommand extends FileSystemArgumentCommand {
         resolver.inRegion(requested, false, location -> createAt(client, request, location));
     System.out.println("created '" + name + "' in bucket " + named + " at " + checked.display());
     ObjectOwnershipClient.warnAboutIgnoredSettings(client, request.build());
-    BucketRequestOptions.warnAboutBatchDeletion(
-        name, client.route(name, CommandTimeouts.LONG).getFileSystem().getObjectStore());
+    FileSystem created = client.route(name, CommandTimeouts.LONG).getFileSystem();
+    BucketRequestOptions.warnAboutBatchDeletion(name, created.getObjectStore());
+    StorageCostWarnings.print(client, created);
     BucketBackupClient.warnAboutEarlierBackups(client, name, request.getObjectStore());
   }
 

@@ -32,8 +32,11 @@ final class FsInfoCommand extends FileSystemArgumentCommand {
 
   @Override
   public Integer call() throws IOException {
-    FileSystemStatus status =
-        FileSystemStatusReport.fetch(this, name, CommandTimeouts.SHORT_TIMEOUT).get(0);
+    FileSystemStatus status;
+    try (AdminClient client = connect()) {
+      status = client.fileSystems(name, CommandTimeouts.SHORT_TIMEOUT).get(0);
+      StorageCostWarnings.print(client, status.getFileSystem());
+    }
     JsonObject described = FileSystemStatusReport.describe(status);
     addUsage(described, status.getFileSystem());
     if (json) {

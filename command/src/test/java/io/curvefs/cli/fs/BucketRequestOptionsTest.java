@@ -210,4 +210,60 @@ class BucketRequestOptionsTest extends InspectionFixture {
       assertThat(info("plain").get("small_writes").asString()).isEqualTo("off");
     }
   }
+
+  @ParameterizedTest
+  @CsvSource({"builtin", "sdk"})
+  @Tag("extended")
+  void old_versions_cause_a_warning_unless_a_rule_expires_them_or_may_do_so(String client) {
+    String name = "versions-" + client;
+    assertThat(createStrict(name, "--sse=s3", "--s3-client=" + client).err())
+        .doesNotContain("versioned");
+    s3.bucket("strict").enableVersioning();
+    assertThat(createStrict(name + "2", "--sse=s3").err()).contains("is versioned");
+    String rule =
+        "<Rule><Status>Enabled</Status><Filter/><NoncurrentVersionExpiration>"
+            + "<NoncurrentDays>3</NoncurrentDays></NoncurrentVersionExpiration></Rule>";
+    String filtered = rule.replace("<Filter/>", "<Filter>%s</Filter>");
+    String uuid = info(name).get("uuid").asString();
+    String useless =
+        rule.replace("Enabled", "Disabled")
+            + rule.replace("Expiration", "Transition")
+            + rule.replace(
+                "<NoncurrentDays>",
+                "<NewerNoncurrentVersions>1</NewerNoncurrentVersions><NoncurrentDays>")
+            + filtered.formatted("<Prefix>" + uuid + "/clusters/</Prefix>")
+            + filtered.formatted("<ObjectSizeLessThan>9</ObjectSizeLessThan>")
+            + filtered.formatted("<Tag><Key>a</Key><Value>b</Value></Tag>");
+
+    assertThat(warningsWith(name, "")).contains("is versioned", uuid);
+    assertThat(warningsWith(name, useless)).contains("is versioned");
+    assertThat(warningsWith(name, useless + rule)).isEmpty();
+    assertThat(warningsWith(name, filtered.formatted("<Prefix>" + uuid + "/</Prefix>"))).isEmpty();
+    assertThat(warningsWith(name, "<malformed")).isEmpty();
+    s3.beforeRequest(
+        request -> {
+          if (request.query().containsKey("lifecycle")) {
+            throw new S3ErrorResponse(403, "AccessDenied");
+          }
+        });
+    assertThat(warningsWith(name, "")).isEmpty();
+  }
+
+  private String warningsWith(String name, String lifecycleRules) {
+    s3.bucket("strict").setLifecycleRules(lifecycleRules);
+    Said said = curvefs("fs", "info", name);
+    assertSucceeded(said);
+    return said.err();
+  }
+
+  @Test
+  void a_storage_class_with_minimum_charges_causes_a_warning() {
+    assertThat(createStrict("cold", "--sse=s3", "--storage-class=STANDARD_IA").err())
+        .contains("30 days and 128 KB");
+    assertThat(curvefs("fs", "set", "cold", "--storage-class=GLACIER_IR").err())
+        .contains("90 days");
+    assertThat(curvefs("fs", "info", "cold").err()).contains("90 days");
+    assertSucceeded(curvefs("fs", "set", "cold", "--storage-class", ""));
+    assertThat(curvefs("fs", "info", "cold").err()).isEmpty();
+  }
 }

@@ -59,6 +59,10 @@ class AdministratorGuidesTest {
                 block("s3.md", "list-object-versions"),
                 TESTS + "command/CephRgwContractTest.java",
                 "list-object-versions")
+            .runElsewhere(
+                block("s3.md", "put-bucket-lifecycle-configuration"),
+                TESTS + "command/MinioContractTest.java",
+                "put-bucket-lifecycle-configuration")
             .then("sudo curvefs fs delete train --yes")
             .then("while sudo curvefs fs list | grep '^train'; do sleep 1; done");
     return install(run)

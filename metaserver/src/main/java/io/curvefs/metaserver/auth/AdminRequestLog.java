@@ -182,6 +182,7 @@ final class AdminRequestLog {
           RENEW_HOLD,
           GET_HOLDS,
           FIND_BACKUPS,
+          CHECK_OLD_VERSIONS,
           KIND_NOT_SET ->
           false;
     };

@@ -230,6 +230,11 @@ public final class CoordinatorService {
       case FIND_BACKUPS ->
           coordinator.read(
               tables -> backups.findSameName(tables.requireFileSystem(request.getFindBackups())));
+      case CHECK_OLD_VERSIONS ->
+          coordinator.read(
+              tables ->
+                  backups.checkOldVersions(
+                      tables.requireFileSystem(request.getCheckOldVersions())));
       case SET_BUCKET_KEYS -> buckets.setKeys(leaderTerm, request.getSetBucketKeys());
       case SET_READ_ONLY_KEYS -> buckets.setReadOnlyKeys(leaderTerm, request.getSetReadOnlyKeys());
       case SET_BUCKET ->

@@ -246,6 +246,11 @@ public abstract class CoordinatorFixture {
               }
 
               @Override
+              public boolean keepsOldVersions(FileSystem fileSystem) {
+                return false;
+              }
+
+              @Override
               public List<FoundBackup> findSameName(FileSystem fileSystem) {
                 return List.of();
               }

@@ -280,6 +280,15 @@ public final class S3ObjectStore implements ObjectStore {
   }
 
   @Override
+  public boolean keepsOldVersions(String prefix) {
+    try {
+      return OldVersionCheck.neverExpire(clients.current().objects(), prefix);
+    } catch (IOException | RuntimeException e) { // for example, the keys may not read the settings
+      return false;
+    }
+  }
+
+  @Override
   public ObjectStoreMetrics metrics() {
     return metrics;
   }

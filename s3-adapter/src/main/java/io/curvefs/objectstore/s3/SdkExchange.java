@@ -44,7 +44,7 @@ final class SdkExchange {
 
   /** The parameters that select an operation, which the SDK adds itself. */
   private static final Set<String> OPERATION_PARAMETERS =
-      Set.of("list-type", "versions", "versioning");
+      Set.of("list-type", "versions", "versioning", "lifecycle");
 
   /** One TLS record. The JDK keeps a direct buffer of this size for each thread. */
   private static final int READ_BYTES = 16 << 10;
@@ -119,6 +119,10 @@ final class SdkExchange {
   private S3Response list(S3Client sdk, String bucket, AwsRequestOverrideConfiguration extras) {
     if (request.query().containsKey("versioning")) {
       return sdk.getBucketVersioning(r -> r.bucket(bucket).overrideConfiguration(extras));
+    }
+    if (request.query().containsKey("lifecycle")) {
+      return sdk.getBucketLifecycleConfiguration(
+          r -> r.bucket(bucket).overrideConfiguration(extras));
     }
     return request.query().containsKey("versions")
         ? sdk.listObjectVersions(r -> r.bucket(bucket).overrideConfiguration(extras))

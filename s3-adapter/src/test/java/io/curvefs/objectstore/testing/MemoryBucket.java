@@ -34,6 +34,7 @@ public final class MemoryBucket {
 
   private final Map<String, OpenUpload> uploads = new HashMap<>();
   private boolean versioned;
+  private String lifecycleRules = "";
   private long lastId;
 
   public MemoryBucket() {}
@@ -67,6 +68,15 @@ public final class MemoryBucket {
   /** Shifts the modification times of later objects. */
   public synchronized void advanceClock(Duration time) {
     clockOffset = clockOffset.plus(time);
+  }
+
+  /** Sets the XML of the rules that the bucket reports. It does not apply them. */
+  public synchronized void setLifecycleRules(String rules) {
+    lifecycleRules = rules;
+  }
+
+  synchronized String lifecycleRules() {
+    return lifecycleRules;
   }
 
   synchronized boolean isVersioned() {

@@ -93,6 +93,11 @@ final class MemoryS3Exchange {
     } else if (has("versioning") && !request.isWrite()) {
       String status = bucket.isVersioned() ? element("Status", "Enabled") : "";
       send(200, "<VersioningConfiguration>" + status + "</VersioningConfiguration>");
+    } else if (has("lifecycle") && !request.isWrite()) {
+      if (bucket.lifecycleRules().isEmpty()) {
+        throw new S3ErrorResponse(404, "NoSuchLifecycleConfiguration");
+      }
+      send(200, "<LifecycleConfiguration>" + bucket.lifecycleRules() + "</LifecycleConfiguration>");
     } else if (has("list-type")
         || (has("versions") && !quirks.contains(Quirk.NO_VERSION_LISTING))) {
       send(200, new MemoryBucketListing(bucket, request.query(), quirks, pageSize).toXml());

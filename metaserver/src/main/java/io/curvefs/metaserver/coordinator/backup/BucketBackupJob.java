@@ -71,6 +71,9 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
 
     /** Searches, for a bounded time, for backups under the same name that this cluster lacks. */
     List<FoundBackup> findSameName(FileSystem fileSystem) throws IOException;
+
+    /** Whether the bucket is known to keep the old versions of deleted blocks for ever. */
+    boolean keepsOldVersions(FileSystem fileSystem);
   }
 
   /** No backup was written, because the bucket has a later history. */
@@ -103,6 +106,7 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
     @Nullable Attempt requested;
     @Nullable Attempt running;
     @Nullable Attempt finished;
+    @Nullable CompletableFuture<Boolean> versionCheck;
     int failures;
     long retryAtNanos;
     String error = "";
@@ -320,6 +324,19 @@ public final class BucketBackupJob extends PeriodicCoordinatorJob {
           return reply.build();
         },
         workers);
+  }
+
+  /** Checks whether old versions expire. Concurrent requests share one check. Does not block. */
+  public synchronized CompletableFuture<CoordinateReply> checkOldVersions(FileSystem fileSystem)
+      throws ErrorCodeException {
+    BucketBackupChanges.requireEligible(fileSystem);
+    Attempts attempts = attemptsOf(fileSystem);
+    if (attempts.versionCheck == null || attempts.versionCheck.isDone()) {
+      attempts.versionCheck =
+          CompletableFuture.supplyAsync(() -> runner.keepsOldVersions(fileSystem), workers);
+    }
+    return attempts.versionCheck.thenApply(
+        keeps -> CoordinateReply.newBuilder().setKeepsOldVersions(keeps).build());
   }
 
   /** Returns the status of a file system that owns objects. */

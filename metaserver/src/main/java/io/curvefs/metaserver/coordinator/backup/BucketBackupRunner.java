@@ -18,6 +18,7 @@ import io.curvefs.metaserver.hold.BackupHolds;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.objectstore.BackupHistory;
 import io.curvefs.objectstore.BucketOwnership;
+import io.curvefs.objectstore.ObjectKeys;
 import io.curvefs.objectstore.ObjectStoreException;
 import io.curvefs.proto.BackUpNowRequest;
 import io.curvefs.proto.BackupHold;
@@ -113,6 +114,15 @@ public final class BucketBackupRunner implements BucketBackupJob.Runner {
         fileSystem.getName(),
         present,
         () -> coordinator.scheduler().nanoTime() - end < 0);
+  }
+
+  @Override
+  public boolean keepsOldVersions(FileSystem fileSystem) {
+    try {
+      return stores.of(fileSystem).keepsOldVersions(ObjectKeys.data(fileSystem.getUuid()));
+    } catch (IOException e) {
+      return false;
+    }
   }
 
   private Instant now() {
