@@ -38,7 +38,9 @@ final class CoordinatorAccessPolicy {
     return switch (request.getKindCase()) {
       case GET_ROUTING -> covers(grant, request.getGetRouting().getFileSystem(), tables);
       case LIST_FS -> covers(grant, request.getListFs().getName(), tables);
-      case CHECK_OLD_VERSIONS -> covers(grant, request.getCheckOldVersions(), tables);
+      case CHECK_OLD_VERSIONS ->
+          !request.getCheckOldVersions().isEmpty()
+              && covers(grant, request.getCheckOldVersions(), tables);
       case LIST_CLIENTS -> covers(grant, request.getListClients().getName(), tables);
       case LIST_SITES -> covers(grant, request.getListSites().getName(), tables);
       case RANK_JOBS -> covers(grant, request.getRankJobs().getFileSystem(), tables);
