@@ -38,6 +38,7 @@ record PermittedGrowth(String pattern, long max, String limit) {
           mount(
               "CachedDirectory(.ListedRange)?|PackedMap(.Block)?|WindowEntry", 2000, "known_files"),
           mount("meta.(cache|table).*Lambda.*", 2000, "one for each WindowEntry"),
+          mount("ListedPage", 25_000, "DirectoryOffsetIndex.BYTES_MAX"),
           mount("ListingState", 1 << 14, "CacheExpiry.LISTINGS_MAX"),
           mount("ListingFilter.Known", 100_000, "ListingFilter.KNOWN_MAX"),
           mount("PageKey", 32, "SharedPageRequests.PAGES_MAX"),

@@ -272,12 +272,51 @@ class LinuxEdgeCasesTest {
                         break
                     names[at] = ctypes.string_at(entry + 19)
                 right, before = 0, listings()
-                for at in random.Random(1).choices(list(names), k=100) + [max(names), 5] * 10:
+                for at in [list(names)[5], list(names)[-1]] * 10 + random.Random(1).choices(list(names)[1:], k=100):
                     libc.seekdir(directory, ctypes.c_long(at))
                     right += ctypes.string_at(libc.readdir(directory) + 19) == names[at]
                 print(len(names), right, listings() - before)
                 """))
-        .isEqualTo("2103 120 3\n"); // two pages, and one request to find the end of the first
+        .isEqualTo("2103 120 2\n"); // two pages
+  }
+
+  @Test
+  void an_unknown_directory_offset_is_an_error_and_not_the_end_of_the_listing() {
+    assertThat(
+            python(
+                here,
+                """
+                directory = os.open('.', os.O_RDONLY)
+                os.lseek(directory, 1 << 62, os.SEEK_SET)
+                print(said(libc.getdents64(directory, ctypes.create_string_buffer(256), 256)))
+                """))
+        .isEqualTo("EINVAL\n");
+  }
+
+  @Test
+  void a_loop_that_reopens_a_directory_and_removes_what_it_lists_meets_every_file() {
+    assertThat(
+            python(
+                here,
+                """
+                import struct
+                for i in range(60): os.mknod('sample-%02d' % i)
+                buffer, offset, size, met = ctypes.create_string_buffer(256), 0, 1, 0
+                while size > 0:
+                    directory = os.open('.', os.O_RDONLY)
+                    os.lseek(directory, offset, os.SEEK_SET)
+                    size, at = libc.getdents64(directory, buffer, len(buffer)), 0
+                    os.close(directory)
+                    while at < size:
+                        offset, length = struct.unpack_from('qH', buffer, at + 8)
+                        name = buffer[at + 19:at + length].split(bytes(1))[0]
+                        at += length
+                        if name.startswith(b'sample'):
+                            os.remove(name)
+                            met += 1
+                print(size, met)
+                """))
+        .isEqualTo("0 60\n");
   }
 
   @Test

@@ -67,7 +67,8 @@ public enum RecordKind {
 
   /**
    * Bytes, for a page of a listing: handle, position of the first entry (64 bits each), number of
-   * entries, 1 if it is the last page (32 bits each), and the last name.
+   * entries, 1 if it is the last page (32 bits each), and the last name. Only workers up to release
+   * 0.8 write this kind and the next.
    */
   DIRECTORY_PAGE(18),
 
@@ -105,6 +106,22 @@ public enum RecordKind {
    * the device has given it up.
    */
   VOLUME_WRITE(26),
+
+  /**
+   * Replaces a {@link #DIRECTORY_HANDLE} at its first read, with the same words. Release 0.8 thus
+   * fails the listing, instead of taking its offset for a position past the end.
+   */
+  LISTING_HANDLE(27),
+
+  /**
+   * Bytes, for a page of a handle's last read: handle, inode, position of the first entry (64 bits
+   * each), the preceding and the last name (each after its length in 32 bits), and the FNV-1a hash
+   * of each name (64 bits each).
+   */
+  LISTING_PAGE(28),
+
+  /** Bytes: like {@link #LISTING_PAGE}, with a serial number in place of the handle. */
+  RECENT_PAGE(29),
 
   // ---- the session: 40 to 69 ----
 

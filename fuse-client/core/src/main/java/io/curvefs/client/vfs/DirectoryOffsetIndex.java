@@ -1,183 +1,84 @@
 package io.curvefs.client.vfs;
 
-import com.google.errorprone.annotations.CanIgnoreReturnValue;
-import com.google.protobuf.ByteString;
-import io.curvefs.proto.DirectoryEntry;
-import java.lang.ref.SoftReference;
-import java.util.ArrayList;
-import java.util.HashMap;
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.client.state.StateRecord;
+import io.curvefs.id.InodeId;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.function.ToIntFunction;
+import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Compactly records the positions that a directory listing has assigned to entries: for each page
- * its start-after name and its last name, and for each entry a 64-bit hash. Not thread-safe.
+ * The pages that the mount has listed most recently, in any directory. They lead from an offset to
+ * its place without a scan, even if its entry has been removed, and they survive the worker.
+ * Thread-safe.
  */
 final class DirectoryOffsetIndex {
-  /**
-   * Maximum number of hashes kept (8 MiB). The most recently visited pages keep theirs. In older
-   * pages, or under memory pressure, positions are assigned by counting the entries present when
-   * the page is revisited.
-   */
-  private static final int NAMES_MAX = 1 << 20;
+  /** About a million entries, or 20,000 small directories. The state holds as much again. */
+  static final int BYTES_MAX = 8 << 20;
 
-  private static final long FNV_OFFSET = 0xcbf29ce484222325L;
-  private static final long FNV_PRIME = 0x100000001b3L;
+  private static final int PAGE_OVERHEAD_BYTES = 300;
 
-  private final int namesMax;
-  private final List<ListingPage> pages = new ArrayList<>();
+  private final MountState state;
+  private final int bytesMax;
+  private final AtomicLong lastSerial = new AtomicLong();
 
-  /** Index of the first page whose hashes have not been discarded. */
-  private int firstKept;
+  /** Oldest first. */
+  @GuardedBy("this")
+  private final Map<ListedPage, StateRecord> pages = new LinkedHashMap<>();
 
-  private int namesKept;
+  @GuardedBy("this")
+  private int bytes;
 
-  /**
-   * Strong reference to the hashes of the last visited page, so that the listing misses no entry
-   * when it resumes.
-   */
-  @SuppressWarnings("UnusedVariable") // prevents garbage collection
-  private long @Nullable [] latest;
-
-  /** Whether the last page reaches the end of the directory. */
-  private boolean complete;
-
-  DirectoryOffsetIndex() {
-    this(NAMES_MAX);
+  DirectoryOffsetIndex(MountState state, int bytesMax) {
+    this.state = state;
+    this.bytesMax = bytesMax;
+    Map<Long, Map.Entry<ListedPage, StateRecord>> bySerial = new TreeMap<>();
+    for (StateRecord record : state.inherited(RecordKind.RECENT_PAGE)) {
+      ByteBuffer in = ByteBuffer.wrap(record.bytes()).order(ByteOrder.LITTLE_ENDIAN);
+      bySerial.put(in.getLong(), Map.entry(ListedPage.decode(in), record));
+    }
+    bySerial.forEach(
+        (serial, page) -> {
+          lastSerial.set(serial);
+          put(page.getKey(), page.getValue());
+        });
   }
 
-  /**
-   * Creates an empty index.
-   *
-   * @param namesMax the maximum number of hashes kept
-   */
-  DirectoryOffsetIndex(int namesMax) {
-    this.namesMax = namesMax;
+  void add(ListedPage page) {
+    put(page, state.addBytes(RecordKind.RECENT_PAGE, page.encode(lastSerial.incrementAndGet())));
   }
 
-  /**
-   * A page as it was first listed. No two pages are equal, because each has its own reference.
-   *
-   * @param number the position of its first entry
-   * @param after the name that precedes its first entry
-   */
-  record ListingPage(
-      long number,
-      ByteString after,
-      ByteString last,
-      int count,
-      SoftReference<long[]> hashReference) {
-    /** Returns the hashes of the names, or null if they have been discarded. */
-    long @Nullable [] hashes() {
-      return hashReference.get();
-    }
-
-    boolean contains(long wanted) {
-      return wanted >= number && wanted - number < count;
-    }
-
-    boolean endsBefore(ByteString name) {
-      return ByteString.unsignedLexicographicalComparator().compare(last, name) < 0;
-    }
-
-    /**
-     * Returns a function from a name to its position relative to the page's first entry, or to -1
-     * if it was not in the page. It must be called with the page's names in order.
-     */
-    ToIntFunction<ByteString> positions() {
-      long[] known = hashes();
-      if (known == null) {
-        int[] next = {0};
-        return name -> next[0] < count ? next[0]++ : -1;
-      }
-      Map<Long, Integer> byHash = new HashMap<>();
-      for (int position = 0; position < count; position++) {
-        byHash.put(known[position], position);
-      }
-      return name -> byHash.getOrDefault(hash(name), -1);
+  private synchronized void put(ListedPage page, StateRecord record) {
+    remove(page);
+    pages.put(page, record);
+    bytes += page.encodedBytes() + PAGE_OVERHEAD_BYTES;
+    while (bytes > bytesMax) {
+      remove(pages.keySet().iterator().next());
     }
   }
 
-  /** Resets the index when the listing restarts. */
-  void clear() {
-    pages.clear();
-    firstKept = 0;
-    namesKept = 0;
-    complete = false;
-  }
-
-  /** Returns the position after the last recorded entry. */
-  long end() {
-    return pages.isEmpty() ? 0 : last().number + last().count;
-  }
-
-  boolean complete() {
-    return complete;
-  }
-
-  /** Returns the name after which the next page starts. */
-  ByteString lastName() {
-    return pages.isEmpty() ? ByteString.EMPTY : last().last;
-  }
-
-  private ListingPage last() {
-    return pages.get(pages.size() - 1);
-  }
-
-  /** Assigns positions to the entries that follow {@link #lastName}. */
-  ListingPage add(List<DirectoryEntry> entries, boolean end) {
-    return add(
-        entries.isEmpty() ? lastName() : entries.get(entries.size() - 1).getName(),
-        entries.size(),
-        entries.stream().mapToLong(entry -> hash(entry.getName())).toArray(),
-        end);
-  }
-
-  /**
-   * Adds a page without its entries.
-   *
-   * @param hashes null if they are unknown
-   */
-  @CanIgnoreReturnValue
-  ListingPage add(ByteString last, int count, long @Nullable [] hashes, boolean end) {
-    ListingPage page = new ListingPage(end(), lastName(), last, count, new SoftReference<>(hashes));
-    if (hashes != null) {
-      latest = hashes;
+  @GuardedBy("this")
+  private void remove(ListedPage page) {
+    StateRecord record = pages.remove(page);
+    if (record != null) {
+      record.remove();
+      bytes -= page.encodedBytes() + PAGE_OVERHEAD_BYTES;
     }
-    pages.add(page);
-    complete = end || count == 0;
-    namesKept += page.count;
-    for (; namesKept > namesMax; firstKept++) {
-      ListingPage oldest = pages.get(firstKept);
-      oldest.hashReference.clear();
-      namesKept -= oldest.count;
-    }
-    return page;
   }
 
-  List<ListingPage> pages() {
-    return List.copyOf(pages);
+  /** Returns the newest page with an offset, or null. An older one may lack listed entries. */
+  @Nullable ListedPage find(InodeId directory, long offset) {
+    return ListedPage.lastWith(offset, pagesOf(directory));
   }
 
-  /** Returns the page that contains a position, which must be less than {@link #end}. */
-  ListingPage find(long number) {
-    int at = pages.size() - 1;
-    while (pages.get(at).number > number) {
-      at--;
-    }
-    ListingPage page = pages.get(at);
-    latest = page.hashes();
-    return page;
-  }
-
-  /** Successors read these hashes, so the function is part of the state's format. */
-  private static long hash(ByteString name) {
-    long hash = FNV_OFFSET;
-    for (int i = 0; i < name.size(); i++) {
-      hash = (hash ^ (name.byteAt(i) & 0xff)) * FNV_PRIME;
-    }
-    return hash;
+  private synchronized List<ListedPage> pagesOf(InodeId directory) {
+    return pages.keySet().stream().filter(page -> page.directory.equals(directory)).toList();
   }
 }

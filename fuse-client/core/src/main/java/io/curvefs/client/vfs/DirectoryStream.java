@@ -8,33 +8,36 @@ import io.curvefs.client.meta.DirectoryPage;
 import io.curvefs.client.meta.cache.ListingState;
 import io.curvefs.client.meta.namespace.ListingFilter;
 import io.curvefs.client.meta.namespace.NamespaceClient;
-import io.curvefs.client.vfs.DirectoryOffsetIndex.ListingPage;
+import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
 import io.curvefs.proto.FileType;
 import io.curvefs.runtime.time.Scheduler;
 import java.lang.ref.SoftReference;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
-import java.util.function.ToIntFunction;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An open directory. Entries are fetched page by page in a fixed order, and an entry's offset is
- * its position in the listing, with "." and ".." first. An entry keeps its offset until the
- * directory is rewound, so seekdir(3) returns to the same place even after removals. Entries added
- * or removed during the listing may or may not appear; all others appear exactly once. An entry
- * that the {@link ListingFilter} hides occupies an offset, so no offset depends on the filter.
- * Thread-safe.
+ * An open directory. Entries are fetched page by page in the order of their names. An entry's
+ * offset is a hash of its name, so it is valid in any open of the directory, as NFS servers
+ * require. Entries added or removed during the listing may or may not appear; all others appear
+ * exactly once. Invariant: a read resumes only after a name that is known not to follow its offset,
+ * and fails if the offset's place is unknown. Thread-safe.
+ *
+ * <p>In a snapshot, whose entries never move, offsets are positions. The kernel caches those
+ * listings across upgrades, and ends a listing at an offset that is not in its cache. An entry that
+ * the {@link ListingFilter} hides occupies a position, so no offset depends on the filter.
  *
  * <p>Any process may keep thousands of directories open, so pages that can be refetched are softly
  * referenced.
  */
 final class DirectoryStream {
-  private static final int DOTS = 2;
-
   /** The maximum number of pages cached for backward seeks: about 130,000 entries. */
   private static final int SEEK_PAGES_MAX = 64;
 
@@ -51,9 +54,7 @@ final class DirectoryStream {
   private final InodeId directory;
   private final InodeId parent;
   private final ListingState listing;
-
-  @GuardedBy("this")
-  private final DirectoryOffsetIndex visited = new DirectoryOffsetIndex();
+  private final DirectoryOffsetIndex index;
 
   @GuardedBy("this")
   private final DirectoryStreamRecords saved;
@@ -69,17 +70,17 @@ final class DirectoryStream {
   @GuardedBy("this")
   private @Nullable FirstPageStamp firstPage;
 
+  /** Null until the first read of an inherited stream. */
   @GuardedBy("this")
-  private SoftReference<PageEntries> current = new SoftReference<>(null);
+  private @Nullable Boolean isInSnapshot;
 
-  /**
-   * Pages reloaded for backward seeks. Valid until this mount changes an entry in this directory.
-   */
+  /** The consecutive pages of the last read. The kernel may have used only a part of that read. */
   @GuardedBy("this")
-  private final Map<ListingPage, SoftReference<PageEntries>> seekPages = new HashMap<>();
+  private final List<SoftReference<PageEntries>> window = new ArrayList<>();
 
+  /** Pages loaded for seeks, by the preceding name. Valid until this mount changes an entry. */
   @GuardedBy("this")
-  private long changesAtSeek;
+  private final Map<ByteString, SoftReference<PageEntries>> seekPages = new HashMap<>();
 
   /** The offset at which the last read ended. */
   @GuardedBy("this")
@@ -87,17 +88,25 @@ final class DirectoryStream {
 
   /** The fetched entries of one page. */
   private static final class PageEntries {
-    /** The page that defines their offsets. */
-    final ListingPage page;
+    final ListedPage page;
+    final List<DirectoryEntry> entries;
+    final boolean isLast;
 
-    /** The entries by position within the page; null for an entry that has been removed. */
-    final @Nullable DirectoryEntry[] entries;
+    /** The directory's change counter before the request. */
+    final long changes;
 
-    PageEntries(ListingPage page, @Nullable DirectoryEntry[] entries) {
+    boolean isIndexed;
+
+    PageEntries(ListedPage page, DirectoryPage fetched, long changes) {
       this.page = page;
-      this.entries = entries;
+      this.entries = fetched.entries();
+      this.isLast = fetched.resumeAfter() == null;
+      this.changes = changes;
     }
   }
+
+  /** The place before the entry with this index, or the end of the page. */
+  private record Cursor(PageEntries names, int index) {}
 
   /** Creates a stream with the offsets that the records hold, which are none for a new one. */
   DirectoryStream(
@@ -105,6 +114,7 @@ final class DirectoryStream {
       Scheduler scheduler,
       SiblingReadAhead siblings,
       ListingFilter filter,
+      DirectoryOffsetIndex index,
       DirectoryStreamRecords saved) {
     this.siblings = siblings;
     this.namespace = namespace;
@@ -114,16 +124,11 @@ final class DirectoryStream {
     this.directory = saved.directory();
     this.parent = saved.parent();
     this.listing = namespace.beginListing();
-    saved.restore(visited);
+    this.index = index;
   }
 
   InodeId directory() {
     return directory;
-  }
-
-  /** Saves every offset for a successor, rather than only those of the last read. */
-  synchronized void saveAllOffsets() {
-    visited.pages().forEach(saved::saveHashes);
   }
 
   synchronized void close() {
@@ -135,9 +140,10 @@ final class DirectoryStream {
    *
    * @throws ErrorCodeException ESTALE if another mount has removed the directory
    */
-  synchronized void begin() throws ErrorCodeException {
+  synchronized void begin(Attributes attributes) throws ErrorCodeException {
+    isInSnapshot = attributes.isInSnapshot();
     long changes = namespace.changeCount(directory);
-    loadPageAt(0);
+    append(ByteString.EMPTY, 0);
     firstPage = new FirstPageStamp(scheduler.nanoTime(), changes);
   }
 
@@ -146,6 +152,7 @@ final class DirectoryStream {
    *
    * @param maxAfterSeek the maximum number of entries after a seek; does not apply to a read that
    *     starts at 0 or continues the last one
+   * @throws ErrorCodeException EINVAL if the place of the offset is unknown
    */
   synchronized void read(long offset, int maxAfterSeek, OpenDirectories.NameVisitor visitor)
       throws ErrorCodeException {
@@ -157,10 +164,9 @@ final class DirectoryStream {
               && scheduler.nanoTime() - firstPage.nanos < FIRST_PAGE_AGE_NANOS_MAX
               && firstPage.changes == namespace.changeCount(directory);
       if (!isNew) {
-        visited.clear(); // rewinddir(3) must show new entries
+        window.clear(); // rewinddir(3) must show new entries
         listing.restart();
         saved.clear();
-        current.clear();
         seekPages.clear();
       }
       firstPage = null;
@@ -171,25 +177,56 @@ final class DirectoryStream {
     if (at == 1 && !visitor.visit(DOT_DOT, parent, FileType.DIRECTORY, ++at)) {
       return;
     }
-    if (visited.end() > 0) {
-      // The next read, or this one if it is resent, starts in a page that this one visits.
-      DirectoryOffsetIndex.ListingPage first = visited.find(Math.min(at - DOTS, visited.end() - 1));
-      saved.retainHashes(first);
-      saved.saveHashes(first);
-    }
-    for (PageEntries names = loadPageAt(at - DOTS); names != null; names = loadPageAt(at - DOTS)) {
-      DirectoryEntry entry = names.entries[(int) (at - DOTS - names.page.number())];
-      at++;
-      if (entry != null && !isHidden(entry)) {
+    firstPage = null;
+    boolean usesPositions = usesPositions();
+    Cursor start = locate(at);
+    PageEntries names = start.names;
+    for (int from = start.index; ; from = 0) {
+      publish(names);
+      for (int i = from; i < names.entries.size(); i++) {
+        DirectoryEntry entry = names.entries.get(i);
+        if (isHidden(entry)) {
+          continue;
+        }
+        long next = usesPositions ? names.page.positionOffset(i) : names.page.hashOffset(i);
         InodeId child = new InodeId(entry.getDentry().getChild());
-        if (!visitor.visit(entry.getName(), child, entry.getDentry().getType(), at)) {
+        if (!visitor.visit(entry.getName(), child, entry.getDentry().getType(), next)) {
           return;
         }
-        readTo = at;
+        readTo = next;
         if (--left == 0) {
           return;
         }
       }
+      if (names.isLast) {
+        return;
+      }
+      names = advance(names.page);
+    }
+  }
+
+  @GuardedBy("this")
+  private boolean usesPositions() throws ErrorCodeException {
+    if (isInSnapshot == null) {
+      try {
+        isInSnapshot = namespace.attributes(directory).isInSnapshot();
+      } catch (ErrorCodeException e) {
+        if (e.errorCode() != ErrorCode.ENOENT) {
+          throw e;
+        }
+        isInSnapshot = false;
+      }
+    }
+    return isInSnapshot;
+  }
+
+  /** Makes the offsets of a page known to successors and to other opens. */
+  @GuardedBy("this")
+  private void publish(PageEntries names) {
+    saved.save(names.page);
+    if (!names.isIndexed && !names.entries.isEmpty()) {
+      names.isIndexed = true;
+      index.add(names.page);
     }
   }
 
@@ -209,64 +246,134 @@ final class DirectoryStream {
   }
 
   /**
-   * Makes the page that contains this entry number the current one and returns its entries, or null
-   * past the end.
+   * Finds the place of an offset, and starts the window there. Saves the page that identified the
+   * place, because the read may be resent.
    */
   @GuardedBy("this")
-  private @Nullable PageEntries loadPageAt(long number) throws ErrorCodeException {
-    PageEntries names = current.get();
-    while (number >= visited.end()) {
-      if (visited.complete()) {
-        return null;
+  private Cursor locate(long offset) throws ErrorCodeException {
+    if (offset != ListedPage.DOTS && !ListedPage.isHash(offset) && !usesPositions()) {
+      ListedPage legacy = saved.findLegacy(offset);
+      if (legacy == null) {
+        throw unknownOffset();
       }
-      DirectoryPage loaded = namespace.list(directory, visited.lastName(), listing);
-      siblings.listed(directory, visited.end(), loaded.entries());
-      names =
-          new PageEntries(
-              visited.add(loaded.entries(), loaded.last()),
-              loaded.entries().toArray(new DirectoryEntry[0]));
-      saved.addPage(names.page, loaded.last());
-      current = new SoftReference<>(names);
+      return seek(offset, legacy);
     }
-    if (names == null || !names.page.contains(number)) {
-      ListingPage page = visited.find(number);
-      if (changesAtSeek != namespace.changeCount(directory) || seekPages.size() == SEEK_PAGES_MAX) {
-        changesAtSeek = namespace.changeCount(directory);
-        seekPages.clear();
+    for (int i = 0; i < window.size(); i++) {
+      PageEntries names = window.get(i).get();
+      int before = names == null ? -1 : names.page.countBefore(offset);
+      if (names != null && before >= 0) {
+        window.subList(0, i).clear();
+        saved.saveOnly(names.page);
+        return new Cursor(names, before);
       }
-      SoftReference<PageEntries> kept = seekPages.get(page);
-      names = kept == null ? null : kept.get();
-      if (names == null) {
-        names = new PageEntries(page, reload(page));
-        seekPages.put(page, new SoftReference<>(names));
-      }
-      saved.saveHashes(page);
-      current = new SoftReference<>(names);
     }
-    return names;
+    if (offset == ListedPage.DOTS) {
+      window.clear();
+      PageEntries first = append(ByteString.EMPTY, 0);
+      saved.saveOnly(first.page);
+      return new Cursor(first, 0);
+    }
+    ListedPage own = saved.find(offset);
+    return seek(offset, own != null ? own : index.find(directory, offset));
   }
 
-  /** Refetches the entries of a page. This may take several requests if entries have been added. */
-  private @Nullable DirectoryEntry[] reload(ListingPage page) throws ErrorCodeException {
-    ToIntFunction<ByteString> places = page.positions();
-    @Nullable DirectoryEntry[] found = new DirectoryEntry[page.count()];
-    ByteString after = page.after();
+  @GuardedBy("this")
+  private Cursor seek(long offset, @Nullable ListedPage listed) throws ErrorCodeException {
     listing.restart();
-    while (true) {
-      DirectoryPage loaded = namespace.list(directory, after, listing);
-      for (DirectoryEntry entry : loaded.entries()) {
-        if (page.endsBefore(entry.getName())) {
-          return found;
-        }
-        int place = places.applyAsInt(entry.getName());
-        if (place >= 0) {
-          found[place] = entry;
-        }
-        after = entry.getName();
+    Cursor found = listed == null ? scan(offset) : relocate(offset, listed);
+    saved.saveOnly(listed == null ? found.names.page : listed);
+    if (seekPages.size() == SEEK_PAGES_MAX) {
+      seekPages.clear();
+    }
+    SoftReference<PageEntries> reference = new SoftReference<>(found.names);
+    seekPages.put(found.names.page.after, reference);
+    window.clear();
+    window.add(reference);
+    return found;
+  }
+
+  /** Searches the whole directory, which finds an offset only if its entry still exists. */
+  @GuardedBy("this")
+  private Cursor scan(long offset) throws ErrorCodeException {
+    for (PageEntries names = load(ByteString.EMPTY, 0); ; names = loadAfter(names.page)) {
+      int before = names.page.countBefore(offset);
+      if (before >= 0) {
+        return new Cursor(names, before);
       }
-      if (loaded.last() || loaded.entries().isEmpty()) {
+      if (names.isLast) {
+        throw unknownOffset();
+      }
+    }
+  }
+
+  /**
+   * Returns the place after the last remaining entry that preceded an offset when it was listed.
+   * This may take several requests if entries have been added.
+   */
+  @GuardedBy("this")
+  private Cursor relocate(long offset, ListedPage listed) throws ErrorCodeException {
+    int before = listed.countBefore(offset);
+    if (before == listed.count()) {
+      return new Cursor(loadAfter(listed), 0);
+    }
+    PageEntries names = load(listed.after, listed.number);
+    if (names.page.equals(listed)) {
+      return new Cursor(names, before);
+    }
+    Predicate<ByteString> preceded = listed.namesBefore(offset);
+    for (Cursor found = new Cursor(names, 0); ; names = loadAfter(names.page)) {
+      for (int i = 0; i < names.entries.size(); i++) {
+        if (preceded.test(names.entries.get(i).getName())) {
+          found = new Cursor(names, i + 1);
+        }
+      }
+      if (names.isLast || !names.page.endsBefore(listed)) {
         return found;
       }
     }
+  }
+
+  /** Not ENOENT or ESTALE, which reach a program as the end of the directory. */
+  private static ErrorCodeException unknownOffset() {
+    return new ErrorCodeException(
+        ErrorCode.EINVAL, "no entry has this directory offset: list the directory again");
+  }
+
+  /** Returns the page that follows one of the window. */
+  @GuardedBy("this")
+  private PageEntries advance(ListedPage page) throws ErrorCodeException {
+    for (SoftReference<PageEntries> reference : window) {
+      PageEntries names = reference.get();
+      if (names != null && names.page.after.equals(page.last)) {
+        return names;
+      }
+    }
+    return append(page.last, page.number + page.count());
+  }
+
+  @GuardedBy("this")
+  private PageEntries append(ByteString after, long number) throws ErrorCodeException {
+    PageEntries names = load(after, number);
+    siblings.listed(directory, number, names.entries);
+    window.add(new SoftReference<>(names));
+    return names;
+  }
+
+  @GuardedBy("this")
+  private PageEntries loadAfter(ListedPage page) throws ErrorCodeException {
+    return load(page.last, page.number + page.count());
+  }
+
+  @GuardedBy("this")
+  private PageEntries load(ByteString after, long number) throws ErrorCodeException {
+    long changes = namespace.changeCount(directory);
+    SoftReference<PageEntries> reference = seekPages.get(after);
+    PageEntries kept = reference == null ? null : reference.get();
+    if (kept != null && kept.changes == changes) {
+      return kept;
+    }
+    DirectoryPage fetched = namespace.list(directory, after, listing);
+    return new PageEntries(
+        ListedPage.of(directory, number, after, fetched.entries()), fetched, changes);
   }
 }

@@ -4,69 +4,100 @@ import com.google.protobuf.ByteString;
 import io.curvefs.client.state.MountState;
 import io.curvefs.client.state.RecordKind;
 import io.curvefs.client.state.StateRecord;
-import io.curvefs.client.vfs.DirectoryOffsetIndex.ListingPage;
 import io.curvefs.id.InodeId;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.SortedMap;
 import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The part of a {@link DirectoryStream} that survives the worker: its handle, the bounds of all
- * pages, and the name hashes of some. Shared memory is never reclaimed, so between upgrades only
- * the pages of the last read keep their hashes here. Not thread-safe.
+ * The part of a {@link DirectoryStream} that survives the worker: its handle, and the pages of its
+ * last read. A listing therefore continues whatever the {@link DirectoryOffsetIndex} has evicted.
+ * Not thread-safe.
  */
 final class DirectoryStreamRecords {
-  /** The handle and the position of the page's first entry, with which both byte records start. */
-  private static final int KEY_BYTES = 2 * Long.BYTES;
-
   private final MountState state;
-  private final StateRecord open;
-  private final List<StateRecord> pages = new ArrayList<>();
+  private final Map<ListedPage, StateRecord> pages = new LinkedHashMap<>();
 
-  /** By the position of the page's first entry. */
-  private final Map<Long, StateRecord> hashes = new HashMap<>();
+  /** The pages that a worker of release 0.8 or earlier has listed, with positions as offsets. */
+  private final List<ListedPage> legacyPages = new ArrayList<>();
 
-  private boolean removed;
+  private final List<StateRecord> legacyRecords = new ArrayList<>();
 
-  private DirectoryStreamRecords(MountState state, StateRecord open) {
+  private StateRecord open;
+  private RecordKind kind;
+
+  private DirectoryStreamRecords(MountState state, StateRecord open, RecordKind kind) {
     this.state = state;
     this.open = open;
+    this.kind = kind;
   }
 
   static DirectoryStreamRecords add(
       MountState state, long handle, InodeId directory, InodeId parent) {
+    RecordKind kind = RecordKind.DIRECTORY_HANDLE;
     return new DirectoryStreamRecords(
-        state, state.add(RecordKind.DIRECTORY_HANDLE, directory.value(), handle, parent.value()));
+        state, state.add(kind, directory.value(), handle, parent.value()), kind);
   }
 
   /** Returns the directories that earlier workers left open. */
   static List<DirectoryStreamRecords> inherit(MountState state) {
-    Map<Long, SortedMap<Long, StateRecord>> pages = byHandle(state, RecordKind.DIRECTORY_PAGE);
-    Map<Long, SortedMap<Long, StateRecord>> hashes = byHandle(state, RecordKind.DIRECTORY_HASHES);
-    List<DirectoryStreamRecords> all = new ArrayList<>();
-    for (StateRecord open : state.inherited(RecordKind.DIRECTORY_HANDLE)) {
-      DirectoryStreamRecords one = new DirectoryStreamRecords(state, open);
-      one.pages.addAll(pages.getOrDefault(one.handle(), new TreeMap<>()).values());
-      one.hashes.putAll(hashes.getOrDefault(one.handle(), new TreeMap<>()));
-      all.add(one);
+    Map<Long, DirectoryStreamRecords> all = new HashMap<>();
+    for (RecordKind kind : List.of(RecordKind.LISTING_HANDLE, RecordKind.DIRECTORY_HANDLE)) {
+      for (StateRecord open : state.inherited(kind)) {
+        DirectoryStreamRecords one = new DirectoryStreamRecords(state, open, kind);
+        if (all.putIfAbsent(one.handle(), one) != null) {
+          open.remove(); // the worker was killed while it replaced this record
+        }
+      }
     }
-    return all;
+    for (StateRecord record : state.inherited(RecordKind.LISTING_PAGE)) {
+      ByteBuffer in = contentOf(record);
+      DirectoryStreamRecords owner = all.get(in.getLong());
+      if (owner != null) {
+        owner.pages.put(ListedPage.decode(in), record);
+      }
+    }
+    Map<Long, Map<Long, StateRecord>> bounds = byHandle(state, RecordKind.DIRECTORY_PAGE);
+    Map<Long, Map<Long, StateRecord>> hashes = byHandle(state, RecordKind.DIRECTORY_HASHES);
+    all.forEach(
+        (handle, one) ->
+            one.inheritLegacy(
+                bounds.getOrDefault(handle, Map.of()), hashes.getOrDefault(handle, Map.of())));
+    return List.copyOf(all.values());
   }
 
-  private static Map<Long, SortedMap<Long, StateRecord>> byHandle(
-      MountState state, RecordKind kind) {
-    Map<Long, SortedMap<Long, StateRecord>> found = new HashMap<>();
+  /** Returns legacy records by their handle, and sorted by the position of their first entry. */
+  private static Map<Long, Map<Long, StateRecord>> byHandle(MountState state, RecordKind kind) {
+    Map<Long, Map<Long, StateRecord>> found = new HashMap<>();
     for (StateRecord record : state.inherited(kind)) {
       ByteBuffer in = contentOf(record);
       found.computeIfAbsent(in.getLong(), handle -> new TreeMap<>()).put(in.getLong(), record);
     }
     return found;
+  }
+
+  /** Leaves the records unchanged, because their worker returns if this one fails to start. */
+  private void inheritLegacy(Map<Long, StateRecord> bounds, Map<Long, StateRecord> hashes) {
+    int keyBytes = 2 * Long.BYTES;
+    ByteString after = ByteString.EMPTY;
+    for (Map.Entry<Long, StateRecord> page : bounds.entrySet()) {
+      ByteString last =
+          ByteString.copyFrom(contentOf(page.getValue()).position(keyBytes + 2 * Integer.BYTES));
+      StateRecord names = hashes.get(page.getKey());
+      if (names != null) {
+        long[] known = ListedPage.decodeHashes(contentOf(names).position(keyBytes));
+        legacyPages.add(new ListedPage(directory(), page.getKey(), after, last, known));
+      }
+      after = last;
+    }
+    legacyRecords.addAll(hashes.values()); // first, so that a kill leaves none without its bounds
+    legacyRecords.addAll(bounds.values());
   }
 
   private static ByteBuffer contentOf(StateRecord record) {
@@ -85,80 +116,49 @@ final class DirectoryStreamRecords {
     return new InodeId(open.get(2));
   }
 
-  /** Adds the saved pages to an empty index. */
-  void restore(DirectoryOffsetIndex index) {
-    for (StateRecord page : pages) {
-      ByteBuffer in = contentOf(page).position(KEY_BYTES);
-      int count = in.getInt();
-      boolean isLast = in.getInt() != 0;
-      index.add(ByteString.copyFrom(in), count, hashesAt(index.end()), isLast);
+  /** Returns the page of the last read that contains an offset, or null. */
+  @Nullable ListedPage find(long offset) {
+    return ListedPage.lastWith(offset, List.copyOf(pages.keySet()));
+  }
+
+  /** Returns the page in which release 0.8 or earlier has assigned an offset, or null. */
+  @Nullable ListedPage findLegacy(long offset) {
+    return ListedPage.lastWith(offset, legacyPages);
+  }
+
+  /** Saves a page. Must precede the reply that contains its offsets. */
+  void save(ListedPage page) {
+    if (kind == RecordKind.DIRECTORY_HANDLE) {
+      StateRecord unread = open;
+      kind = RecordKind.LISTING_HANDLE;
+      open = state.add(kind, directory().value(), handle(), parent().value());
+      unread.remove();
     }
-    StateRecord withoutPage = hashes.remove(index.end());
-    if (withoutPage != null) {
-      withoutPage.remove();
-    }
+    pages.computeIfAbsent(
+        page, absent -> state.addBytes(RecordKind.LISTING_PAGE, page.encode(handle())));
   }
 
-  private long @Nullable [] hashesAt(long number) {
-    StateRecord record = hashes.get(number);
-    if (record == null) {
-      return null;
-    }
-    ByteBuffer in = contentOf(record).position(KEY_BYTES);
-    long[] names = new long[in.remaining() / Long.BYTES];
-    in.asLongBuffer().get(names);
-    return names;
+  /** Saves a page, and removes the others. */
+  void saveOnly(ListedPage page) {
+    save(page);
+    StateRecord kept = pages.remove(page);
+    removePages();
+    pages.put(page, kept);
   }
 
-  /** Saves the page that follows those saved so far. */
-  void addPage(ListingPage page, boolean isLast) {
-    saveHashes(page); // first: without them, a successor could miss entries
-    byte[] content = new byte[KEY_BYTES + 2 * Integer.BYTES + page.last().size()];
-    page.last().copyTo(putKey(content, page).putInt(page.count()).putInt(isLast ? 1 : 0));
-    pages.add(state.addBytes(RecordKind.DIRECTORY_PAGE, content));
+  private void removePages() {
+    pages.values().forEach(StateRecord::remove);
+    pages.clear();
   }
 
-  /** Saves the hashes of a page, if the index still has them. */
-  void saveHashes(ListingPage page) {
-    long[] names = page.hashes();
-    if (names != null && !removed && !hashes.containsKey(page.number())) {
-      byte[] content = new byte[KEY_BYTES + names.length * Long.BYTES];
-      putKey(content, page).asLongBuffer().put(names);
-      hashes.put(page.number(), state.addBytes(RecordKind.DIRECTORY_HASHES, content));
-    }
-  }
-
-  private ByteBuffer putKey(byte[] content, ListingPage page) {
-    return ByteBuffer.wrap(content)
-        .order(ByteOrder.LITTLE_ENDIAN)
-        .putLong(handle())
-        .putLong(page.number());
-  }
-
-  /** Removes the hashes of all other pages. */
-  void retainHashes(ListingPage page) {
-    StateRecord kept = hashes.remove(page.number());
-    removeHashes();
-    if (kept != null) {
-      hashes.put(page.number(), kept);
-    }
-  }
-
-  private void removeHashes() {
-    hashes.values().forEach(StateRecord::remove);
-    hashes.clear();
-  }
-
-  /** Removes all pages, in an order that leaves a valid listing wherever the worker is killed. */
   void clear() {
-    removeHashes();
-    while (!pages.isEmpty()) {
-      pages.remove(pages.size() - 1).remove();
-    }
+    removePages();
+    legacyRecords.forEach(StateRecord::remove);
+    legacyRecords.clear();
+    legacyPages.clear();
   }
 
   void remove() {
-    removed = true;
     clear();
     open.remove();
   }

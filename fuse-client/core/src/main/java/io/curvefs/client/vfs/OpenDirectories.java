@@ -28,6 +28,7 @@ public final class OpenDirectories {
   private static final int ENTRIES_AFTER_SEEK = 4;
 
   private final HandleTable<DirectoryStream> streams;
+  private final DirectoryOffsetIndex index;
   private final NamespaceClient namespace;
   private final MountState state;
   private final Scheduler scheduler;
@@ -60,9 +61,11 @@ public final class OpenDirectories {
     this.filter = filter;
     this.root = root;
     this.streams = new HandleTable<>(state);
+    this.index = new DirectoryOffsetIndex(state, DirectoryOffsetIndex.BYTES_MAX);
     for (DirectoryStreamRecords saved : DirectoryStreamRecords.inherit(state)) {
       streams.inherit(
-          saved.handle(), new DirectoryStream(namespace, scheduler, siblings, filter, saved));
+          saved.handle(),
+          new DirectoryStream(namespace, scheduler, siblings, filter, index, saved));
     }
   }
 
@@ -91,9 +94,10 @@ public final class OpenDirectories {
             scheduler,
             siblings,
             filter,
+            index,
             DirectoryStreamRecords.add(state, handle, directory, parent));
     try {
-      stream.begin(); // at this point the kernel can still retry the lookup
+      stream.begin(attributes); // at this point the kernel can still retry the lookup
     } catch (ErrorCodeException | RuntimeException e) {
       stream.close();
       throw e;
@@ -135,7 +139,7 @@ public final class OpenDirectories {
    * Reads the next entries of a directory.
    *
    * @param offset 0 to start from the beginning, otherwise the {@code next} value of an earlier
-   *     entry
+   *     entry, from any open of the directory
    */
   public void read(long handle, long offset, NameVisitor visitor) throws ErrorCodeException {
     streams.get(handle).read(offset, Integer.MAX_VALUE, visitor);
@@ -201,11 +205,6 @@ public final class OpenDirectories {
   public void release(long handle) throws ErrorCodeException {
     opened.remove(handle);
     streams.remove(handle).close();
-  }
-
-  /** See {@link DirectoryStream#saveAllOffsets}. */
-  void saveAllOffsets() {
-    streams.values().forEach(DirectoryStream::saveAllOffsets);
   }
 
   int count() {

@@ -126,7 +126,7 @@ public final class Vfs {
     AppendConflictLog conflicts =
         new AppendConflictLog(namespace, meta.state(), meta.scheduler(), writeback, pending.log());
     this.requests = new FileRequests(this, files, staleReads, conflicts, namespace, meta);
-    VfsHandover handover = new VfsHandover(state(), data, files, directories);
+    VfsHandover handover = new VfsHandover(state(), data, files);
     handover.inheritKernelCache();
     state().register(handover);
     // A restored version may be older than a cached one, or have other data on a volume.

@@ -13,24 +13,22 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Saves for an upgrade what a crash would lose: dirty data, all offsets of open directories, and
- * which versions of the files that are open for reading the kernel has cached.
+ * Saves for an upgrade what a crash would lose: dirty data, and which versions of the files that
+ * are open for reading the kernel has cached.
  */
 final class VfsHandover implements HandoverParticipant {
   private final MountState state;
   private final FileIoProvider data;
   private final OpenFiles files;
-  private final OpenDirectories directories;
   private final List<StateRecord> cachedVersions = new ArrayList<>();
 
   /** The errors of the last flush. */
   private List<String> failures = List.of();
 
-  VfsHandover(MountState state, FileIoProvider data, OpenFiles files, OpenDirectories directories) {
+  VfsHandover(MountState state, FileIoProvider data, OpenFiles files) {
     this.state = state;
     this.data = data;
     this.files = files;
-    this.directories = directories;
   }
 
   /** Records what is known of the kernel's caches when this worker starts. */
@@ -72,7 +70,6 @@ final class VfsHandover implements HandoverParticipant {
         file.markJournaled();
       }
     }
-    directories.saveAllOffsets();
     for (InodeId inode : files.openForReadingOnly()) {
       CachedVersions cached = files.pageCache.versions().versionsOf(inode);
       cachedVersions.add(

@@ -3,9 +3,12 @@ package io.curvefs.client.vfs;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.state.MountState;
+import io.curvefs.client.state.RecordKind;
+import io.curvefs.id.InodeId;
 import io.curvefs.proto.DirectoryEntry;
+import java.util.HexFormat;
 import java.util.List;
-import java.util.function.ToIntFunction;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
@@ -20,35 +23,46 @@ class DirectoryOffsetIndexTest {
         .toList();
   }
 
-  private static List<Integer> placesOf(DirectoryOffsetIndex.ListingPage page, String... names) {
-    ToIntFunction<ByteString> places = page.positions();
-    return Stream.of(names).map(text -> places.applyAsInt(name(text))).toList();
+  private static ListedPage page(String... names) {
+    return ListedPage.of(InodeId.ROOT, 5, name("0"), entries(names));
   }
 
   @Test
-  void a_name_keeps_its_place_when_others_go_and_come() {
-    DirectoryOffsetIndex visited = new DirectoryOffsetIndex();
-    visited.add(entries("a", "b"), false);
-    DirectoryOffsetIndex.ListingPage page = visited.add(entries("c", "d", "e"), true);
-
-    assertThat(page.number()).isEqualTo(2);
-    assertThat(page.after()).isEqualTo(name("b"));
-    assertThat(page.endsBefore(name("e"))).isFalse();
-    assertThat(page.endsBefore(name("e0"))).isTrue();
-    assertThat(placesOf(page, "bb", "d", "dd", "e")).containsExactly(-1, 1, -1, 2);
-    assertThat(visited.find(1).contains(2)).isFalse();
-    assertThat(visited.find(2)).isSameAs(page);
-    assertThat(visited.end()).isEqualTo(5);
+  void offsets_and_records_keep_their_format() {
+    assertThat(page("a").hashOffset(0)).isEqualTo(0x6bd8f71321807b23L);
+    assertThat(HexFormat.of().formatHex(page("a").encode(7)))
+        .isEqualTo(
+            "070000000000000001000000000000000500000000000000"
+                + "01000000300100000061"
+                + "8cec01864cdc63af");
   }
 
   @Test
-  void the_pages_that_were_visited_first_are_counted_when_there_are_too_many_names() {
-    DirectoryOffsetIndex visited = new DirectoryOffsetIndex(5);
-    DirectoryOffsetIndex.ListingPage first = visited.add(entries("a", "b", "c"), false);
-    assertThat(placesOf(first, "b", "c")).containsExactly(1, 2);
-    DirectoryOffsetIndex.ListingPage second = visited.add(entries("d", "e", "f"), false);
+  void the_newest_page_of_the_directory_is_found_also_by_a_successor() {
+    MountState state = MountState.inMemory();
+    DirectoryOffsetIndex first = new DirectoryOffsetIndex(state, 10_000);
+    first.add(page("a", "b"));
+    first.add(page("b"));
+    first.add(page("a", "b"));
+    MountState left = state.afterCrash();
+    assertThat(left.inherited(RecordKind.RECENT_PAGE)).hasSize(2);
 
-    assertThat(placesOf(first, "b", "c", "cc", "ccc")).containsExactly(0, 1, 2, -1);
-    assertThat(placesOf(second, "e", "f")).containsExactly(1, 2);
+    long offset = page("b").hashOffset(0);
+    for (DirectoryOffsetIndex index : List.of(first, new DirectoryOffsetIndex(left, 10_000))) {
+      assertThat(index.find(InodeId.ROOT, offset)).isEqualTo(page("a", "b"));
+      assertThat(index.find(new InodeId(2), offset)).isNull();
+    }
+  }
+
+  @Test
+  void of_three_million_entries_the_last_million_are_kept() {
+    MountState state = MountState.inMemory();
+    DirectoryOffsetIndex index = new DirectoryOffsetIndex(state, DirectoryOffsetIndex.BYTES_MAX);
+    for (long first = 0; first < 3_000_000; first += 2_000) {
+      index.add(new ListedPage(InodeId.ROOT, first, name("a"), name("b"), new long[2_000]));
+    }
+    assertThat(index.find(InodeId.ROOT, 1_900_000)).isNull();
+    assertThat(index.find(InodeId.ROOT, 2_000_000)).isNotNull();
+    assertThat(state.afterCrash().inherited(RecordKind.RECENT_PAGE)).hasSizeBetween(500, 525);
   }
 }

@@ -111,7 +111,59 @@ class OpenDirectoriesTest extends OnLocalMount {
         return all;
       }
       all.putAll(some);
-      at = all.values().stream().mapToLong(Long::longValue).max().orElseThrow();
+      at = lastOffset(some);
+    }
+  }
+
+  private static long lastOffset(Map<ByteString, Long> listed) {
+    return List.copyOf(listed.values()).get(listed.size() - 1);
+  }
+
+  /** Lists through a new handle, as an NFS server does. */
+  private Map<ByteString, Long> reopenAndList(long offset, int room) throws ErrorCodeException {
+    long handle = vfs.directories().open(root);
+    try {
+      return list(handle, offset, room);
+    } finally {
+      vfs.directories().release(handle);
+    }
+  }
+
+  @Test
+  @Tag("extended")
+  void a_listing_that_reopens_for_each_read_has_every_name_once_while_another_host_changes_some()
+      throws Exception {
+    makeNumbered(PAGES_AND_MORE);
+    List<ByteString> names = new ArrayList<>();
+    try (LocalMount other = new LocalMount(cluster, fileSystem)) {
+      for (Map<ByteString, Long> some = reopenAndList(2, 128); !some.isEmpty(); ) {
+        names.addAll(some.keySet());
+        other.vfs.entries().unlink(root, names.get(names.size() - 1));
+        other.vfs.entries().unlink(root, names.get(names.size() - 3));
+        other.vfs.entries().make(CALLER, root, name("a" + names.size()), FileType.REGULAR, 0644, 0);
+        double before = mount.requests("LIST_DIRECTORY");
+        some = reopenAndList(lastOffset(some), 128);
+        assertThat(mount.requests("LIST_DIRECTORY") - before).isLessThanOrEqualTo(3);
+      }
+    }
+    assertThat(names)
+        .isEqualTo(IntStream.range(0, PAGES_AND_MORE).mapToObj(i -> numbered(i)).toList());
+  }
+
+  @Test
+  @Tag("extended")
+  void a_new_mount_finds_the_offset_of_an_existing_entry_and_rejects_others() throws Exception {
+    makeNumbered(PAGES_AND_MORE);
+    Map<ByteString, Long> offsets = reopenAndList(2, PAGES_AND_MORE);
+    vfs.entries().unlink(root, numbered(1));
+    mount.close();
+    mount = new LocalMount(cluster, fileSystem);
+    vfs = mount.vfs;
+
+    assertThat(reopenAndList(offsets.get(numbered(PAGES_AND_MORE - 2)), 9))
+        .containsExactly(Map.entry(numbered(PAGES_AND_MORE - 1), lastOffset(offsets)));
+    for (long unknown : List.of(offsets.get(numbered(1)), 5L, Long.MAX_VALUE)) {
+      assertThat(refusal(() -> reopenAndList(unknown, 9))).isEqualTo(ErrorCode.EINVAL);
     }
   }
 
@@ -161,7 +213,10 @@ class OpenDirectoriesTest extends OnLocalMount {
               .limit(150)
               .mapToObj(OpenDirectoriesTest::numbered)
               .toList();
-      assertThat(list(handle, behind.get(numbered(number)), 150).keySet())
+      assertThat(
+              list(handle, behind.get(numbered(number)), 700).keySet().stream()
+                  .filter(behind::containsKey)
+                  .limit(150))
           .as("names behind number %s", number)
           .containsExactlyElementsOf(next);
     }
@@ -174,7 +229,7 @@ class OpenDirectoriesTest extends OnLocalMount {
     makeNumbered(PAGES_AND_MORE);
     double before = mount.requests("LIST_DIRECTORY");
     long handle = vfs.directories().open(root);
-    long at = list(handle, 0, 2).values().stream().mapToLong(Long::longValue).max().orElseThrow();
+    long at = lastOffset(list(handle, 0, 2));
     List<ByteString> names = new ArrayList<>();
     while (true) {
       Map<ByteString, Long> some = list(handle, at, 100);
@@ -184,7 +239,7 @@ class OpenDirectoriesTest extends OnLocalMount {
       List<ByteString> found = List.copyOf(some.keySet());
       Crowd.make(found.size(), i -> vfs.entries().unlink(root, found.get(i)));
       names.addAll(found);
-      at = some.values().stream().mapToLong(Long::longValue).max().orElseThrow();
+      at = lastOffset(some);
     }
 
     assertThat(names).hasSize(PAGES_AND_MORE).doesNotHaveDuplicates();
@@ -226,14 +281,16 @@ class OpenDirectoriesTest extends OnLocalMount {
   void a_seek_brings_few_names_with_attributes_and_reading_on_all_others() throws Exception {
     makeNumbered(50);
     long handle = vfs.directories().open(root);
-    listAll(handle);
+    List<Long> all = List.copyOf(listAll(handle).values());
     List<Long> offsets = new ArrayList<>();
 
     vfs.directories()
-        .readWithAttributes(handle, 10, (name, inode, type, next, known) -> offsets.add(next));
-    assertThat(offsets).containsExactly(11L, 12L, 13L, 14L);
+        .readWithAttributes(
+            handle, all.get(9), (name, inode, type, next, known) -> offsets.add(next));
+    assertThat(offsets).isEqualTo(all.subList(10, 14));
     vfs.directories()
-        .readWithAttributes(handle, 14, (name, inode, type, next, known) -> offsets.add(next));
+        .readWithAttributes(
+            handle, all.get(13), (name, inode, type, next, known) -> offsets.add(next));
     assertThat(offsets).hasSize(42).doesNotHaveDuplicates();
     vfs.directories().release(handle);
   }

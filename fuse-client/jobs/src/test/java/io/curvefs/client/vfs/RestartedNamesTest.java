@@ -90,7 +90,7 @@ class RestartedNamesTest extends OnLocalMount {
     }
     assertThat(listed)
         .isEqualTo(IntStream.range(0, PAGES_AND_MORE).mapToObj(i -> numbered(i)).toList());
-    assertThat(vfs.state().inherited(RecordKind.DIRECTORY_HASHES)).hasSize(1);
+    assertThat(vfs.state().inherited(RecordKind.LISTING_PAGE)).hasSizeBetween(1, 2);
 
     // Rewound, and then an offset in an earlier page
     Map<String, Long> again = list(handle, 0, PAGES_AND_MORE);
@@ -102,8 +102,8 @@ class RestartedNamesTest extends OnLocalMount {
 
     vfs.directories().release(handle);
     MountState left = vfs.state().afterCrash();
-    assertThat(left.inherited(RecordKind.DIRECTORY_PAGE)).isEmpty();
-    assertThat(left.inherited(RecordKind.DIRECTORY_HASHES)).isEmpty();
+    assertThat(left.inherited(RecordKind.LISTING_PAGE)).isEmpty();
+    assertThat(left.inherited(RecordKind.LISTING_HANDLE)).isEmpty();
   }
 
   @Test
@@ -119,8 +119,34 @@ class RestartedNamesTest extends OnLocalMount {
         RecordKind.DIRECTORY_HASHES,
         HexFormat.of().parseHex(key + "8cec01864cdc63af" + "a5f101864cdf63af"));
     crash();
-    assertThat(list(7, 3, 10)).containsExactly(Map.entry("b", 4L), Map.entry("c", 5L));
+    assertThat(list(7, 3, 10).keySet()).containsExactly("b", "c");
+    crash();
+    assertThat(list(7, 4, 10)).containsOnlyKeys("c");
     vfs.directories().release(7);
+    MountState left = vfs.state().afterCrash();
+    assertThat(left.inherited(RecordKind.DIRECTORY_PAGE)).isEmpty();
+    assertThat(left.inherited(RecordKind.DIRECTORY_HASHES)).isEmpty();
+  }
+
+  @Test
+  void the_offset_of_a_removed_entry_survives_its_handle_and_an_open_one_survives_eviction()
+      throws IOException {
+    for (String file : List.of("a", "b", "c", "d")) {
+      make(file);
+    }
+    long first = vfs.directories().open(root);
+    long offset = list(first, 0, 10).get("b");
+    vfs.directories().release(first);
+    vfs.entries().unlink(root, name("b"));
+    crash();
+    long second = vfs.directories().open(root);
+    assertThat(list(second, offset, 10)).containsOnlyKeys("c", "d");
+
+    MountState left = vfs.state().afterCrash();
+    left.inherited(RecordKind.RECENT_PAGE).forEach(page -> page.remove());
+    restart(left);
+    assertThat(list(second, offset, 10)).containsOnlyKeys("c", "d");
+    vfs.directories().release(second);
   }
 
   @Test
