@@ -10,6 +10,7 @@ import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Shell;
 import io.curvefs.e2e.fixture.Storage;
+import io.curvefs.metaserver.state.LinkLists;
 import java.io.FileOutputStream;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -182,11 +183,26 @@ class QuotaTest {
   }
 
   @Test
+  void the_charge_of_a_removed_cache_moves_to_the_project_that_links_its_files() {
+    run(one, "mkdir -p moved/{home/cache,project}");
+    set(one, "/moved/home", "--bytes", "1M");
+    set(one, "/moved/project", "--bytes", "1M");
+    run(one, "cd moved; echo 1234 > home/cache/f; cp -al home/cache project; rm -r home/cache");
+
+    Await.until("the charge", SOON, () -> used("/moved/project").equals(List.of(5L, 2L)));
+    assertThat(used("/moved/home")).containsExactly(0L, 0L);
+  }
+
+  @Test
   void a_check_knows_hard_links_and_mends_a_file_that_has_lost_the_name_where_it_counts() {
     run(one, "mkdir -p links/{a,b}");
     set(one, "/links/a", "--bytes", "1M");
     set(one, "/links/b", "--bytes", "1M");
-    run(one, "cd links; echo 1234 > a/f; ln a/f a/g; ln a/f b/f");
+    // The file's list of links is full, so the charge cannot follow the last one.
+    run(
+        one,
+        "cd links; echo 1234 > a/f; for i in {1..%d}; do ln a/f a/$i; done; ln a/f b/f"
+            .formatted(LinkLists.LINKS_MAX));
     for (String path : List.of("/links", "/links/a", "/links/b")) {
       quota("check", one, path).ok();
     }

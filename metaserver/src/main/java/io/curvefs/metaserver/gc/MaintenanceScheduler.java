@@ -90,6 +90,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
    * @param isLive queries the coordinator about a session; false must come from a query sent after
    *     the call
    * @param sessionRecovery whether all replicas understand {@code ExpireSession.keep_until}
+   * @param linkLists whether {@code SetTrees.link} may be proposed
    * @param nanoTime the monotonic clock, {@link System#nanoTime} outside of tests
    * @param deletionThreads delete unreferenced objects; the caller shuts them down
    */
@@ -106,6 +107,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
       HoldReader holds,
       Function<SessionId, CompletableFuture<Boolean>> isLive,
       BooleanSupplier sessionRecovery,
+      BooleanSupplier linkLists,
       BlockGroupReconciler blockGroups,
       SpaceBorrower loans,
       Scheduler scheduler,
@@ -124,7 +126,7 @@ public final class MaintenanceScheduler implements AutoCloseable {
                     deletionStores, new CloneReferenceCheck(scheduler, others), holds),
             nanoTime,
             deletionThreads);
-    this.recounts = new QuotaRecounter(others);
+    this.recounts = new QuotaRecounter(others, linkLists);
     this.orphans = new OrphanReclaimer(scheduler);
     this.deletedFileReclaimer = new DeletedFileBlockReclaimer(scheduler);
     this.compactor = new ChunkCompactor(stores, copier);

@@ -8,6 +8,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
 import io.curvefs.metaserver.state.ChildRows;
+import io.curvefs.metaserver.state.LinkLists;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.TransactionLocks;
 import io.curvefs.metaserver.store.RowKeys;
@@ -31,14 +32,16 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Propagates a directory's quotas to its children after it gained or lost a quota or was moved into
- * another tree. Subdirectories are then recounted by their own groups. Crash-safe: the remaining
- * work is recorded in the rows.
+ * another tree. Subdirectories are then recounted by their own groups. Also moves the charge of a
+ * file that has lost a hard link to a remaining one. Crash-safe: the remaining work is recorded in
+ * the rows.
  */
-record QuotaRecounter(GroupLeaderClient groups) {
+record QuotaRecounter(GroupLeaderClient groups, BooleanSupplier linkLists) {
   private static final int DIRECTORIES_PER_STEP = 100;
   private static final int NAMES_PER_ENTRY = 500;
 
@@ -63,12 +66,22 @@ record QuotaRecounter(GroupLeaderClient groups) {
     for (RowView.Row row : rows) {
       Recount recount = row.parse(Recount.parser());
       InodeId id = new InodeId(recount.getDirectory());
-      Inode directory = namespace.inode(id);
+      Inode inode = namespace.inode(id);
+      if (inode != null && inode.getType() != FileType.DIRECTORY) {
+        SetTrees move = batch.chargeAtLink(inode);
+        if (move == null) {
+          done.addEffectsBuilder().setRecount(recount);
+        } else {
+          // The row stays, because the file or the link's directory may have changed meanwhile.
+          done.addEffectsBuilder().setSetTrees(move);
+        }
+        continue;
+      }
       List<DirectoryEntry> names = namespace.list(id, ByteString.EMPTY, NAMES_PER_ENTRY);
       boolean isDone = true;
-      while (directory != null && !names.isEmpty()) {
+      while (inode != null && !names.isEmpty()) {
         for (DirectoryEntry name : names) {
-          isDone &= batch.add(directory, name);
+          isDone &= batch.add(inode, name);
         }
         names = namespace.list(id, names.get(names.size() - 1).getName(), NAMES_PER_ENTRY);
       }
@@ -86,6 +99,7 @@ record QuotaRecounter(GroupLeaderClient groups) {
     private final MetadataRaftGroup home;
     private final FileSystem fileSystem;
     private final Map<RaftGroupId, MoveIntoTrees.Builder> moves = new HashMap<>();
+    private final Map<Long, @Nullable Inode> linkDirectories = new HashMap<>();
     private final long index;
     private int count;
 
@@ -102,18 +116,18 @@ record QuotaRecounter(GroupLeaderClient groups) {
      */
     boolean add(Inode directory, DirectoryEntry name) throws ErrorCodeException {
       InodeId child = new InodeId(name.getDentry().getChild());
-      if (child.partition() >= fileSystem.getPartitionGroupsCount()) {
-        throw new ErrorCodeException(ErrorCode.BUSY, "the file system has grown");
-      }
-      RaftGroupId group = new RaftGroupId(fileSystem.getPartitionGroups(child.partition()));
+      RaftGroupId group = groupOf(child);
       List<Long> trees = directory.getExtras().getTreesList();
       SetTrees.Builder set =
           SetTrees.newBuilder()
               .setInode(child.value())
               .addAllTrees(trees)
               .setParent(directory.getId());
+      if (name.getDentry().getType() != FileType.DIRECTORY && linkLists.getAsBoolean()) {
+        set.setLink(LinkLists.link(directory.getId(), name.getName()));
+      }
       if (!name.getInode().isEmpty()) {
-        if (hasTrees(RowView.parse(name.getInode().toByteArray(), Inode.parser()), trees)) {
+        if (isCurrent(RowView.parse(name.getInode().toByteArray(), Inode.parser()), set)) {
           return true;
         }
         set.setName(name.getName());
@@ -121,7 +135,7 @@ record QuotaRecounter(GroupLeaderClient groups) {
         // The inode's group cannot verify its location. If the entry is still here after the read,
         // the inode was here at the version read.
         Inode seen = fetchInode(group, child);
-        if (seen == null || hasTrees(seen, trees)) {
+        if (seen == null || isCurrent(seen, set)) {
           return true;
         }
         if (!isStillThere(directory, name)) {
@@ -145,8 +159,48 @@ record QuotaRecounter(GroupLeaderClient groups) {
       return set.getVersion() == 0;
     }
 
-    private static boolean hasTrees(Inode inode, List<Long> trees) {
-      return !inode.getExtras().hasQuota() && inode.getExtras().getTreesList().equals(trees);
+    private static boolean isCurrent(Inode inode, SetTrees.Builder set) {
+      return !inode.getExtras().hasQuota()
+          && inode.getExtras().getTreesList().equals(set.getTreesList())
+          && !(set.hasLink() && LinkLists.canLearn(inode, set.getLink()));
+    }
+
+    /**
+     * Returns the effect that charges a file at its oldest known link, or null if it is charged at
+     * one of them or none is known.
+     */
+    @Nullable SetTrees chargeAtLink(Inode file) throws ErrorCodeException {
+      SetTrees oldest = null;
+      for (long id : LinkLists.directories(file)) {
+        if (!linkDirectories.containsKey(id)) {
+          linkDirectories.put(id, fetchInode(groupOf(new InodeId(id)), new InodeId(id)));
+        }
+        Inode directory = linkDirectories.get(id);
+        if (directory == null) {
+          continue;
+        }
+        List<Long> trees = directory.getExtras().getTreesList();
+        if (trees.equals(file.getExtras().getTreesList())) {
+          return null;
+        }
+        if (oldest == null) {
+          oldest =
+              SetTrees.newBuilder()
+                  .setInode(file.getId())
+                  .addAllTrees(trees)
+                  .setParent(id)
+                  .setVersion(file.getVersion())
+                  .build();
+        }
+      }
+      return oldest;
+    }
+
+    private RaftGroupId groupOf(InodeId inode) throws ErrorCodeException {
+      if (inode.partition() >= fileSystem.getPartitionGroupsCount()) {
+        throw new ErrorCodeException(ErrorCode.BUSY, "the file system has grown");
+      }
+      return new RaftGroupId(fileSystem.getPartitionGroups(inode.partition()));
     }
 
     private @Nullable Inode fetchInode(RaftGroupId group, InodeId inode) throws ErrorCodeException {

@@ -12,12 +12,14 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.ReplicaMove;
+import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.VolumeStorage;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.time.HostClock;
+import io.curvefs.slice.FormatHold;
 import io.curvefs.slice.SmallWritesStates;
 import java.util.Collections;
 import java.util.HashMap;
@@ -34,6 +36,9 @@ import org.jspecify.annotations.Nullable;
 
 /** The cluster as the coordinator last described it. Thread-safe. */
 public final class ClusterMap implements PartitionPlacement {
+  /** The format version of the first release that has link lists. */
+  private static final int LINK_LISTS_FORMAT_VERSION = 12;
+
   /** Keeps an empty group from taking every new directory. */
   private static final double BASELINE_INODES = 1000;
 
@@ -242,6 +247,12 @@ public final class ClusterMap implements PartitionPlacement {
   @Override
   public boolean haveSessionRecovery() {
     return latest.getRouting().getSessionRecovery();
+  }
+
+  @Override
+  public boolean haveLinkLists() {
+    Routing routing = latest.getRouting();
+    return routing.getLinkLists() && !FormatHold.of(routing).blocks(LINK_LISTS_FORMAT_VERSION);
   }
 
   @Override

@@ -3,6 +3,7 @@ package io.curvefs.metaserver.operation;
 import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.state.LinkLists;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.RemoveDirectory;
@@ -20,6 +21,9 @@ record InodeRemovalEffects(InodeId inode, InodeId parent, ByteString name) {
   /** Returns the effect that removes one link of a file, possibly the last. */
   Effect.Builder ofFile(MutationPlanningContext context) throws ErrorCodeException {
     ChangeLinks.Builder change = ChangeLinks.newBuilder().setInode(inode.value()).setDelta(-1);
+    if (context.hasLinkLists()) {
+      change.setRemoved(LinkLists.link(parent.value(), name));
+    }
     Trashed trash = context.trash(parent, name);
     if (trash != null) {
       change.setTrash(trash);

@@ -3,6 +3,7 @@ package io.curvefs.metaserver.operation;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.state.LinkLists;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Effect;
 import io.curvefs.proto.FileType;
@@ -10,7 +11,8 @@ import io.curvefs.proto.Inode;
 import io.curvefs.proto.Link;
 
 /**
- * link(2). Fails with EPERM for a directory. The file stays charged to the same quotas as before.
+ * link(2). Fails with EPERM for a directory. The file stays charged to the same quotas as before,
+ * until its link there is removed.
  */
 final class LinkOperation {
   /**
@@ -39,19 +41,20 @@ final class LinkOperation {
     if (inode.getNlink() >= LINKS_MAX) {
       throw new ErrorCodeException(ErrorCode.EMLINK);
     }
+    ChangeLinks.Builder change = ChangeLinks.newBuilder().setInode(id.value()).setDelta(1);
+    if (context.hasLinkLists()) {
+      change.setAdded(LinkLists.link(parent.value(), link.getName()));
+    }
+    Inode.Builder linked =
+        inode.toBuilder()
+            .setNlink(inode.getNlink() + 1)
+            .setCtime(context.time())
+            .setVersion(inode.getVersion() + 1);
+    LinkLists.apply(linked, change.build());
     return MutationPlan.builder()
-        .step(
-            id,
-            Effect.newBuilder()
-                .setChangeLinks(ChangeLinks.newBuilder().setInode(id.value()).setDelta(1)))
+        .step(id, Effect.newBuilder().setChangeLinks(change))
         .insertDentry(parent, directory, link.getName(), id.value(), inode.getType())
-        .reply(
-            id,
-            inode.toBuilder()
-                .setNlink(inode.getNlink() + 1)
-                .setCtime(context.time())
-                .setVersion(inode.getVersion() + 1)
-                .build())
+        .reply(id, linked.build())
         .parent(parent)
         .build();
   }

@@ -139,6 +139,9 @@ public interface MutationPlanningContext {
   /** Whether this server knows that the cluster has format version 10. */
   boolean hasFormat10();
 
+  /** Whether effects may name the hard links that they add and remove. */
+  boolean hasLinkLists();
+
   /** Returns this server's time, as in {@code Trashed.time}. */
   long serverMillis();
 

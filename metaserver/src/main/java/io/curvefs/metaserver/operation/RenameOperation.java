@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.metaserver.state.LinkLists;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Dentry;
 import io.curvefs.proto.Effect;
@@ -66,7 +67,14 @@ final class RenameOperation {
               ? removal.ofDirectory(context)
               : removal.ofFile(context));
     }
-    move(plan, moved, sourceDirectory, targetDirectory);
+    move(
+        plan,
+        moved,
+        sourceDirectory,
+        rename.getName(),
+        targetDirectory,
+        rename.getNewName(),
+        context);
     return plan.build();
   }
 
@@ -91,8 +99,8 @@ final class RenameOperation {
     MutationPlan.Builder plan = MutationPlan.builder().parent(from);
     put(plan, there, rename.getNewName(), one, other);
     put(plan, here, rename.getName(), other, one);
-    move(plan, one, here, there);
-    move(plan, other, there, here);
+    move(plan, one, here, rename.getName(), there, rename.getNewName(), context);
+    move(plan, other, there, rename.getNewName(), here, rename.getName(), context);
     return plan.build();
   }
 
@@ -147,7 +155,14 @@ final class RenameOperation {
    * in a form that older metaservers understand. That effect is skipped for a directory that moves
    * under a quota, because it would trigger a recount.
    */
-  static void move(MutationPlan.Builder plan, Dentry moved, Inode from, Inode to) {
+  static void move(
+      MutationPlan.Builder plan,
+      Dentry moved,
+      Inode from,
+      ByteString name,
+      Inode to,
+      ByteString newName,
+      MutationPlanningContext context) {
     InodeId child = new InodeId(moved.getChild());
     boolean isDirectory = moved.getType() == FileType.DIRECTORY;
     boolean getsTrees = to.getExtras().getTreesCount() > 0;
@@ -161,9 +176,12 @@ final class RenameOperation {
       plan.step(child, effect);
     }
     if (!isDirectory || !getsTrees) {
-      plan.step(
-          child,
-          Effect.newBuilder().setChangeLinks(ChangeLinks.newBuilder().setInode(child.value())));
+      ChangeLinks.Builder change = ChangeLinks.newBuilder().setInode(child.value());
+      if (!isDirectory && context.hasLinkLists()) {
+        change.setRemoved(LinkLists.link(from.getId(), name));
+        change.setAdded(LinkLists.link(to.getId(), newName));
+      }
+      plan.step(child, Effect.newBuilder().setChangeLinks(change));
     }
     QuotaOperation.inheritQuotas(plan, child, from, to);
   }

@@ -47,8 +47,8 @@ final class SwapEntriesOperation {
           movedDirectories.add(OperationChecks.id(side.dentry.getChild()));
         }
       }
-      move(plan, one, other);
-      move(plan, other, one);
+      move(plan, one, other, context);
+      move(plan, other, one, context);
     }
     if (!movedDirectories.isEmpty()) {
       // Every destination then keeps its path to the root, so the moves form no cycle.
@@ -66,10 +66,12 @@ final class SwapEntriesOperation {
     return new Side(id, OperationChecks.directory(context, id), name, context.dentry(id, name));
   }
 
-  private static void move(MutationPlan.Builder plan, Side from, Side to) {
+  private static void move(
+      MutationPlan.Builder plan, Side from, Side to, MutationPlanningContext context) {
     if (from.dentry != null) {
       RenameOperation.put(plan, to.directory, to.name, from.dentry, to.dentry);
-      RenameOperation.move(plan, from.dentry, from.directory, to.directory);
+      RenameOperation.move(
+          plan, from.dentry, from.directory, from.name, to.directory, to.name, context);
     } else if (to.dentry != null) {
       plan.removeDentry(to.parent, to.name, to.dentry);
     }

@@ -322,6 +322,7 @@ public final class MetaServer implements AutoCloseable {
                 HoldReader.of(leaders),
                 heartbeats::isLive,
                 map::haveSessionRecovery,
+                map::haveLinkLists,
                 new BlockGroupReconciler(blockGroups),
                 loans,
                 scheduler,

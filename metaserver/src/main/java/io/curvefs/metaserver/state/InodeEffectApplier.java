@@ -42,6 +42,10 @@ record InodeEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater inodes,
       throw StalePlanException.conflict("no link left");
     }
     inode.setNlink(links);
+    LinkLists.apply(inode, change);
+    if (LinkLists.needsRecount(inode, change)) {
+      new QuotaEffectApplier(rows, fileSystem, inodes).recount(inode.getId());
+    }
     if (links > 0) {
       inodes.writeChanged(inode);
     } else if (change.hasTrash()) {

@@ -36,7 +36,8 @@ record QuotaEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater inodes)
     Inode found = inodes.namespace().inode(new InodeId(set.getInode()));
     if (found != null && isAtExpectedLocation(found, set)) {
       Inode.Builder inode = found.toBuilder();
-      if (updateTrees(inode, set.getTreesList())) {
+      boolean hasLearned = set.hasLink() && LinkLists.learn(inode, set.getLink());
+      if (updateTrees(inode, set.getTreesList()) || hasLearned) {
         inodes.writeKeepingCtime(inode);
       }
     }
@@ -94,9 +95,9 @@ record QuotaEffectApplier(WriteSet rows, int fileSystem, InodeRowUpdater inodes)
     }
   }
 
-  private void recount(long directory) {
+  void recount(long inode) {
     rows.put(
-        RowKeys.recount(fileSystem, directory),
-        Recount.newBuilder().setDirectory(directory).setNumber(inodes.logIndex()));
+        RowKeys.recount(fileSystem, inode),
+        Recount.newBuilder().setDirectory(inode).setNumber(inodes.logIndex()));
   }
 }

@@ -125,6 +125,7 @@ record RewriteEffectApplier(
         .setExtras(
             file.getExtras().toBuilder()
                 .clearRewrite()
+                .clearLinks()
                 .clearCapability()
                 .clearPreallocated()
                 .clearUnwritten());

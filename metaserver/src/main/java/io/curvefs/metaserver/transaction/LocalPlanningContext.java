@@ -246,6 +246,11 @@ public class LocalPlanningContext implements MutationPlanningContext {
   }
 
   @Override
+  public boolean hasLinkLists() {
+    return placement.haveLinkLists();
+  }
+
+  @Override
   public boolean hasFormat10() {
     return placement.formatVersion() >= PendingWrites.REWRITES_FORMAT_VERSION;
   }

@@ -208,6 +208,11 @@ final class Machine {
     }
 
     @Override
+    public boolean hasLinkLists() {
+      return true;
+    }
+
+    @Override
     public boolean hasFormat10() {
       return true;
     }

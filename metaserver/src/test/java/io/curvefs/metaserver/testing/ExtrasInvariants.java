@@ -78,6 +78,8 @@ record ExtrasInvariants(int fileSystem, RowView view) {
       if (!linked.contains(child.getId())
           && view.get(RowKeys.recount(fileSystem, parent)) == null) {
         List<Long> expected = new ArrayList<>(inodes.get(parent).getExtras().getTreesList());
+        // A parent that awaits a recount may still list its former ancestor.
+        expected.remove(Long.valueOf(child.getId()));
         if (child.getExtras().hasQuota()) {
           expected.add(child.getId());
         }

@@ -54,6 +54,11 @@ public record OneGroup(@Nullable VolumeStorage volumes) implements PartitionPlac
   }
 
   @Override
+  public boolean haveLinkLists() {
+    return true;
+  }
+
+  @Override
   public int formatVersion() {
     return PendingWrites.REWRITES_FORMAT_VERSION;
   }

@@ -60,6 +60,12 @@ public record Attributes(
     List<PendingWrite> pending) {
   private static final int STICKY = 01000;
 
+  public Attributes {
+    if (extras.hasLinks()) { // only metaservers use the list
+      extras = extras.toBuilder().clearLinks().build();
+    }
+  }
+
   public static Attributes of(Inode inode) {
     return of(inode, inode.getDataVersion() - 1);
   }

@@ -264,6 +264,7 @@ public record CoordinatorTables(RowView view) {
         .setSessionRecovery(haveSessionRecovery())
         .setPendingWrites(serversWithout(ServerFeatures.FORMAT_9).isEmpty())
         .setRewrites(serversWithout(ServerFeatures.FORMAT_10).isEmpty())
+        .setLinkLists(serversWithout(ServerFeatures.FORMAT_12).isEmpty())
         .setAppendedMarks(serversWithout(ServerFeatures.APPENDED_MARKS).isEmpty())
         .setWriteIntents(serversWithout(ServerFeatures.FORMAT_11).isEmpty())
         .setBatchCtimes(serversWithout(ServerFeatures.FORMAT_8).isEmpty())

@@ -182,7 +182,7 @@ class CloneJobTest {
         .clearGeneration()
         .clearVersion()
         .clearDataVersion()
-        .setExtras(inode.getExtras());
+        .setExtras(inode.getExtras().toBuilder().clearLinks());
     all.put(path, Base64.getEncoder().encodeToString(kept.build().toByteArray()));
     if (inode.getType() == FileType.DIRECTORY) {
       BatchClient batches = other.namespace.batches();
