@@ -88,7 +88,6 @@ public final class FileRequests {
     if (skipsOpens()) {
       staleReads.beforeOpen(inode);
     }
-    vfs.attributePolicy().beforeGetattr(inode);
     return cache.getattr(
         inode,
         false,

@@ -28,7 +28,6 @@ public final class Vfs {
   private final OpenFiles files;
   private final NameResolver paths;
   private final SnapshotCachePolicy snapshots;
-  private final AttributeCachePolicy attributePolicy;
   private final AttributeOperations attributes;
   private final EntryOperations entries;
   private final KernelNodes nodes;
@@ -74,12 +73,6 @@ public final class Vfs {
     this.nodes =
         new KernelNodes(state(), options.root(), KernelNodes.NODES_MAX, scheduler::nanoTime);
     this.snapshots = new SnapshotCachePolicy(namespace, options.root());
-    this.attributePolicy =
-        new AttributeCachePolicy(
-            namespace,
-            options.root(),
-            pageCache.kernel().skipsOpens(),
-            inode -> trees().invalidateKernelAttributes(inode));
     PrivateDirectories privateDirectories =
         new PrivateDirectories(namespace::lastCached, namespace::leasedAttributes);
     namespace.addChangeListener(privateDirectories::onRecall);
@@ -92,7 +85,6 @@ public final class Vfs {
             siblings.directories(),
             nodes,
             snapshots,
-            attributePolicy,
             pending.log(),
             writeback,
             privateDirectories);
@@ -151,7 +143,6 @@ public final class Vfs {
    */
   public void resume() {
     staleReads.start();
-    meta.addLeaseListener(attributePolicy::onLeaseEnded);
     if (pageCache.kernel().queuesMappedPages()) {
       meta.mappedFiles().start(handles::flushRecalled, pageCache.mappableFiles());
     }
@@ -191,10 +182,6 @@ public final class Vfs {
 
   public SnapshotCachePolicy snapshots() {
     return snapshots;
-  }
-
-  public AttributeCachePolicy attributePolicy() {
-    return attributePolicy;
   }
 
   public AttributeOperations attributes() {
