@@ -24,6 +24,9 @@ public record HostIdentity(List<String> machines, String boot) {
   private static final Pattern PLACEHOLDER_UUID =
       Pattern.compile("(?i)[0f-]*|.*-0006-000700080009|12345678-.*|78563412-.*");
 
+  /** Names of a host that has not been given one. */
+  private static final Pattern PLACEHOLDER_NAME = Pattern.compile("|\\(none\\)|localhost.*");
+
   /** Reads this host's identity. */
   public static HostIdentity local() {
     return of(Path.of("/"));
@@ -42,7 +45,12 @@ public record HostIdentity(List<String> machines, String boot) {
     if (boot.isEmpty() || combined.isEmpty() || isInvented) {
       return new HostIdentity(List.of(), boot);
     }
-    String preferred = PLACEHOLDER_UUID.matcher(firmware).matches() ? combined : firmware;
+    // Boards and cloned virtual machines can share any UUID. The name in an intent does not tell
+    // them apart, because it is "unknown" on every host that cannot resolve its own name.
+    String name = read(root.resolve("proc/sys/kernel/hostname"));
+    boolean isAmbiguous =
+        PLACEHOLDER_UUID.matcher(firmware).matches() || PLACEHOLDER_NAME.matcher(name).matches();
+    String preferred = isAmbiguous ? combined : firmware + " " + name;
     return new HostIdentity(
         Stream.of(preferred, combined).distinct().map(HostIdentity::hash).toList(), boot);
   }

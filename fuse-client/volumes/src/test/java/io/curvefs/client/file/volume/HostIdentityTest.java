@@ -19,6 +19,11 @@ class HostIdentityTest {
   }
 
   private HostIdentity boot(String machineId, String firmware) throws IOException {
+    return boot(machineId, firmware, "node1");
+  }
+
+  private HostIdentity boot(String machineId, String firmware, String name) throws IOException {
+    write("proc/sys/kernel/hostname", name);
     write("proc/sys/kernel/random/boot_id", "boot");
     write("etc/machine-id", machineId);
     write("sys/class/dmi/id/product_uuid", firmware);
@@ -38,6 +43,21 @@ class HostIdentityTest {
       assertThat(boot("b", shared).machines())
           .hasSize(1)
           .doesNotContain(boot("a", shared).machine());
+    }
+  }
+
+  @Test
+  void hosts_that_share_a_firmware_uuid_differ_by_their_names() throws IOException {
+    assertThat(boot("b", FIRMWARE, "node2").machines())
+        .doesNotContain(boot("a", FIRMWARE, "node1").machine());
+  }
+
+  @Test
+  void unnamed_hosts_that_share_a_firmware_uuid_differ_by_their_machine_ids() throws IOException {
+    for (String name : new String[] {"", "(none)", "localhost", "localhost.localdomain"}) {
+      assertThat(boot("b", FIRMWARE, name).machines())
+          .hasSize(1)
+          .doesNotContain(boot("a", FIRMWARE, name).machine());
     }
   }
 
