@@ -5,6 +5,7 @@ import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.GroupSplits;
 import io.curvefs.id.RaftGroupId;
+import io.curvefs.proto.GroupSplit;
 import io.curvefs.proto.Routing;
 import io.curvefs.runtime.rpc.RpcErrors;
 import java.io.IOException;
@@ -33,17 +34,17 @@ public record RoutingSource(Supplier<Routing> known, Refresh refresh) {
   public <T, E extends IOException> T retryAfterSplit(RoutedCall<T, E> call)
       throws E, ErrorCodeException {
     while (true) {
-      int splits = known.get().getSplitsCount();
+      List<GroupSplit> splits = known.get().getSplitsList();
       try {
         return call.run();
       } catch (IOException e) {
         if (!RpcErrors.hasCode(e, ErrorCode.WRONG_GROUP)) {
           throw e;
         }
-        if (known.get().getSplitsCount() == splits) {
+        if (known.get().getSplitsList().equals(splits)) {
           fetch();
         }
-        if (known.get().getSplitsCount() == splits) {
+        if (known.get().getSplitsList().equals(splits)) {
           throw e;
         }
       }
