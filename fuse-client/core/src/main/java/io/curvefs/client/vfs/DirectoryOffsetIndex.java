@@ -10,6 +10,7 @@ import java.nio.ByteOrder;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalLong;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
@@ -76,6 +77,20 @@ final class DirectoryOffsetIndex {
   /** Returns the newest page with an offset, or null. An older one may lack listed entries. */
   @Nullable ListedPage find(InodeId directory, long offset) {
     return ListedPage.lastWith(offset, pagesOf(directory));
+  }
+
+  /**
+   * Restores an offset that telldir(3) has truncated in a 32-bit program. Returns nothing unless
+   * exactly one offset matches.
+   */
+  OptionalLong widen(InodeId directory, long truncated) {
+    long[] matches =
+        pagesOf(directory).stream()
+            .flatMapToLong(ListedPage::hashOffsets)
+            .filter(offset -> (int) offset == truncated)
+            .distinct()
+            .toArray();
+    return matches.length == 1 ? OptionalLong.of(matches[0]) : OptionalLong.empty();
   }
 
   private synchronized List<ListedPage> pagesOf(InodeId directory) {

@@ -254,7 +254,7 @@ final class DirectoryStream {
     if (offset != ListedPage.DOTS && !ListedPage.isHash(offset) && !usesPositions()) {
       ListedPage legacy = saved.findLegacy(offset);
       if (legacy == null) {
-        throw unknownOffset();
+        return locate(index.widen(directory, offset).orElseThrow(DirectoryStream::unknownOffset));
       }
       return seek(offset, legacy);
     }

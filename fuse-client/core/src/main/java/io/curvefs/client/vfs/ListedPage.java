@@ -9,6 +9,8 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
 import java.util.function.Predicate;
+import java.util.stream.IntStream;
+import java.util.stream.LongStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -22,6 +24,13 @@ final class ListedPage {
 
   /** Set in the offsets that are hashes. */
   private static final long HASHED = 1L << 62;
+
+  /**
+   * A hash that is truncated to 32 bits stays positive, and differs from the offsets of the dots.
+   */
+  private static final long TRUNCATED = 1L << 30;
+
+  private static final long INT_SIGN = 1L << 31;
 
   private static final long FNV_OFFSET = 0xcbf29ce484222325L;
   private static final long FNV_PRIME = 0x100000001b3L;
@@ -75,7 +84,11 @@ final class ListedPage {
   }
 
   long hashOffset(int index) {
-    return HASHED | (hashes[index] >>> 2);
+    return HASHED | TRUNCATED | ((hashes[index] >>> 2) & ~INT_SIGN);
+  }
+
+  LongStream hashOffsets() {
+    return IntStream.range(0, hashes.length).mapToLong(this::hashOffset);
   }
 
   long positionOffset(int index) {

@@ -29,7 +29,7 @@ class DirectoryOffsetIndexTest {
 
   @Test
   void offsets_and_records_keep_their_format() {
-    assertThat(page("a").hashOffset(0)).isEqualTo(0x6bd8f71321807b23L);
+    assertThat(page("a").hashOffset(0)).isEqualTo(0x6bd8f71361807b23L);
     assertThat(HexFormat.of().formatHex(page("a").encode(7)))
         .isEqualTo(
             "070000000000000001000000000000000500000000000000"
@@ -52,6 +52,19 @@ class DirectoryOffsetIndexTest {
       assertThat(index.find(InodeId.ROOT, offset)).isEqualTo(page("a", "b"));
       assertThat(index.find(new InodeId(2), offset)).isNull();
     }
+  }
+
+  @Test
+  void a_truncated_offset_is_restored_unless_two_entries_share_it() {
+    DirectoryOffsetIndex index = new DirectoryOffsetIndex(MountState.inMemory(), 10_000);
+    long[] hashes = {-1, 4, 4 + (1L << 40)};
+    ListedPage page = new ListedPage(InodeId.ROOT, 0, name("a"), name("b"), hashes);
+    index.add(page);
+    index.add(new ListedPage(InodeId.ROOT, 1, name("a"), name("b"), hashes));
+
+    assertThat(index.widen(InodeId.ROOT, page.hashOffset(0) & 0xffffffffL))
+        .hasValue(page.hashOffset(0));
+    assertThat(index.widen(InodeId.ROOT, page.hashOffset(1) & 0xffffffffL)).isEmpty();
   }
 
   @Test

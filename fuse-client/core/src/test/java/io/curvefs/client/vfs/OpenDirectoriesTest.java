@@ -119,6 +119,17 @@ class OpenDirectoriesTest extends OnLocalMount {
     return List.copyOf(listed.values()).get(listed.size() - 1);
   }
 
+  @Test
+  void a_32_bit_program_can_seek_to_a_truncated_offset() throws Exception {
+    makeNumbered(20);
+    Map<ByteString, Long> offsets = reopenAndList(2, 20);
+    for (int i = 0; i < 19; i++) {
+      int truncated = offsets.get(numbered(i)).intValue();
+      assertThat(truncated).isPositive();
+      assertThat(reopenAndList(truncated, 1)).containsOnlyKeys(numbered(i + 1));
+    }
+  }
+
   /** Lists through a new handle, as an NFS server does. */
   private Map<ByteString, Long> reopenAndList(long offset, int room) throws ErrorCodeException {
     long handle = vfs.directories().open(root);
