@@ -77,6 +77,13 @@ final class CachedFile {
   @GuardedBy("this")
   private long droppedVersion;
 
+  /**
+   * The newest data version whose length the kernel was notified of. A slower open of an older
+   * version must not follow it, because its length could undo another host's truncate.
+   */
+  @GuardedBy("this")
+  private long raisedVersion;
+
   /** Whether the file has had more than one handle. */
   volatile boolean isShared;
 
@@ -285,7 +292,13 @@ final class CachedFile {
     if (length == UNKNOWN) {
       version = Math.max(version, now.dataVersion()); // ignore older replies
     }
-    return isExtended(now) || (evenIfKnown && now.dataVersion() >= version);
+    boolean raises =
+        now.dataVersion() >= raisedVersion
+            && (isExtended(now) || (evenIfKnown && now.dataVersion() >= version));
+    if (raises) {
+      raisedVersion = now.dataVersion();
+    }
+    return raises;
   }
 
   /** Records a length that the kernel has, or is about to get. */

@@ -94,6 +94,16 @@ class PageCacheTest {
   }
 
   @Test
+  void a_slow_open_does_not_raise_the_length_after_the_open_of_a_truncated_version() {
+    CachedFile file = handle.file();
+    assertThat(file.mustRaise(at(2, 20), true)).isTrue();
+    assertThat(file.mustRaise(at(3, 5), true)).isTrue();
+
+    assertThat(file.mustRaise(at(2, 20), true)).isFalse();
+    assertThat(file.mustRaise(at(3, 5), true)).isTrue();
+  }
+
+  @Test
   void a_first_open_does_not_undo_a_truncate_that_overtook_it() {
     cache.release(handle);
     cache.versions().recordAttributes(at(3, 0));
