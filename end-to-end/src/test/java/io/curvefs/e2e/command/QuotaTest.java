@@ -198,6 +198,7 @@ class QuotaTest {
     run(one, "mkdir -p links/{a,b}");
     set(one, "/links/a", "--bytes", "1M");
     set(one, "/links/b", "--bytes", "1M");
+    run(one, "cd links; touch a/first; ln a/first b; rm [ab]/first"); // enables the lists
     // The file's list of links is full, so the charge cannot follow the last one.
     run(
         one,

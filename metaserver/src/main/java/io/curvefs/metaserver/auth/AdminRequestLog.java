@@ -143,6 +143,7 @@ final class AdminRequestLog {
           SET_WRITEBACK_RETENTION,
           ENABLE_SNAPSHOT_LIMITS,
           ENABLE_WRITE_INTENTS,
+          ENABLE_LINK_LISTS,
           SET_BACKUP_INTERVAL,
           BACK_UP_NOW,
           SET_SMALL_WRITES,

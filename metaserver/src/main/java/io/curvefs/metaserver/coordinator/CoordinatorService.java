@@ -224,6 +224,12 @@ public final class CoordinatorService {
               request.getEnableWriteIntents(),
               FormatVersionGate.VERSION_11,
               "space can be held for unanswered writes");
+      case ENABLE_LINK_LISTS ->
+          fileSystems.raiseFormatVersion(
+              leaderTerm,
+              request.getEnableLinkLists(),
+              FormatVersionGate.VERSION_12,
+              "quota charges can follow hard links");
       case SET_BACKUP_INTERVAL -> backups.setInterval(leaderTerm, request.getSetBackupInterval());
       case BACK_UP_NOW ->
           coordinator.query(tables -> backups.backUpNow(tables, request.getBackUpNow()));

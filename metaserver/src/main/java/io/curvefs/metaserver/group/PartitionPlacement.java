@@ -54,7 +54,7 @@ public interface PartitionPlacement {
   /** Whether the replicas of all metaservers understand {@code ExpireSession.keep_until}. */
   boolean haveSessionRecovery();
 
-  /** Whether all replicas maintain {@code InodeExtras.links}, and no hold allows a downgrade. */
+  /** Whether all replicas maintain {@code InodeExtras.links}, which no downgrade can change. */
   boolean haveLinkLists();
 
   /** Returns {@code Cluster.format_version}. A mount may learn of a raise before this server. */

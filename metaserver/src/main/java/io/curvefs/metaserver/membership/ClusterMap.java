@@ -12,14 +12,12 @@ import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.GroupInfo;
 import io.curvefs.proto.GroupLoad;
 import io.curvefs.proto.ReplicaMove;
-import io.curvefs.proto.Routing;
 import io.curvefs.proto.ServerInfo;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.VolumeStorage;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.rpc.LeaderClient;
 import io.curvefs.runtime.time.HostClock;
-import io.curvefs.slice.FormatHold;
 import io.curvefs.slice.SmallWritesStates;
 import java.util.Collections;
 import java.util.HashMap;
@@ -251,8 +249,7 @@ public final class ClusterMap implements PartitionPlacement {
 
   @Override
   public boolean haveLinkLists() {
-    Routing routing = latest.getRouting();
-    return routing.getLinkLists() && !FormatHold.of(routing).blocks(LINK_LISTS_FORMAT_VERSION);
+    return formatVersion() >= LINK_LISTS_FORMAT_VERSION;
   }
 
   @Override

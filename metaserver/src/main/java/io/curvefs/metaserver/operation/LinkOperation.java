@@ -44,6 +44,8 @@ final class LinkOperation {
     ChangeLinks.Builder change = ChangeLinks.newBuilder().setInode(id.value()).setDelta(1);
     if (context.hasLinkLists()) {
       change.setAdded(LinkLists.link(parent.value(), link.getName()));
+    } else if (link.getListed()) {
+      throw new ErrorCodeException(ErrorCode.BUSY, "the new format version is not known here yet");
     }
     Inode.Builder linked =
         inode.toBuilder()

@@ -533,10 +533,17 @@ public final class MetaClient implements AutoCloseable {
    * Raises the cluster to the format version that write intents need, and refreshes the routing.
    */
   public void enableWriteIntents() throws ErrorCodeException {
-    CoordinateRequest.Builder request =
-        CoordinateRequest.newBuilder()
-            .setCluster(ClusterIdTag.of(cluster()))
-            .setEnableWriteIntents(fileSystem().getName());
+    raiseFormatVersion(
+        CoordinateRequest.newBuilder().setEnableWriteIntents(fileSystem().getName()));
+  }
+
+  /** Like {@link #enableWriteIntents}, for the lists of a file's hard links. */
+  public void enableLinkLists() throws ErrorCodeException {
+    raiseFormatVersion(CoordinateRequest.newBuilder().setEnableLinkLists(fileSystem().getName()));
+  }
+
+  private void raiseFormatVersion(CoordinateRequest.Builder request) throws ErrorCodeException {
+    request.setCluster(ClusterIdTag.of(cluster()));
     RpcFutures.await(scheduler, leaders.coordinate(request, operationTimeout));
     routes.refresh();
   }
