@@ -20,12 +20,15 @@ import io.curvefs.proto.ReadRequest;
 import io.curvefs.runtime.rpc.Deadline;
 import java.util.ArrayList;
 import java.util.BitSet;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -57,7 +60,23 @@ final class CacheRevalidator {
     }
   }
 
-  private record Revalidation(int epoch, CompletableFuture<@Nullable Void> ended) {}
+  /** The progress of one segment in one epoch. It has one request in flight at a time. */
+  private static final class Revalidation {
+    final int epoch;
+    final AtomicReference<@Nullable CompletableFuture<Boolean>> request = new AtomicReference<>();
+
+    /** The ranges that are left, by partition; null before the first request has ended. */
+    volatile @Nullable Map<Integer, List<InodeRange>> left;
+
+    Revalidation(int epoch) {
+      this.epoch = epoch;
+    }
+
+    boolean lacks(int partition) {
+      Map<Integer, List<InodeRange>> ranges = left;
+      return ranges == null || ranges.containsKey(partition);
+    }
+  }
 
   CacheRevalidator(MetaClient meta, MetadataCache cache, boolean usesLeases) {
     this.meta = meta;
@@ -65,7 +84,7 @@ final class CacheRevalidator {
     this.usesLeases = usesLeases;
   }
 
-  /** Revalidates an inode's segment once in each epoch. Concurrent callers wait for the first. */
+  /** Revalidates an inode's part of its segment, once in each epoch. */
   void beforeUse(InodeId inode) throws ErrorCodeException {
     if (!usesLeases) {
       return;
@@ -73,7 +92,7 @@ final class CacheRevalidator {
     Segment segment = new Segment(meta.groupOf(inode), Segment.startOf(inode));
     Revalidation last = latest.get(segment);
     if (last != null && meta.leases().isHeld(last.epoch, inode, 0)) {
-      RpcFutures.await(meta.scheduler(), last.ended);
+      awaitPartition(segment, last, inode.partition());
       return;
     }
     int epoch = meta.leases().stamp(segment.group).epochForEntries(inode);
@@ -83,22 +102,35 @@ final class CacheRevalidator {
     if (latest.size() >= SEGMENTS_MAX) {
       latest.clear();
     }
-    Revalidation own = new Revalidation(epoch, new CompletableFuture<>());
-    Revalidation first = latest.merge(segment, own, (old, next) -> old.epoch < epoch ? next : old);
-    if (!own.equals(first)) {
-      RpcFutures.await(meta.scheduler(), first.ended);
-      return;
-    }
-    try {
-      revalidate(segment, epoch);
-    } catch (ErrorCodeException e) {
-      // An older metaserver returns BAD_REQUEST. The children of a split have other segments.
-      if (e.errorCode() != ErrorCode.BAD_REQUEST && e.errorCode() != ErrorCode.WRONG_GROUP) {
-        latest.remove(segment, own);
-        throw e;
+    Revalidation first =
+        latest.merge(
+            segment, new Revalidation(epoch), (old, next) -> old.epoch < epoch ? next : old);
+    awaitPartition(segment, first, inode.partition());
+  }
+
+  /** A caller sends at most one request, because a whole segment of a large cache takes seconds. */
+  private void awaitPartition(Segment segment, Revalidation progress, int partition)
+      throws ErrorCodeException {
+    while (progress.lacks(partition)) {
+      CompletableFuture<Boolean> own = new CompletableFuture<>();
+      CompletableFuture<Boolean> other = progress.request.compareAndExchange(null, own);
+      if (other != null) {
+        RpcFutures.await(meta.scheduler(), other);
+        continue;
       }
-    } finally {
-      own.ended.complete(null);
+      try {
+        revalidate(segment, progress, partition);
+      } catch (ErrorCodeException e) {
+        progress.left = Map.of();
+        // An older metaserver returns BAD_REQUEST. The children of a split have other segments.
+        if (e.errorCode() != ErrorCode.BAD_REQUEST && e.errorCode() != ErrorCode.WRONG_GROUP) {
+          latest.remove(segment, progress);
+          throw e;
+        }
+      } finally {
+        progress.request.set(null);
+        own.complete(true);
+      }
     }
   }
 
@@ -113,12 +145,19 @@ final class CacheRevalidator {
     }
   }
 
-  private void revalidate(Segment segment, int epoch) throws ErrorCodeException {
-    List<InodeRange> lost = lostLeases(segment, epoch);
-    Deadline deadline = Deadline.in(meta.scheduler(), meta.reads().operationTimeout());
-    for (int from = 0; from < lost.size(); from += InodeRanges.PER_REQUEST_MAX) {
-      List<InodeRange> ranges =
-          lost.subList(from, Math.min(lost.size(), from + InodeRanges.PER_REQUEST_MAX));
+  /** Requests the ranges of one partition, and as many of the others as fit. */
+  private void revalidate(Segment segment, Revalidation progress, int partition)
+      throws ErrorCodeException {
+    Map<Integer, List<InodeRange>> left = progress.left;
+    List<InodeRange> lost =
+        (left == null
+                ? lostLeases(segment, progress.epoch).stream()
+                : left.values().stream().flatMap(List::stream))
+            .sorted(Comparator.comparing(range -> partitionOf(range) != partition))
+            .toList();
+    List<InodeRange> ranges = lost.subList(0, Math.min(lost.size(), InodeRanges.PER_REQUEST_MAX));
+    if (!ranges.isEmpty()) {
+      Deadline deadline = Deadline.in(meta.scheduler(), meta.reads().operationTimeout());
       ReadRequest.Builder request =
           ReadRequest.newBuilder().setGetVersions(GetVersions.newBuilder().addAllRanges(ranges));
       ReadResponse response =
@@ -128,6 +167,14 @@ final class CacheRevalidator {
         apply(ranges.get(i), response.reply().getVersions(i), response);
       }
     }
+    progress.left =
+        lost.stream()
+            .skip(ranges.size())
+            .collect(Collectors.groupingBy(CacheRevalidator::partitionOf));
+  }
+
+  private static int partitionOf(InodeRange range) {
+    return (int) (range.getFirst() >>> InodeId.PARTITION_SHIFT);
   }
 
   /** Returns the inodes of a segment that have records from earlier epochs. */

@@ -11,6 +11,7 @@ import io.curvefs.client.testing.LocalCluster;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.id.InodeRanges;
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.ServerId;
 import io.curvefs.metaserver.session.LeasePeriods;
@@ -171,6 +172,36 @@ class RevalidationTest {
     verify(directories, names);
     assertThat(registry.counter("curvefs.meta.requests", "operation", "GET_VERSIONS").count())
         .isGreaterThan(30);
+  }
+
+  @Test
+  @Tag("extended")
+  void a_call_waits_for_one_request_although_its_group_needs_several() throws Exception {
+    List<InodeId> sample = new ArrayList<>();
+    for (InodeId directory : directories(400)) {
+      if (sample.size() < 400 && meta.groupOf(directory).equals(meta.groups().get(0))) {
+        createFiles(directory, 4 * InodeRanges.SIZE);
+        for (int range = 0; range < 4; range++) {
+          sample.add(model.get(new Name(directory, name(range * InodeRanges.SIZE))).id);
+        }
+      }
+    }
+    Callable<Long> statAll =
+        () -> {
+          long before = requests();
+          for (InodeId file : sample) {
+            reader.attributes(file);
+          }
+          return requests() - before;
+        };
+    await(() -> statAll.call() == 0);
+    reconnect();
+    long before = requests();
+
+    reader.attributes(sample.get(0));
+
+    assertThat(requests() - before).isEqualTo(1);
+    assertThat(statAll.call()).isEqualTo(1);
   }
 
   @Test
