@@ -3,6 +3,7 @@ package io.curvefs.simulation.namespace;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.meta.OpenedInode;
 import io.curvefs.client.meta.namespace.NamespaceClient;
 import io.curvefs.error.ErrorCode;
@@ -18,7 +19,7 @@ import java.util.List;
 
 /**
  * Hosts change the length, the owner and an extended attribute of a few files, while others open
- * them through their caches. An open must see every change that returned before it began.
+ * them through their caches. An open or a stat must see every change that returned before it began.
  */
 public final class AttributeWorkload extends NamespaceWorkload {
   private static final ByteString XATTR = ByteString.copyFromUtf8("user.value");
@@ -59,18 +60,24 @@ public final class AttributeWorkload extends NamespaceWorkload {
   void step(Kernel kernel) {
     File file = pick(files);
     if (simulation.chance(changeChance)) {
-      change(kernel.namespace(), file);
       for (Kernel other : kernels()) {
+        start(other, () -> stat(other, file));
+      }
+      change(kernel.namespace(), file);
+      kernel.attributes().invalidate(file.id);
+      for (Kernel other : kernels()) {
+        start(other, () -> stat(other, file));
         start(other, () -> open(other, file));
       }
       return;
     }
-    switch (choose(6)) {
+    switch (choose(7)) {
       case 0 -> readXattr(kernel, file);
       case 1 -> attempt("list", file.entry, () -> kernel.list(file.entry.parent()));
       case 2 ->
           attempt(
               "lookup", file.entry, () -> assertThat(kernel.lookup(file.entry)).isEqualTo(file.id));
+      case 3 -> files.forEach(each -> stat(kernel, each));
       default -> files.forEach(each -> open(kernel, each));
     }
   }
@@ -116,6 +123,22 @@ public final class AttributeWorkload extends NamespaceWorkload {
           length.end(opened.attributes().length(), "an open on " + kernel);
           owner.end(opened.attributes().uid(), "an open on " + kernel);
           namespace.close(file.id);
+        });
+  }
+
+  private void stat(Kernel kernel, File file) {
+    if (!kernel.namespace().options().leases()) {
+      return; // such a mount caches attributes until their timeout
+    }
+    Register.Read length = file.length.beginRead();
+    Register.Read owner = file.owner.beginRead();
+    attempt(
+        "stat",
+        file.entry,
+        () -> {
+          Attributes found = kernel.stat(file.entry);
+          length.end(found.length(), "a stat on " + kernel);
+          owner.end(found.uid(), "a stat on " + kernel);
         });
   }
 

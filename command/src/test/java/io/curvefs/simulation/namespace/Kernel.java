@@ -22,6 +22,7 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.Semaphore;
@@ -37,6 +38,7 @@ final class Kernel {
   private final SimulatedProcess process;
   private final NamespaceClient namespace;
   private final MetaClient meta;
+  private final KernelAttributes attributes;
   private final Map<Entry, CachedName> names = new HashMap<>();
   private final Map<InodeId, Semaphore> directoryLocks = new HashMap<>();
 
@@ -57,6 +59,11 @@ final class Kernel {
     this.process = mount.process();
     this.namespace = mount.namespace();
     this.meta = mount.meta();
+    this.attributes = new KernelAttributes(mount);
+  }
+
+  KernelAttributes attributes() {
+    return attributes;
   }
 
   SimulatedProcess process() {
@@ -83,6 +90,10 @@ final class Kernel {
 
   /** Returns the inode of a name, or null if the name does not exist. */
   @Nullable InodeId lookup(Entry entry) throws ErrorCodeException {
+    return lookup(entry, false);
+  }
+
+  private @Nullable InodeId lookup(Entry entry, boolean needsAttributes) throws ErrorCodeException {
     CachedName cached = names.get(entry);
     if (cached != null && cached.expiresAt - process.nanoTime() > 0) {
       process.simulation().count("lookups.pinned");
@@ -91,6 +102,7 @@ final class Kernel {
     if (namespace.isLeased(entry.parent(), entry.bytes())) {
       process.simulation().count("lookups.leased");
     }
+    KernelAttributes.Lookup lookup = attributes.beginLookup();
     InodeId child;
     try {
       child = namespace.child(entry.parent(), entry.bytes());
@@ -101,13 +113,21 @@ final class Kernel {
       return null;
     }
     try {
-      namespace.attributes(child);
+      attributes.endLookup(lookup, child);
     } catch (ErrorCodeException e) {
       SplitChecker.requireNoWrongGroup(e);
+      if (needsAttributes) {
+        throw e;
+      }
       return child; // the name was valid, even if the inode has been removed since
     }
     pinAtRandom(entry, child, 0.8);
     return child;
+  }
+
+  /** Returns the attributes of a name that exists. */
+  Attributes stat(Entry entry) throws ErrorCodeException {
+    return attributes.stat(Objects.requireNonNull(lookup(entry, true)));
   }
 
   /** A mount pins only in quiet or private directories, but consistency must not depend on that. */

@@ -294,6 +294,18 @@ class OldKernelTest {
   }
 
   @Test
+  void stat_shows_the_changes_of_the_other_host_at_once() {
+    inGuest(USER, "mkdir watched; touch watched/log");
+    String stat = "os.stat('watched').st_mtime_ns, os.stat('watched/log').st_size";
+    for (int round = 1; round <= 3; round++) {
+      guest.run("names = os.listdir('watched'); listed_at, size = " + stat);
+      outside("echo >> watched/log; touch watched/" + round);
+      guest.run("changed_at, size = " + stat);
+      assertThat(guest.ask("changed_at != listed_at, size")).isEqualTo("(True, " + round + ")");
+    }
+  }
+
+  @Test
   void locks_exclude_the_other_host_until_the_file_is_closed() {
     try (Python other = new Python("import fcntl\n")) {
       for (String call : List.of("flock", "lockf")) {

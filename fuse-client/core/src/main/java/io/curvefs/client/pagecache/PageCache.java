@@ -130,6 +130,10 @@ public final class PageCache implements FileDataListener {
     return files.get(inode);
   }
 
+  public boolean isOpen(InodeId inode) {
+    return files.containsKey(inode);
+  }
+
   public boolean hasWriter(InodeId inode) {
     CachedFile file = files.get(inode);
     return file != null && file.hasWriter();

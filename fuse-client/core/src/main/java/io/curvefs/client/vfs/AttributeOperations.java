@@ -17,7 +17,7 @@ import java.util.function.UnaryOperator;
 
 /** Implements getattr and setattr, in order with this mount's uncommitted writes. Thread-safe. */
 public final class AttributeOperations {
-  private static final Duration ROOT_ATTRIBUTES_TIMEOUT = Duration.ofSeconds(2);
+  static final Duration ROOT_ATTRIBUTES_TIMEOUT = Duration.ofSeconds(2);
 
   private final NamespaceClient namespace;
   private final OpenFiles files;

@@ -88,6 +88,7 @@ public final class FileRequests {
     if (skipsOpens()) {
       staleReads.beforeOpen(inode);
     }
+    vfs.attributePolicy().beforeGetattr(inode);
     return cache.getattr(
         inode,
         false,

@@ -61,6 +61,7 @@ public final class NameResolver {
   private final DirectoryPrefetcher code;
   private final KernelNodes nodes;
   private final SnapshotCachePolicy snapshots;
+  private final AttributeCachePolicy attributePolicy;
   private final PendingDataLog pendingLog;
   private final WritebackSelector writeback;
   private final OpenRetryInodeHolds lookedUp;
@@ -88,6 +89,7 @@ public final class NameResolver {
       DirectoryPrefetcher code,
       KernelNodes nodes,
       SnapshotCachePolicy snapshots,
+      AttributeCachePolicy attributePolicy,
       PendingDataLog pendingLog,
       WritebackSelector writeback,
       PrivateDirectories privateDirectories) {
@@ -98,6 +100,7 @@ public final class NameResolver {
     this.code = code;
     this.nodes = nodes;
     this.snapshots = snapshots;
+    this.attributePolicy = attributePolicy;
     this.pendingLog = pendingLog;
     this.writeback = writeback;
     this.lookedUp = new OpenRetryInodeHolds(namespace, state, scheduler);
@@ -135,8 +138,10 @@ public final class NameResolver {
     if (!retrying.isRetryPeriod()
         || namespace.isLeased(parent, name)
         || name.size() > NAME_BYTES_MAX) {
+      long start = namespace.beginCall();
       InodeId cached = child(parent, name);
       try {
+        attributePolicy.beforeLookupReply(cached, start);
         Attributes found = source.attributes(cached);
         if (found.nlink() > 0) {
           return found;
@@ -153,8 +158,10 @@ public final class NameResolver {
   /** Looks a name up at the metaserver; its file stays available for the open that follows. */
   public Attributes lookupAndHold(InodeId parent, ByteString name) throws ErrorCodeException {
     for (int attempts = 1; ; attempts++) {
+      long start = namespace.beginCall();
       InodeId child = namespace.fetchChild(parent, name);
       try {
+        attributePolicy.beforeLookupReply(child, start);
         Attributes found = namespace.attributes(child);
         lookedUp.hold(found);
         writeback.onLookup(parent, name, found);

@@ -28,6 +28,7 @@ public final class Vfs {
   private final OpenFiles files;
   private final NameResolver paths;
   private final SnapshotCachePolicy snapshots;
+  private final AttributeCachePolicy attributePolicy;
   private final AttributeOperations attributes;
   private final EntryOperations entries;
   private final KernelNodes nodes;
@@ -73,6 +74,13 @@ public final class Vfs {
     this.nodes =
         new KernelNodes(state(), options.root(), KernelNodes.NODES_MAX, scheduler::nanoTime);
     this.snapshots = new SnapshotCachePolicy(namespace, options.root());
+    this.attributePolicy =
+        new AttributeCachePolicy(
+            namespace,
+            options.root(),
+            pageCache.kernel().skipsOpens(),
+            pageCache::isOpen,
+            inode -> trees().invalidateKernelAttributes(inode));
     PrivateDirectories privateDirectories =
         new PrivateDirectories(namespace::lastCached, namespace::leasedAttributes);
     namespace.addChangeListener(privateDirectories::onRecall);
@@ -85,6 +93,7 @@ public final class Vfs {
             siblings.directories(),
             nodes,
             snapshots,
+            attributePolicy,
             pending.log(),
             writeback,
             privateDirectories);
@@ -143,6 +152,7 @@ public final class Vfs {
    */
   public void resume() {
     staleReads.start();
+    meta.addLeaseListener(attributePolicy::onLeaseEnded);
     if (pageCache.kernel().queuesMappedPages()) {
       meta.mappedFiles().start(handles::flushRecalled, pageCache.mappableFiles());
     }
@@ -182,6 +192,10 @@ public final class Vfs {
 
   public SnapshotCachePolicy snapshots() {
     return snapshots;
+  }
+
+  public AttributeCachePolicy attributePolicy() {
+    return attributePolicy;
   }
 
   public AttributeOperations attributes() {

@@ -372,6 +372,9 @@ final class FuseOperations {
     ByteBuffer data = replies.dataBuffer().order(ByteOrder.nativeOrder());
     data.limit((int) Math.min(size, data.capacity()));
     long handle = FuseReplies.handle(fileInfo);
+    if (offset == 0) {
+      vfs.attributePolicy().beforeListing(requests.inode(inode));
+    }
     if (opcodeShim.wantsAttributes()) {
       ReaddirPlusReply reply = replies.readdirPlus(data);
       vfs.directories().readWithAttributes(handle, offset, reply);

@@ -100,7 +100,10 @@ public final class JnrFuseMount {
             inode ->
                 options.noOpen()
                     ? options.attributeTimeout()
-                    : vfs.snapshots().attributeTimeout(inode, options.attributeTimeout()),
+                    : vfs.snapshots()
+                        .attributeTimeout(
+                            inode,
+                            vfs.attributePolicy().timeout(inode, options.attributeTimeout())),
             seconds(options.negativeTimeout()),
             metrics,
             options.idmap() && IdmapCaller.seesCallers(state, connection.isInherited()),

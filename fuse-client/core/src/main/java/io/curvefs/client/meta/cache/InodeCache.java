@@ -82,6 +82,12 @@ public final class InodeCache {
     return known != null && expiry.staysLeased(known, nanos);
   }
 
+  /** Like {@link #staysLeased(InodeId, long)}, for the version of these attributes. */
+  public boolean staysLeased(Attributes inode, long nanos) {
+    CachedInode known = get(inode.id());
+    return known != null && known.version == inode.version() && expiry.staysLeased(known, nanos);
+  }
+
   // ---- attributes ----
 
   /** Returns the cached attributes, or null on a cache miss. */
@@ -123,6 +129,17 @@ public final class InodeCache {
   public @Nullable Attributes leasedAttributes(InodeId inode) {
     CachedInode known = get(inode);
     return known != null && expiry.isLeased(known) ? known.attributes(inode) : null;
+  }
+
+  /** Whether the cached attributes are leased, or were requested since a {@link #nextSequence}. */
+  public boolean isCurrent(InodeId inode, long since) {
+    CachedInode known = get(inode);
+    return known != null && (known.requestSequence >= since || expiry.isLeased(known));
+  }
+
+  /** Returns a sequence number above those of all requests that have been sent. */
+  public long nextSequence() {
+    return sequence.next();
   }
 
   /** Returns the last cached attributes, regardless of age. */

@@ -101,10 +101,15 @@ public final class KernelNameTracker {
    * @return false if the tracker is full or paused; the kernel must then not cache the name
    */
   public boolean add(InodeId inode) {
+    addCandidate(inode);
+    return addDeadline(inode, nanoTime.getAsLong());
+  }
+
+  /** Records an attempt to pin a name of this inode; see {@link #onRemoteRemoval}. */
+  public void addCandidate(InodeId inode) {
     if (!isCandidate(inode)) {
       candidates.set(slotOf(inode), inode.value());
     }
-    return addDeadline(inode, nanoTime.getAsLong());
   }
 
   /**

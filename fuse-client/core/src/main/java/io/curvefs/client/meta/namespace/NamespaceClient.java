@@ -186,12 +186,16 @@ public final class NamespaceClient implements FileAttributeCache {
    * Extends the lease on a name to the kernel's cache, so that the kernel can resolve the name
    * without a lookup. Sends no request.
    *
-   * @param beforeCheck runs before the lease is checked, unless pinning is paused
+   * @param beforeCheck runs before the lease is checked, unless no pin is possible
    * @return whether it is guaranteed that no other mount changes the name within {@link
    *     KernelNameTracker#LIFETIME_NANOS}
    */
   public boolean pinName(InodeId parent, ByteString name, InodeId child, Runnable beforeCheck) {
     KernelNameTracker tracker = meta.kernelNames();
+    if (tracker != null && !inodeCache.staysLeased(child, 0)) {
+      tracker.addCandidate(child); // a deadline would make `mayBePinned` true for nothing
+      return false;
+    }
     return tracker != null
         && tracker.add(child)
         && staysLeased(tracker, parent, name, child, beforeCheck);
@@ -202,6 +206,7 @@ public final class NamespaceClient implements FileAttributeCache {
       InodeId parent, ByteString name, InodeId child, Runnable beforeCheck) {
     KernelNameTracker tracker = meta.kernelNames();
     return tracker != null
+        && inodeCache.staysLeased(child, 0)
         && tracker.addPrivate(child)
         && staysLeased(tracker, parent, name, child, beforeCheck);
   }
@@ -225,6 +230,12 @@ public final class NamespaceClient implements FileAttributeCache {
     return tracker != null
         && tracker.add(inode)
         && inodeCache.staysLeased(inode, KernelNameTracker.LIFETIME_NANOS);
+  }
+
+  /** Whether the kernel may reach an inode by a pinned name, and so without a lookup. */
+  public boolean mayBePinned(InodeId inode) {
+    KernelNameTracker tracker = meta.kernelNames();
+    return tracker != null && tracker.millisLeft(inode) > 0;
   }
 
   /** See {@link KernelNameTracker#pause}. */
@@ -325,6 +336,25 @@ public final class NamespaceClient implements FileAttributeCache {
     return known != null ? known : freshAttributes(inode);
   }
 
+  /** Marks the start of a call, for {@link #hasCurrentAttributes}. */
+  public long beginCall() {
+    return inodeCache.nextSequence();
+  }
+
+  /** Whether the cached attributes have every change that returned before a call began. */
+  public boolean hasCurrentAttributes(InodeId inode, long callStart) throws ErrorCodeException {
+    if (inodeCache.isCurrent(inode, callStart)) {
+      return true;
+    }
+    revalidator.beforeUse(inode);
+    return inodeCache.isCurrent(inode, callStart);
+  }
+
+  /** Whether these attributes are leased for longer than the kernel would cache them. */
+  public boolean outlastsKernelTimeout(Attributes inode) {
+    return inodeCache.staysLeased(inode, KernelNameTracker.LIFETIME_NANOS);
+  }
+
   /** Whether an inode's attributes are cached, and are leased or have not expired. */
   public boolean hasValidAttributes(InodeId inode) {
     return inodeCache.attributes(inode) != null;
@@ -341,15 +371,18 @@ public final class NamespaceClient implements FileAttributeCache {
    * @param max how long to wait for the metaservers
    */
   public Attributes attributesOrLast(InodeId inode, Duration max) throws ErrorCodeException {
+    Attributes known = inodeCache.attributes(inode);
+    return known != null ? known : freshAttributesOrLast(inode, max);
+  }
+
+  /** Like {@link #attributesOrLast(InodeId, Duration)}, but bypasses the cache. */
+  public Attributes freshAttributesOrLast(InodeId inode, Duration max) throws ErrorCodeException {
     Attributes last = inodeCache.lastAttributes(inode);
     if (last != null && !meta.hasSession()) {
       return last;
     }
     try {
-      Attributes known = inodeCache.attributes(inode);
-      return known != null
-          ? known
-          : freshAttributes(inode, last == null ? meta.reads().operationTimeout() : max);
+      return freshAttributes(inode, last == null ? meta.reads().operationTimeout() : max);
     } catch (ErrorCodeException e) {
       if (last == null || !e.isInDoubt()) {
         throw e;
