@@ -32,6 +32,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -248,6 +249,28 @@ class DelegatedLocksTest {
     }
 
     assertThat(listed()).hasSize(LockList.DELEGATED_LOCKS_MAX + 1);
+  }
+
+  @Test
+  @Tag("extended")
+  void an_open_database_needs_no_lock_request_after_a_pause() throws Exception {
+    double before;
+    do {
+      before = mount.requests("SET_LOCK");
+      lockHere(range(9, EXCLUSIVE, 0, 0));
+      lockHere(range(9, NONE, 0, 0));
+    } while (mount.requests("SET_LOCK") > before);
+    for (int poll = 0; poll < 3; poll++) {
+      link.holdReply(request -> request instanceof ReadRequest read && read.hasGetLocks())
+          .get(30, TimeUnit.SECONDS)
+          .run();
+    }
+
+    lockHere(range(9, EXCLUSIVE, 0, 0));
+    lockHere(range(9, NONE, 0, 0));
+
+    assertThat(mount.requests("SET_LOCK")).isEqualTo(before);
+    lockThere(range(1, EXCLUSIVE, 0, 0));
   }
 
   @Test

@@ -53,6 +53,12 @@ public final class DelegatingLockClient implements HandoverParticipant {
   private static final int RELEASES_MAX = 1024;
   private static final Duration RETRY_DELAY = Duration.ofSeconds(1);
 
+  /**
+   * An open database keeps its delegation through this many polls without a lock change, which take
+   * 30 s. A new one would cost a SQLite transaction six Raft entries, whereas a poll costs none.
+   */
+  private static final int IDLE_POLLS_MAX = 15;
+
   private final FileAttributeCache cache;
   private final MetaClient meta;
   private final LockClient locks;
@@ -81,7 +87,11 @@ public final class DelegatingLockClient implements HandoverParticipant {
     /** Whether a lock has changed during the current poll. */
     volatile boolean wasUsed;
 
-    Delegation(long id, StateRecord saved) {
+    /** Whether it was requested for an fcntl(2) lock, as databases use them. */
+    final boolean isForRanges;
+
+    Delegation(long id, StateRecord saved, boolean isForRanges) {
+      this.isForRanges = isForRanges;
       this.id = id;
       this.saved = saved;
     }
@@ -332,7 +342,10 @@ public final class DelegatingLockClient implements HandoverParticipant {
     }
     long id = meta.scheduler().random().nextLong();
     file.delegation =
-        new Delegation(id, meta.state().add(RecordKind.LOCK_DELEGATION, file.inode.value(), id));
+        new Delegation(
+            id,
+            meta.state().add(RecordKind.LOCK_DELEGATION, file.inode.value(), id),
+            !change.getFlock());
     delegated.put(file.inode, file);
     return request.setDelegate(LockDelegation.newBuilder().setId(id).addAllLocks(file.granted));
   }
@@ -391,12 +404,12 @@ public final class DelegatingLockClient implements HandoverParticipant {
   private void watchOrReturn(ClaimedFile file) {
     Delegation delegation = file.delegation;
     if (delegation != null) {
-      poll(file, delegation);
+      poll(file, delegation, 0);
     }
   }
 
-  /** Keeps the delegation until it is recalled, a poll fails, or no lock changes during a poll. */
-  private void poll(ClaimedFile file, Delegation delegation) {
+  /** Keeps the delegation until it is recalled, a poll fails, or its locks no longer change. */
+  private void poll(ClaimedFile file, Delegation delegation, int idlePolls) {
     HeldFileLocks claim = file.claim;
     if (claim == null || !delegation.isUsable) {
       returnInBackground(file, delegation);
@@ -407,8 +420,10 @@ public final class DelegatingLockClient implements HandoverParticipant {
         .awaitRecall(file.inode, claim.holder().value(), delegation.id)
         .whenComplete(
             (turn, failure) -> {
-              if (turn == LockTurn.POLL_AGAIN && delegation.wasUsed) {
-                poll(file, delegation);
+              int idle = delegation.wasUsed ? 0 : idlePolls + 1;
+              boolean isOpenDatabase = delegation.isForRanges && meta.opens().isOpen(file.inode);
+              if (turn == LockTurn.POLL_AGAIN && idle <= (isOpenDatabase ? IDLE_POLLS_MAX : 0)) {
+                poll(file, delegation, idle);
               } else {
                 returnInBackground(file, delegation);
               }

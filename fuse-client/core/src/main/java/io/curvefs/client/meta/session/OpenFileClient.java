@@ -115,6 +115,10 @@ public final class OpenFileClient {
     }
   }
 
+  public boolean isOpen(InodeId inode) {
+    return openFiles.isOpen(inode);
+  }
+
   public void closed(InodeId inode) {
     openFiles.close(inode);
   }
