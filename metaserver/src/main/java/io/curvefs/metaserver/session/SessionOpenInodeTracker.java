@@ -176,6 +176,14 @@ public final class SessionOpenInodeTracker {
     return bySession.getOrDefault(session, Map.of()).containsKey(file);
   }
 
+  /** Whether the session holds the file open, and certainly no other does. */
+  public synchronized boolean isOpenOnlyBy(FileKey file, SessionId session) {
+    return unreported.isEmpty()
+        && !retained.containsKey(file)
+        && opens.getOrDefault(file, 0) == 1
+        && isOpenBy(file, session);
+  }
+
   /** Whether everything that the session holds open is known. */
   public synchronized boolean isReported(SessionId session) {
     return !unreported.contains(session);

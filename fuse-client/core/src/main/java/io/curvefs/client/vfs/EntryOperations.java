@@ -90,7 +90,10 @@ public final class EntryOperations {
 
   public void unlink(InodeId parent, ByteString name) throws ErrorCodeException {
     options.requireWritable();
-    namespace.mutator().unlink(parent, name);
+    InodeId nameless = namespace.mutator().unlink(parent, name);
+    if (nameless != null) {
+      files.markPrivate(nameless);
+    }
     privateDirectories.onRemoved();
   }
 

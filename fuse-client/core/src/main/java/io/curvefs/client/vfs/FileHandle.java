@@ -189,6 +189,10 @@ final class FileHandle {
     if (isReadOnly()) {
       return; // a reader neither waits for the data of writers nor gets their errors
     }
+    if (file.isPrivate) {
+      throwIfDataDropped();
+      return;
+    }
     TierTrace.current().served(ServiceTier.WRITES, 0);
     cached.mappedWrites().onDescriptorClosed();
     try {

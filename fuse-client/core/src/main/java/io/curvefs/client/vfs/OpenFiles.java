@@ -1,5 +1,7 @@
 package io.curvefs.client.vfs;
 
+import com.github.benmanes.caffeine.cache.Cache;
+import com.github.benmanes.caffeine.cache.Caffeine;
 import io.curvefs.client.file.FileIo;
 import io.curvefs.client.file.FileIoProvider;
 import io.curvefs.client.file.SliceUploader;
@@ -33,6 +35,8 @@ import org.jspecify.annotations.Nullable;
  * {@link FileIo}. Thread-safe.
  */
 final class OpenFiles {
+  private static final int DISCARDED_MAX = 10_000;
+
   final PageCache pageCache;
   private final NamespaceClient namespace;
   private final MetaClient meta;
@@ -58,6 +62,10 @@ final class OpenFiles {
   private final Map<InodeId, SharedFileState> files = new ConcurrentHashMap<>();
 
   private final Stripes<Object> stripes = new Stripes<>(Object::new);
+
+  /** The latest files whose data {@link #beginRelease} has discarded. */
+  private final Cache<InodeId, Boolean> discarded =
+      Caffeine.newBuilder().maximumSize(DISCARDED_MAX).executor(Runnable::run).build();
 
   /** Who uses a handle. */
   enum HandleOwner {
@@ -129,6 +137,7 @@ final class OpenFiles {
         files.put(inode, shared);
       }
       shared.handles++;
+      shared.unreleased++;
       shared.generation = Math.max(shared.generation, generation);
       if (writable && shared.dirty == null) {
         DirtyFileRecord dirty =
@@ -394,7 +403,7 @@ final class OpenFiles {
     }
     InodeId inode = released.data.inode();
     try {
-      if (!released.closeFailed && released.data.isDirty()) {
+      if (beginRelease(released.file) && !released.closeFailed && released.data.isDirty()) {
         if (released.saved != null && !released.saved.isWritable()) {
           released.data.makeDurable();
         } else {
@@ -432,6 +441,45 @@ final class OpenFiles {
         meta.mappedFiles().update(inode);
       }
     }
+  }
+
+  /**
+   * Returns whether a release has to flush. Only the last release of a private file does, after
+   * discarding the data that is not being uploaded yet.
+   */
+  private boolean beginRelease(SharedFileState file) {
+    synchronized (stripes.of(file.data.inode())) {
+      boolean isLast = --file.unreleased == 0;
+      if (isLast && file.isPrivate) {
+        discarded.put(file.data.inode(), true);
+        file.data.discardDirty();
+      }
+      return isLast || !file.isPrivate;
+    }
+  }
+
+  /** See {@link SharedFileState#isPrivate}. Has no effect unless the file is open. */
+  void markPrivate(InodeId inode) {
+    SharedFileState shared = files.get(inode);
+    if (shared != null) {
+      shared.isPrivate = true;
+    }
+  }
+
+  /**
+   * Fails, and releases the new handle, if its open has overlapped the last release of a private
+   * file. That is possible through an O_PATH descriptor in /proc.
+   */
+  void requireNotDiscarded(long handle, InodeId inode) throws ErrorCodeException {
+    if (discarded.getIfPresent(inode) == null) {
+      return;
+    }
+    try {
+      release(handle);
+    } catch (IOException e) {
+      // Nobody can read the data that could not be flushed.
+    }
+    throw new ErrorCodeException(ErrorCode.ENOENT);
   }
 
   int count() {

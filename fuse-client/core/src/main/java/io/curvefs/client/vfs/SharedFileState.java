@@ -14,6 +14,15 @@ final class SharedFileState {
   final FileIo data;
   int handles;
 
+  /** The handles whose release has not begun. Guarded by the lock of its stripe. */
+  int unreleased;
+
+  /**
+   * Whether the file has no name, and no other mount can ever read it. Its dirty data then need not
+   * outlive its handles. A new worker forgets this, and uploads the data.
+   */
+  volatile boolean isPrivate;
+
   /** Handles that have written to the file. */
   final Set<FileHandle> writers = ConcurrentHashMap.newKeySet();
 

@@ -226,6 +226,12 @@ public final class WriteOverlay {
     publish(Math.max(pending.end(), active.end()));
   }
 
+  void discardDirty() {
+    active.release(store.buffer());
+    attributes.clear();
+    publish(pending.end());
+  }
+
   void dropUndurable() {
     pending.remove(pending.writeThroughSuffix(), BlockState.DROPPED, store.buffer());
     active.release(store.buffer());

@@ -1,5 +1,6 @@
 package io.curvefs.client.meta.bulk;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import com.google.protobuf.ByteString;
 import io.curvefs.client.meta.session.MutationResult;
 import io.curvefs.client.meta.session.MutationSender.MutationCall;
@@ -31,7 +32,9 @@ public interface BatchNamespace {
   /** Forgets an entry that a batch may have moved, and the attributes that change with it. */
   void swapped(InodeId parent, ByteString name);
 
-  void unlink(InodeId parent, ByteString name) throws ErrorCodeException;
+  /** Returns the file if it stays open here, and no other mount can ever read it. */
+  @CanIgnoreReturnValue
+  @Nullable InodeId unlink(InodeId parent, ByteString name) throws ErrorCodeException;
 
   void removeDirectory(InodeId parent, ByteString name) throws ErrorCodeException;
 }
