@@ -219,9 +219,7 @@ public final class MountStartup {
     if (!options.keepsUpdatedbConf()) {
       UpdatedbExclusion.addTo(UpdatedbExclusion.file());
     }
-    if (data.budget().streamBytes() > 0) {
-      KernelReadAheadTuner.raise(entry.device());
-    }
+    KernelCacheTuner.tune(entry.device(), data.budget().streamBytes() > 0);
     files.warmup().start();
     return new MountProcess(
         mountPoint,

@@ -33,6 +33,9 @@ public final class DirtyBlock {
 
   private final BlockPlacement placement;
 
+  /** See {@link DirtyBlocks}. */
+  private boolean isRewritten;
+
   DirtyBlock(BlockPlacement placement) {
     this.placement = placement;
   }
@@ -132,11 +135,19 @@ public final class DirtyBlock {
   }
 
   /**
-   * Returns whether the block should be uploaded: it is full, or has enough ranges to fill a
-   * commit.
+   * Returns whether the block should be uploaded: it is full and not rewritten, or has enough
+   * ranges to fill a commit.
    */
   boolean isReady() {
-    return isFull() || dirty.count() >= RANGES_MAX;
+    return (isFull() && !isRewritten) || dirty.count() >= RANGES_MAX;
+  }
+
+  void markRewritten() {
+    isRewritten = true;
+  }
+
+  boolean isRewritten() {
+    return isRewritten;
   }
 
   boolean isFull() {

@@ -28,9 +28,14 @@ import org.jspecify.annotations.Nullable;
  * provisional, because its commit puts it at the end of the file. Blocks of appends therefore start
  * at any offset. A small append is never split between two blocks, so that another host's append
  * cannot land in the middle of a log line, for example.
+ *
+ * <p>A block is <em>rewritten</em> if it overwrites data that was sealed since the program's last
+ * flush, as when HDF5 fills an array out of order. Such a block stays dirty even when it is full,
+ * because it is likely to change again.
  */
 final class DirtyBlocks {
   private final TreeMap<Long, DirtyBlock> windows = new TreeMap<>();
+  private final SealedRanges sealed = new SealedRanges();
 
   /** The slice that the next block may continue; null if there is none. */
   private @Nullable OpenSlice openSlice;
@@ -55,6 +60,21 @@ final class DirtyBlocks {
 
   long bytes() {
     return windows.values().stream().mapToLong(DirtyBlock::dirtyBytes).sum();
+  }
+
+  /** Whether most of the dirty data is rewritten, and that is at least a block's worth. */
+  boolean areMostlyRewritten() {
+    long rewritten =
+        windows.values().stream()
+            .filter(DirtyBlock::isRewritten)
+            .mapToLong(DirtyBlock::dirtyBytes)
+            .sum();
+    return rewritten >= DirtyBlock.BYTES && 2 * rewritten > bytes();
+  }
+
+  /** Records a program's flush, after which a write to the same place is no rewrite. */
+  void onFlushRequested() {
+    sealed.clear();
   }
 
   boolean areAppends() {
@@ -85,6 +105,9 @@ final class DirtyBlocks {
           windows.computeIfAbsent(at - within, start -> new DirtyBlock(BlockPlacement.AT_OFFSET));
       window.trackChanges(at, count, changes);
       window.put(within, src, count, pages);
+      if (sealed.overlaps(at - within, within, within + count)) {
+        window.markRewritten();
+      }
       if (window.isReady()) {
         due.addAll(leadingUpTo(at - within));
       }
@@ -158,6 +181,9 @@ final class DirtyBlocks {
     long fileEnd = windowStart + span;
     // Only a block with a fixed offset can continue a slice, because only its chunk is known.
     boolean hasOffset = window.placement() == BlockPlacement.AT_OFFSET;
+    if (hasOffset) {
+      sealed.add(windowStart, ranges.get(0).from(), span);
+    }
     OpenSlice continued =
         hasOffset && window.isDense() && !inline ? sliceEndingAt(windowStart) : null;
     SliceId slice = continued != null ? continued.id() : fresh;

@@ -176,6 +176,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
     withInlineDecision(
         mayInline -> {
           makeDurable(mayInline);
+          state.onFlushRequested();
           sink.announce();
         });
     if (written) {

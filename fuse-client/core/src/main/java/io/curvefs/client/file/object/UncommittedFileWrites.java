@@ -44,6 +44,9 @@ public final class UncommittedFileWrites {
   /** How long a flush waits for the commit of small journaled data before it sends a mark. */
   static final Duration INLINE_COMMIT_WAIT = Duration.ofSeconds(2);
 
+  /** The age at which rewritten data is flushed, which is Linux's default for all dirty data. */
+  private static final Duration REWRITE_AGE = Duration.ofSeconds(30);
+
   private final ObjectIoContext store;
   private final InodeId inode;
   private final FileExtentCache chunks;
@@ -340,6 +343,13 @@ public final class UncommittedFileWrites {
     }
   }
 
+  /** See {@link DirtyBlocks#onFlushRequested}. */
+  void onFlushRequested() {
+    synchronized (lock) {
+      active.onFlushRequested();
+    }
+  }
+
   /** Returns whether any handle has written since the last call. */
   boolean takeWrittenSinceFlush() {
     synchronized (lock) {
@@ -355,7 +365,14 @@ public final class UncommittedFileWrites {
    */
   boolean tryBeginBackgroundFlush(Duration age) {
     synchronized (lock) {
-      boolean young = store.scheduler().nanoTime() - firstWriteNanos < age.toNanos();
+      long ageNanos = store.scheduler().nanoTime() - firstWriteNanos;
+      // The first commit is never postponed, because it protects the file from late data.
+      boolean young =
+          ageNanos < age.toNanos()
+              || (ageNanos < REWRITE_AGE.toNanos()
+                  && hasChangedVersion
+                  && !pending.hasWriteThrough()
+                  && active.areMostlyRewritten());
       boolean due = retry.isDue() || (!young && !retry.isPaused());
       boolean begins = due && !flushingOld && overlay.hasUndurable();
       flushingOld |= begins;
