@@ -2,6 +2,7 @@ package io.curvefs.slice;
 
 import com.google.protobuf.ByteString;
 import io.curvefs.proto.InlineBlock;
+import java.time.Duration;
 import java.util.List;
 import java.util.zip.CRC32C;
 
@@ -12,6 +13,9 @@ public final class InlineBlocks {
 
   /** Maximum number of inline blocks in one commit. */
   public static final int COMMIT_BLOCKS_MAX = 64;
+
+  /** How long a mount collects the inline blocks of a log before it merges them. */
+  public static final Duration MERGE_DELAY = Duration.ofSeconds(45);
 
   private InlineBlocks() {}
 

@@ -155,7 +155,7 @@ public final class InlineBlockUploader {
   }
 
   private void step(LedQueue led, boolean isRound) {
-    if (led.queue.blocks() == 0 || led.group.leadership() != led.leadership) {
+    if (led.queue.isEmpty() || led.group.leadership() != led.leadership) {
       return;
     }
     MaintenanceScheduler.attempt(

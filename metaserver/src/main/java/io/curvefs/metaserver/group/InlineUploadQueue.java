@@ -7,8 +7,11 @@ import io.curvefs.proto.DrainInlineBlocks;
 import io.curvefs.proto.InlineBacklog;
 import io.curvefs.proto.QueuedUpload;
 import io.curvefs.proto.Slice;
+import io.curvefs.slice.InlineBlocks;
 import io.curvefs.slice.ReferencedObjectSet;
 import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -17,12 +20,16 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The progress of one file system's inline blocks in one leader term. A block is waiting, then
  * being uploaded, then finished, and leaves the queue when its rows are dropped. A failed upload
  * makes it wait again, and an unreferenced block is finished without an upload. Thread-safe.
+ *
+ * <p>The block of a log is <em>deferred</em> before it starts to wait, because its mount is going
+ * to merge it with later lines. Only this leader knows that, so its successor defers nothing.
  */
 public final class InlineUploadQueue {
   /** Lets temporary files be deleted, and appends be merged, before they are uploaded. */
@@ -30,6 +37,9 @@ public final class InlineUploadQueue {
 
   /** An unlinked file stays until its close is reported and the orphan is reclaimed. */
   private static final long ORPHAN_DELAY_NANOS = TimeUnit.SECONDS.toNanos(5);
+
+  /** Leaves a mount time to upload a merge that it has started after its own delay. */
+  private static final long DEFERRAL_NANOS = InlineBlocks.MERGE_DELAY.plusSeconds(15).toNanos();
 
   private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(2);
   private static final int UPLOADS_MAX = 64;
@@ -58,9 +68,17 @@ public final class InlineUploadQueue {
 
   private final InlineBlockRows rows;
 
-  /** In log order. */
+  /** In the order in which they began to wait. */
   @GuardedBy("this")
   private final Map<BlockKey, QueuedBlock> blocks = new LinkedHashMap<>();
+
+  /** In log order. They are not in {@link #blocks}, and have a budget of their own. */
+  @GuardedBy("this")
+  private final Map<BlockKey, QueuedBlock> deferred = new LinkedHashMap<>();
+
+  /** The slices to defer, of requests in flight. */
+  @GuardedBy("this")
+  private final Set<Long> toDefer = new HashSet<>();
 
   /** Unreferenced blocks that nobody has uploaded. Forgetting one costs only a DELETE. */
   @GuardedBy("this")
@@ -75,6 +93,9 @@ public final class InlineUploadQueue {
 
   @GuardedBy("this")
   private long bytes;
+
+  @GuardedBy("this")
+  private long deferredBytes;
 
   @GuardedBy("this")
   private int uploads;
@@ -109,11 +130,47 @@ public final class InlineUploadQueue {
   /** Adds the blocks that were applied since the last call. */
   synchronized void catchUp() {
     for (QueuedUpload row : rows.queuedAfter(lastLogIndex, Integer.MAX_VALUE)) {
-      if (blocks.putIfAbsent(BlockKey.of(row), new QueuedBlock(row)) == null) {
-        bytes += row.getLength();
+      BlockKey key = BlockKey.of(row);
+      if (!blocks.containsKey(key) && !deferred.containsKey(key)) {
+        if (toDefer.contains(row.getSlice())) {
+          deferred.put(key, new QueuedBlock(row));
+          deferredBytes += row.getLength();
+        } else {
+          blocks.put(key, new QueuedBlock(row));
+          bytes += row.getLength();
+        }
       }
       lastLogIndex = row.getLogIndex();
     }
+  }
+
+  /** Defers the blocks of these slices if they are applied before {@link #endDeferring}. */
+  synchronized void beginDeferring(List<Long> slices) {
+    toDefer.addAll(slices);
+  }
+
+  synchronized void endDeferring(List<Long> slices) {
+    slices.forEach(toDefer::remove);
+  }
+
+  /** Makes the matching deferred blocks wait like any others. */
+  @GuardedBy("this")
+  private void resume(Predicate<QueuedBlock> matches) {
+    for (Iterator<QueuedBlock> all = deferred.values().iterator(); all.hasNext(); ) {
+      QueuedBlock block = all.next();
+      if (matches.test(block)) {
+        all.remove();
+        onResumed(block);
+      }
+    }
+  }
+
+  @GuardedBy("this")
+  private void onResumed(QueuedBlock block) {
+    block.firstSeenNanos = null;
+    deferredBytes -= block.row.getLength();
+    bytes += block.row.getLength();
+    blocks.put(BlockKey.of(block.row), block);
   }
 
   /**
@@ -123,6 +180,13 @@ public final class InlineUploadQueue {
    */
   public synchronized List<QueuedUpload> startDue(long now, boolean hasBucket) {
     nowNanos = now;
+    resume(
+        block -> {
+          if (block.firstSeenNanos == null) {
+            block.firstSeenNanos = now;
+          }
+          return now - block.firstSeenNanos >= DEFERRAL_NANOS;
+        });
     List<QueuedBlock> due = new ArrayList<>();
     List<QueuedBlock> background = new ArrayList<>();
     for (QueuedBlock block : blocks.values()) {
@@ -239,6 +303,10 @@ public final class InlineUploadQueue {
     ReferencedObjectSet absent = new ReferencedObjectSet();
     for (Slice slice : garbage.toSlices()) {
       BlockKey key = new BlockKey(inode, slice.getId());
+      QueuedBlock merged = deferred.remove(key);
+      if (merged != null) {
+        onResumed(merged);
+      }
       QueuedBlock block = blocks.get(key);
       if (block != null) {
         if (block.upload != null) {
@@ -268,9 +336,13 @@ public final class InlineUploadQueue {
     long upTo = drain.getUpTo() == 0 ? lastLogIndex : drain.getUpTo();
     Set<Long> inodes = Set.copyOf(drain.getInodesList());
     InlineBacklog.Builder left = InlineBacklog.newBuilder().setUpTo(upTo).setProblem(problem());
+    Predicate<QueuedBlock> isDrained =
+        block ->
+            block.row.getLogIndex() <= upTo
+                && (inodes.isEmpty() || inodes.contains(block.row.getInode()));
+    resume(isDrained);
     for (QueuedBlock block : blocks.values()) {
-      if (block.row.getLogIndex() <= upTo
-          && (inodes.isEmpty() || inodes.contains(block.row.getInode()))) {
+      if (isDrained.test(block)) {
         block.isAwaited = true;
         left.setBlocks(left.getBlocks() + 1).setBytes(left.getBytes() + block.row.getLength());
       }
@@ -287,7 +359,20 @@ public final class InlineUploadQueue {
     return isProbing;
   }
 
-  public synchronized int blocks() {
+  public synchronized boolean isEmpty() {
+    return blocks.isEmpty() && deferred.isEmpty();
+  }
+
+  synchronized int deferredBlocks() {
+    return deferred.size();
+  }
+
+  synchronized long deferredBytes() {
+    return deferredBytes;
+  }
+
+  /** Like {@link #bytes} and {@link #ageSeconds}, this omits the deferred blocks. */
+  synchronized int blocks() {
     return blocks.size();
   }
 

@@ -15,6 +15,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -32,6 +33,12 @@ public final class InlineUploadQueues {
   /** The budget of the whole group, as a multiple of that of one file system. */
   private static final int GROUP_FACTOR = 4;
 
+  /**
+   * The group's budget for deferred blocks, besides {@link #BYTES_MAX} of data. A log has up to
+   * about 25. Once the budget is spent, further blocks are uploaded without a deferral.
+   */
+  public static final int DEFERRED_BLOCKS_MAX = 16_384;
+
   /** Limits the data that other changes wait behind in the Raft log. */
   private static final int IN_FLIGHT_MAX = 128;
 
@@ -42,7 +49,7 @@ public final class InlineUploadQueues {
   private final Map<Integer, InlineUploadQueue> queues = new ConcurrentHashMap<>();
   private volatile boolean diskIsLow;
 
-  private record Reservation(int fileSystem, int blocks, long bytes) {}
+  private record Reservation(int fileSystem, int blocks, long bytes, List<Long> deferred) {}
 
   @GuardedBy("this")
   private final Map<RequestId, Reservation> inFlight = new HashMap<>();
@@ -78,11 +85,12 @@ public final class InlineUploadQueues {
    * Reserves budget for a request that is about to be proposed. {@link #release} must follow.
    *
    * @param epoch see {@link PartitionPlacement#smallWritesEpoch}
+   * @param mayDefer see {@code MutateRequest.defer_upload}
    * @throws ErrorCodeException INLINE_DECLINED, or BUSY while an earlier delivery of the request
    *     may still be applied
    */
   public synchronized void reserve(
-      RequestId request, int fileSystem, long epoch, List<InlineBlock> blocks)
+      RequestId request, int fileSystem, long epoch, List<InlineBlock> blocks, boolean mayDefer)
       throws ErrorCodeException {
     if (inFlight.containsKey(request)) {
       throw new ErrorCodeException(ErrorCode.BUSY, "the request is in progress");
@@ -97,9 +105,17 @@ public final class InlineUploadQueues {
                 || inFlight.values().stream().anyMatch(other -> other.fileSystem == fileSystem)),
         "the metaserver is testing whether it can upload to the bucket");
     declineIf(queue.ageSeconds() >= AGE_SECONDS_MAX, "the metaserver's uploads are behind");
-    Reservation wanted = new Reservation(fileSystem, blocks.size(), InlineBlocks.bytes(blocks));
+    boolean defers =
+        mayDefer
+            && !queue.isProbing()
+            && sum(InlineUploadQueue::deferredBlocks) < DEFERRED_BLOCKS_MAX
+            && sum(InlineUploadQueue::deferredBytes) < BYTES_MAX;
+    List<Long> deferred = defers ? blocks.stream().map(InlineBlock::getSlice).toList() : List.of();
+    Reservation wanted =
+        new Reservation(fileSystem, blocks.size(), InlineBlocks.bytes(blocks), deferred);
     declineIf(inFlight.size() >= IN_FLIGHT_MAX || !fits(queue, wanted), "the backlog is full");
     inFlight.put(request, wanted);
+    queue.beginDeferring(deferred);
   }
 
   @GuardedBy("this")
@@ -112,8 +128,8 @@ public final class InlineUploadQueues {
     }
     return bytes + queue.bytes() <= BYTES_MAX
         && blocks + queue.blocks() <= BLOCKS_MAX
-        && bytes + bytes() <= GROUP_FACTOR * BYTES_MAX
-        && blocks + blocks() <= GROUP_FACTOR * BLOCKS_MAX;
+        && bytes + sum(InlineUploadQueue::bytes) <= GROUP_FACTOR * BYTES_MAX
+        && blocks + sum(InlineUploadQueue::blocks) <= GROUP_FACTOR * BLOCKS_MAX;
   }
 
   private static void declineIf(boolean condition, String reason) throws ErrorCodeException {
@@ -129,17 +145,26 @@ public final class InlineUploadQueues {
    */
   public synchronized void release(RequestId request, boolean hasOutcome) {
     Reservation ended = inFlight.remove(request);
-    if (ended != null && hasOutcome) {
-      open(ended.fileSystem).catchUp();
+    if (ended == null) {
+      return;
     }
+    InlineUploadQueue queue = open(ended.fileSystem);
+    if (hasOutcome) {
+      queue.catchUp();
+    }
+    queue.endDeferring(ended.deferred);
   }
 
   public long bytes() {
-    return all().stream().mapToLong(InlineUploadQueue::bytes).sum();
+    return sum(InlineUploadQueue::bytes) + sum(InlineUploadQueue::deferredBytes);
   }
 
   public long blocks() {
-    return all().stream().mapToLong(InlineUploadQueue::blocks).sum();
+    return sum(InlineUploadQueue::blocks) + sum(InlineUploadQueue::deferredBlocks);
+  }
+
+  private long sum(ToLongFunction<InlineUploadQueue> amount) {
+    return all().stream().mapToLong(amount).sum();
   }
 
   public long ageSeconds() {

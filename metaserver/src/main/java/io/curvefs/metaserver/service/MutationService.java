@@ -203,7 +203,7 @@ record MutationService(
         }
         if (!inline.isEmpty()) {
           epoch = placement.smallWritesEpoch(fileSystem, group.id());
-          leadership.uploads().reserve(id, fileSystem, epoch, inline);
+          leadership.uploads().reserve(id, fileSystem, epoch, inline, request.getDeferUpload());
         }
       } catch (ErrorCodeException e) {
         return reject(leadership, e);

@@ -187,6 +187,58 @@ class InlineBlockUploaderTest {
   }
 
   @Test
+  void a_deferred_block_is_uploaded_after_a_minute_and_delays_no_other() throws Exception {
+    send(commit(create("log"), 1, 1, 100).setDeferUpload(true));
+    advance(58);
+    send(commit(create("f"), 2, 1, 100));
+    advance(1);
+
+    assertThat(bucket.keys()).containsExactly(key(2));
+    assertThat(backlog().bytes()).isEqualTo(100);
+    assertThat(backlog().ageSeconds()).isZero();
+
+    advance(1);
+    advance(1);
+
+    assertThat(bucket.keys()).containsExactlyInAnyOrder(key(1), key(2));
+    assertThat(backlog().bytes()).isZero();
+  }
+
+  @Test
+  void a_drain_a_removal_and_a_new_leader_each_end_a_deferral() throws Exception {
+    send(commit(create("drained"), 1, 1, 100).setDeferUpload(true));
+    drain();
+    assertThat(bucket.keys()).containsExactly(key(1));
+
+    send(commit(create("removed"), 2, 1, 100).setDeferUpload(true));
+    unlink("removed");
+    collect();
+    advance(0);
+    assertThat(backlog().blocks()).isZero();
+    assertThat(bucket.metrics().snapshot().deletes()).isZero();
+
+    send(commit(create("inherited"), 3, 1, 100).setDeferUpload(true));
+    local.restart();
+    advance(1);
+    assertThat(bucket.keys()).containsExactlyInAnyOrder(key(1), key(3));
+  }
+
+  @Test
+  void blocks_beyond_the_budget_are_not_deferred() throws Exception {
+    long file = create("log");
+    int bytes = InlineBlocks.COMMIT_BYTES_MAX;
+    int slice = 1;
+    for (; slice <= InlineUploadQueues.BYTES_MAX / bytes; slice++) {
+      send(commit(file, slice, 1, bytes).setDeferUpload(true));
+    }
+
+    send(commit(file, slice, 1, 100).setDeferUpload(true));
+    advance(1);
+
+    assertThat(bucket.keys()).containsExactly(key(slice));
+  }
+
+  @Test
   void a_block_that_only_a_snapshot_uploaded_is_deleted() throws Exception {
     current =
         current.toBuilder()

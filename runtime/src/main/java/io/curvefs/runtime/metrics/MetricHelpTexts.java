@@ -156,7 +156,7 @@ final class MetricHelpTexts {
       curvefs.group.compaction.backlog Chunks that await the compactor, up to 10,000; leader only.
       curvefs.inline.backlog.bytes Bytes of small writes that await their upload; leader only.
       curvefs.inline.backlog.blocks Blocks of small writes that await their upload; leader only.
-      curvefs.inline.backlog.age.seconds Wait of the oldest small write under this leader.
+      curvefs.inline.backlog.age.seconds Wait of the oldest small write that is due for its upload, under this leader.
       curvefs.space.total.bytes Space on volumes that the group holds; leader only.
       curvefs.space.used.bytes Space on volumes used by files; leader only.
       curvefs.space.reserved.bytes Space on volumes that mounts have reserved; leader only.

@@ -5,6 +5,7 @@ import static io.curvefs.client.vfs.OnLocalMount.name;
 import static io.curvefs.client.vfs.OnLocalMount.random;
 import static io.curvefs.client.vfs.OnLocalMount.read;
 import static io.curvefs.client.vfs.OnLocalMount.refusal;
+import static io.curvefs.client.vfs.WritebackFixture.awaitThat;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.cache.SliceBlockId;
@@ -336,6 +337,57 @@ class InlineCommitTest {
     assertThat(extents(writer, file)).isLessThan(30);
     assertThat(storeRequests(writer)).isZero();
     assertThat(read(mount(false).vfs, file, 0, 600)).isEqualTo(log);
+  }
+
+  private List<String> dataObjects() {
+    return s3.bucket(LocalCluster.BUCKET).keys().stream()
+        .filter(key -> ObjectKeys.parseBlock(key).isPresent())
+        .toList();
+  }
+
+  /** The log is reopened for each line, or stays open and is flushed periodically. */
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void the_lines_of_a_log_are_uploaded_as_one_object(boolean staysOpen) throws Exception {
+    leaderUploads.countDown();
+    LocalMount writer = mount(false);
+    InodeId file = create(writer);
+    ByteBuffer log = random(1, 140);
+    for (int at = 0; at < 40; at += 10) {
+      write(writer, file, log.slice(at, 10), at);
+    }
+    writer.namespace.batches().drains(List.of(file)).get(0).await();
+    long handle = writer.vfs.handles().open(file, OpenMode.WRITE).handle();
+
+    for (int at = 40; at < 140; at += 10) {
+      if (staysOpen) {
+        writer.vfs.writes().write(handle, at, log.slice(at, 10));
+        awaitThat(
+            "the periodic flush",
+            () -> {
+              writer.data.flushOlderThan(Duration.ZERO);
+              return !writer.data.find(file).isDirty();
+            });
+        writer.vfs.trees().drain(file);
+      } else {
+        write(writer, file, log.slice(at, 10), at);
+      }
+    }
+    writer.vfs.handles().release(handle);
+    // The leader uploads in the order of the commits, so a later file shows what it has skipped.
+    long later = writer.vfs.handles().createOpen(CALLER, InodeId.ROOT, name("g"), 0644).handle();
+    writer.vfs.writes().write(later, 0, random(2, 7));
+    writer.vfs.handles().release(later);
+    awaitThat("an upload", () -> dataObjects().stream().anyMatch(key -> key.endsWith("_0_7")));
+    assertThat(dataObjects()).hasSize(4 + 1);
+    assertThat(read(mount(false).vfs, file, 0, 140)).isEqualTo(log);
+
+    writer.data.mergeLogsOlderThan(Duration.ZERO);
+
+    awaitThat("the merge", () -> extents(writer, file) == 4 + 1);
+    writer.namespace.batches().drains(List.of(file)).get(0).await();
+    assertThat(dataObjects()).hasSize(4 + 1 + 1);
+    assertThat(read(mount(false).vfs, file, 0, 140)).isEqualTo(log);
   }
 
   @Test

@@ -228,6 +228,7 @@ public final class BlockUploader implements BlockSink {
       if (inlineBytes > 0) {
         store.smallWrites().onAccepted(inlineBytes);
       }
+      store.tails().logs().onCommitted(commit.request(), after, chunks);
       // The file's next commit waits for the merge, so that appends cannot outrun it.
       toMerge.forEach(index -> store.tails().merge(store, inode, chunks, index, inlineBytes > 0));
     } finally {
@@ -267,6 +268,7 @@ public final class BlockUploader implements BlockSink {
             .commit(
                 commit.request(),
                 commit.attributes(),
+                store.tails().logs().isContinuedBy(commit.request()),
                 request -> planner.setCondition(request, commit, state.isLate()));
       } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.SPANS_CHUNKS) {

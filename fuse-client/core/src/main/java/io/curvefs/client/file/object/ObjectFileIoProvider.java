@@ -21,6 +21,7 @@ import io.curvefs.proto.IndexedChunk;
 import io.curvefs.runtime.time.Scheduler;
 import io.curvefs.runtime.time.WallClock;
 import io.curvefs.slice.ChunkLayout;
+import io.curvefs.slice.InlineBlocks;
 import io.curvefs.slice.SmallWritesStates;
 import java.io.IOException;
 import java.time.Duration;
@@ -110,7 +111,14 @@ public final class ObjectFileIoProvider implements FileIoProvider {
     this.sinks = opener.open(store, timer, files::removeIfIdle);
     this.siblings = new SiblingReadAhead(namespace, this::fetchAhead);
     sinks.recoveredFiles().forEach(files::retain);
-    timer.scheduleWithFixedDelay(() -> flushOlderThan(commitAge), 1, 1, TimeUnit.SECONDS);
+    timer.scheduleWithFixedDelay(
+        () -> {
+          flushOlderThan(commitAge);
+          mergeLogsOlderThan(InlineBlocks.MERGE_DELAY);
+        },
+        1,
+        1,
+        TimeUnit.SECONDS);
     timer.scheduleWithFixedDelay(this::renewReadAhead, 1, 1, TimeUnit.SECONDS);
   }
 
@@ -158,8 +166,14 @@ public final class ObjectFileIoProvider implements FileIoProvider {
     store.cache().expire();
   }
 
-  private void flushOlderThan(Duration age) {
+  /** Starts to flush the files whose oldest dirty data has the given age. */
+  public void flushOlderThan(Duration age) {
     files.all().forEach(file -> file.flushOlderThan(age));
+  }
+
+  /** Starts to merge the logs whose oldest inline block has the given age. */
+  public void mergeLogsOlderThan(Duration age) {
+    store.tails().mergeLogs(store, age);
   }
 
   @Override
@@ -227,8 +241,8 @@ public final class ObjectFileIoProvider implements FileIoProvider {
     siblings.close();
     files.all().forEach(ObjectBackedFileIo::abandon);
     sinks.close();
-    store.tails().awaitIdle();
     timer.shutdownNow();
+    store.tails().awaitIdle();
     background.shutdownNow();
     // Not shutdownNow, because a merge would wait for the reads that were discarded.
     mergeReads.shutdown();

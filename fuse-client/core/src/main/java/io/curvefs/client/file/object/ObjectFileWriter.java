@@ -156,8 +156,12 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
 
   private void flushOld() {
     try {
-      // No caller is waiting, so the data is uploaded instead of being sent inline through Raft.
-      makeDurable(false);
+      // No caller is waiting, so only a log sends its data through Raft, to be merged later.
+      if (store.tails().logs().contains(inode)) {
+        makeDurable();
+      } else {
+        makeDurable(false);
+      }
     } catch (IOException e) {
       log.error("inode {}: {}", inode, e.getMessage());
     } finally {

@@ -5,6 +5,7 @@ import com.github.benmanes.caffeine.cache.Caffeine;
 import com.google.protobuf.ByteString;
 import io.curvefs.cache.SliceBlockId;
 import io.curvefs.client.meta.Attributes;
+import io.curvefs.client.meta.bulk.InlineBlockDrain;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
@@ -34,6 +35,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -50,6 +52,9 @@ import org.slf4j.LoggerFactory;
  * commit was inline must not wait for the object store. In that case a small merge is sent inline
  * too, and any other merge runs in the background. Chunks with imported data are left to the
  * metaserver.
+ *
+ * <p>The inline blocks of {@link AppendedLogs} are also merged by age, so that a log costs one PUT
+ * for each {@link InlineBlocks#MERGE_DELAY} instead of one for each line.
  */
 public final class TailMerger {
   private static final Logger log = LoggerFactory.getLogger(TailMerger.class);
@@ -89,6 +94,7 @@ public final class TailMerger {
       new ConcurrentHashMap<>();
 
   private final Semaphore memory;
+  private final AppendedLogs logs;
 
   /**
    * The first extent of each merge whose copy has recently failed. Those merges are skipped, so
@@ -104,6 +110,7 @@ public final class TailMerger {
   public TailMerger(BucketBlockLoader bucket, Scheduler scheduler, Executor reads) {
     this.bucket = bucket;
     this.scheduler = scheduler;
+    this.logs = new AppendedLogs(scheduler::nanoTime);
     this.copier = new SliceCopier(scheduler, reads);
     this.memory = scheduler.newSemaphore(MEMORY_BYTES, false);
     this.failed =
@@ -124,6 +131,10 @@ public final class TailMerger {
         || (block.extents().size() == 1 && startsWithinBlock(block.extents().get(0)))) {
       bucket.written().offer(store.key(block.id()), block.content());
     }
+  }
+
+  AppendedLogs logs() {
+    return logs;
   }
 
   private static boolean startsWithinBlock(Extent extent) {
@@ -166,16 +177,11 @@ public final class TailMerger {
       if (plan == null) {
         return;
       }
-      ReplaceExtents.Builder replace =
-          ReplaceExtents.newBuilder()
-              .setInode(inode.value())
-              .setIndex(index)
-              .addAllBefore(before)
-              .addAllAfter(plan.kept());
+      ReplaceExtents.Builder replace = replacement(inode, index, before, plan);
       if (!inline) {
         rewrite(store, plan, replace);
       } else if (!tryRewriteInline(store, plan, replace)) {
-        mergeInBackground(store, inode, chunks, index);
+        runInBackground(store, inode, () -> merge(store, inode, chunks, index, false));
       }
       chunks.invalidate(index);
     } catch (IOException e) {
@@ -185,8 +191,51 @@ public final class TailMerger {
     }
   }
 
-  private void mergeInBackground(
-      ObjectIoContext store, InodeId inode, FileExtentCache chunks, int index) {
+  private static ReplaceExtents.Builder replacement(
+      InodeId inode, int index, List<Extent> before, ExtentMergePlan plan) {
+    return ReplaceExtents.newBuilder()
+        .setInode(inode.value())
+        .setIndex(index)
+        .addAllBefore(before)
+        .addAllAfter(plan.kept());
+  }
+
+  /** Starts to merge the logs whose oldest deferred block has the given age. Does not block. */
+  void mergeLogs(ObjectIoContext store, Duration age) {
+    for (AppendedLogs.Tail tail : logs.takeDue(age, BACKGROUND_MERGES_MAX - background.size())) {
+      runInBackground(store, tail.inode(), () -> mergeTail(store, tail));
+    }
+  }
+
+  /** Uploads the small extents at the end of a log as one object. */
+  private void mergeTail(ObjectIoContext store, AppendedLogs.Tail tail) {
+    int index = ChunkLayout.chunkIndex(tail.from());
+    try {
+      tail.chunks().invalidate(index);
+      List<Extent> before = tail.chunks().extents(index);
+      Map<Boolean, List<Extent>> isInTail =
+          VisibleExtents.of(before).flattened().stream()
+              .collect(
+                  Collectors.partitioningBy(
+                      piece ->
+                          InlineBlockDrain.mayBeInline(piece)
+                              && piece.getChunkOffset() >= ChunkLayout.chunkOffset(tail.from())));
+      List<Extent> kept = isInTail.getOrDefault(false, List.of());
+      List<Extent> copied = isInTail.getOrDefault(true, List.of());
+      if (copied.size() > 1 && before.stream().noneMatch(Extent::hasImported)) {
+        ExtentMergePlan plan = new ExtentMergePlan(kept, copied, kept.size() + 1);
+        rewrite(store, plan, replacement(tail.inode(), index, before, plan));
+        tail.chunks().invalidate(index);
+      }
+    } catch (IOException e) {
+      log.debug("inode {}: its lines are uploaded one by one: {}", tail.inode(), e.getMessage());
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  /** Skips the merge if the file has one running, or the mount has too many. */
+  private void runInBackground(ObjectIoContext store, InodeId inode, Runnable merge) {
     CompletableFuture<@Nullable Void> done = new CompletableFuture<>();
     if (background.size() >= BACKGROUND_MERGES_MAX || background.putIfAbsent(inode, done) != null) {
       return;
@@ -196,7 +245,7 @@ public final class TailMerger {
         .execute(
             () -> {
               try {
-                merge(store, inode, chunks, index, false);
+                merge.run();
               } finally {
                 background.remove(inode);
                 done.complete(null);
@@ -235,7 +284,8 @@ public final class TailMerger {
   private boolean tryRewriteInline(
       ObjectIoContext store, ExtentMergePlan plan, ReplaceExtents.Builder replace)
       throws ErrorCodeException {
-    ByteBuffer merged = mergeFromMemory(store, new InodeId(replace.getInode()), plan.copied());
+    InodeId inode = new InodeId(replace.getInode());
+    ByteBuffer merged = mergeFromMemory(store, inode, plan.copied());
     if (merged == null) {
       return false;
     }
@@ -250,14 +300,18 @@ public final class TailMerger {
     replace
         .addAllAfter(placed)
         .addInlineBlocks(InlineBlocks.of(slice.value(), ByteString.copyFrom(merged)));
+    boolean isLog = logs.contains(inode);
     try {
-      store.namespace().content().compact(replace, session);
+      store.namespace().content().compact(replace, session, isLog);
     } catch (ErrorCodeException e) {
       if (e.errorCode() != ErrorCode.INLINE_DECLINED) {
         throw e;
       }
       store.smallWrites().onDeclined();
       return false;
+    }
+    if (isLog) {
+      logs.onMerged(inode, replace.getIndex(), placed.get(0).getChunkOffset());
     }
     store.smallWrites().onAccepted(merged.capacity());
     keys(store, plan.copied()).forEach(bucket.written()::remove);

@@ -60,9 +60,15 @@ public final class ContentMutator {
    * @throws ErrorCodeException CHANGED if the chunk now starts with different extents
    */
   public void compact(ReplaceExtents.Builder replace, SessionId session) throws ErrorCodeException {
+    compact(replace, session, false);
+  }
+
+  /** Compacts a chunk, and may ask the metaserver to defer the upload of the inline blocks. */
+  public void compact(ReplaceExtents.Builder replace, SessionId session, boolean defersUpload)
+      throws ErrorCodeException {
     InodeId inode = new InodeId(replace.getInode());
-    ownChunks.replace(
-        replace, () -> changes.changeIn(session, inode, mutation().setCompact(replace)));
+    MutateRequest.Builder request = mutation().setCompact(replace).setDeferUpload(defersUpload);
+    ownChunks.replace(replace, () -> changes.changeIn(session, inode, request));
   }
 
   /** Frees whole blocks of a file on volumes. */
@@ -73,7 +79,7 @@ public final class ContentMutator {
 
   /** Commits slices to a file, without attributes or a condition. */
   public Attributes commit(CommitExtents.Builder commit) throws ErrorCodeException {
-    return commit(commit, SetAttributes.getDefaultInstance(), request -> {});
+    return commit(commit, SetAttributes.getDefaultInstance(), false, request -> {});
   }
 
   /**
@@ -81,6 +87,7 @@ public final class ContentMutator {
    *
    * @param attributes attributes to change atomically with the commit: only mode, owner and access
    *     time
+   * @param defersUpload whether the metaserver is asked to defer the upload of the inline blocks
    * @param condition sets the request's {@code if_version}, in each session that sends it
    * @throws ErrorCodeException CHANGED if the session was lost and later changes to the file make
    *     it impossible to determine whether this commit was applied; for journaled slices, if the
@@ -89,13 +96,15 @@ public final class ContentMutator {
   public Attributes commit(
       CommitExtents.Builder commit,
       SetAttributes attributes,
+      boolean defersUpload,
       Consumer<CommitExtents.Builder> condition)
       throws ErrorCodeException {
     if (!commit.getRepeated()) { // a retry keeps the version that its first attempt knew
       Attributes last = inodeCache.lastAttributes(new InodeId(commit.getInode()));
       commit.setKnownVersion(last == null ? 0 : last.dataVersion());
     }
-    MutateRequest.Builder request = with(attributes, commit.getChanged()).setCommit(commit);
+    MutateRequest.Builder request =
+        with(attributes, commit.getChanged()).setCommit(commit).setDeferUpload(defersUpload);
     InodeId inode = new InodeId(commit.getInode());
     Runnable update = () -> condition.accept(request.getCommitBuilder());
     return ownChunks.commit(commit, () -> changes.change(inode, request, update));
