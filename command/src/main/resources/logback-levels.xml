@@ -4,6 +4,9 @@
   <logger name="io.curvefs.metaserver.coordinator.membership.ServerLivenessMonitor" level="${curvefs.log.level:-INFO}"/>
   <!-- Administrative requests are always logged. -->
   <logger name="io.curvefs.metaserver.auth.AdminRequestLog" level="INFO"/>
+  <!-- Splits, which cannot be undone, and why a balancing run has left its plan. -->
+  <logger name="io.curvefs.metaserver.coordinator.membership.GroupSplitter" level="${curvefs.log.level:-INFO}"/>
+  <logger name="io.curvefs.metaserver.coordinator.membership.BalanceRunner" level="${curvefs.log.level:-INFO}"/>
   <!-- Raises of the format version, which rule out a downgrade. -->
   <logger name="io.curvefs.metaserver.raft.SharedRaftLogStore" level="INFO"/>
   <!-- JRaft and bolt report every lost connection with a stack trace; our own code says what it means. -->

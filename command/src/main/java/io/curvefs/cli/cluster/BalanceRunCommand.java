@@ -11,6 +11,7 @@ import io.curvefs.proto.BalanceStep;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
@@ -23,7 +24,7 @@ import picocli.CommandLine.Option;
     description = {
       "Start all steps of 'plan' now, even if balancing is paused.",
       "The steps can include splits of Raft groups, which cannot be undone.",
-      "With --wait, exits with 1 if a step failed."
+      "With --wait, exits with 1 if a step failed or a server stopped responding."
     })
 final class BalanceRunCommand extends MetaServerRequestCommand {
   private static final long POLL_MILLIS = 200;
@@ -60,12 +61,16 @@ final class BalanceRunCommand extends MetaServerRequestCommand {
         System.out.println(steps + " steps started: 'curvefs balance status' shows their progress");
         return 0;
       }
+      List<Integer> silentBefore = new BalanceSummary(reply).silentServers();
       if (steps > 0) {
         reply = await(client, reply, steps);
         printFailed(reply);
       }
-      System.out.println(new BalanceSummary(reply).text());
-      return steps == 0 || reply.getFailedCount() == 0 ? 0 : 1;
+      BalanceSummary summary = new BalanceSummary(reply);
+      System.out.println(summary.text());
+      boolean isComplete =
+          reply.getFailedCount() == 0 && silentBefore.containsAll(summary.silentServers());
+      return steps == 0 || isComplete ? 0 : 1;
     }
   }
 
@@ -87,8 +92,9 @@ final class BalanceRunCommand extends MetaServerRequestCommand {
     }
   }
 
-  private static boolean isOver(BalanceReply reply) {
+  static boolean isOver(BalanceReply reply) {
     return !reply.getRunning()
+        && !new BalanceSummary(reply).awaitsHeartbeats()
         && (reply.getRunEnded()
             || reply.getFailedCount() > 0
             || new BalanceSummary(reply).remainingSteps() == 0);

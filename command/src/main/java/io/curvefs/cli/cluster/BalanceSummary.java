@@ -1,5 +1,6 @@
 package io.curvefs.cli.cluster;
 
+import io.curvefs.metaserver.balance.BalanceThresholds;
 import io.curvefs.proto.BalanceReply;
 import io.curvefs.proto.BalanceStep;
 import io.curvefs.proto.GroupBalance;
@@ -18,6 +19,8 @@ record BalanceSummary(BalanceReply reply) {
   /** Operations per second that are a small fraction of what one metaserver can serve. */
   private static final double SMALL_OPERATIONS = 100;
 
+  private static final long SILENT_MILLIS = BalanceThresholds.DEFAULT.silentAfter().toMillis();
+
   /** Returns the largest figure as a multiple of the mean, or 1 if all are 0. */
   static double spread(List<ServerBalance> servers, ToDoubleFunction<ServerBalance> figure) {
     DoubleSummaryStatistics all = servers.stream().mapToDouble(figure).summaryStatistics();
@@ -30,6 +33,22 @@ record BalanceSummary(BalanceReply reply) {
 
   double inodesSpread() {
     return spread(reply.getServersList(), server -> (double) server.getInodes());
+  }
+
+  /** Returns the servers that a plan leaves out, because they have stopped sending heartbeats. */
+  List<Integer> silentServers() {
+    return reply.getServersList().stream()
+        .filter(server -> server.getHeartbeatAgeMillis() >= SILENT_MILLIS)
+        .map(ServerBalance::getServer)
+        .toList();
+  }
+
+  /** Whether a new leader of the coordinator does not know yet which servers are running. */
+  boolean awaitsHeartbeats() {
+    return reply.getServersList().stream()
+        .anyMatch(
+            server ->
+                server.getAwaitingHeartbeat() && server.getHeartbeatAgeMillis() < SILENT_MILLIS);
   }
 
   private int steps() {
@@ -68,6 +87,10 @@ record BalanceSummary(BalanceReply reply) {
     if (startingGroups() > 0) {
       return "%s; %d Raft %s not ready for new directories yet"
           .formatted(load, startingGroups(), startingGroups() == 1 ? "group is" : "groups are");
+    }
+    if (!silentServers().isEmpty()) {
+      return "%s; server %d does not respond, so its groups stay as they are: start it, and run 'curvefs balance run'"
+          .formatted(load, silentServers().get(0));
     }
     return reply.getObstaclesCount() > 0
         ? "balanced as far as possible without a split: " + load

@@ -184,6 +184,22 @@ class BalanceCommandTest {
   }
 
   @Test
+  void a_run_that_has_lost_a_server_is_not_called_balanced() {
+    BalanceReply.Builder reply = BalanceReply.newBuilder();
+    reply.addServersBuilder().setServer(1).setHeartbeatAgeMillis(500);
+    ServerBalance.Builder lost = reply.addServersBuilder().setServer(2).setAwaitingHeartbeat(true);
+
+    lost.setHeartbeatAgeMillis(1000);
+    assertThat(BalanceRunCommand.isOver(reply.build())).isFalse();
+
+    lost.setHeartbeatAgeMillis(10_000);
+    assertThat(BalanceRunCommand.isOver(reply.build())).isTrue();
+    assertThat(summary(reply.build()))
+        .contains("server 2 does not respond")
+        .doesNotContain("balanced");
+  }
+
+  @Test
   void a_move_that_copies_nothing_is_no_progress() {
     BalanceReply.Builder reply =
         BalanceReply.newBuilder()
