@@ -45,6 +45,9 @@ import org.jspecify.annotations.Nullable;
 final class CacheRevalidator {
   private static final int SEGMENT_INODES = InodeRanges.SIZE * InodeRanges.PER_REQUEST_MAX;
 
+  /** A request has room for other partitions up to this size, because its caller is waiting. */
+  private static final int SHARED_RANGES_MAX = 64;
+
   /** A segment that is forgotten costs one more scan of its cached records. */
   private static final int SEGMENTS_MAX = 1 << 14;
 
@@ -155,7 +158,9 @@ final class CacheRevalidator {
                 : left.values().stream().flatMap(List::stream))
             .sorted(Comparator.comparing(range -> partitionOf(range) != partition))
             .toList();
-    List<InodeRange> ranges = lost.subList(0, Math.min(lost.size(), InodeRanges.PER_REQUEST_MAX));
+    int own = (int) lost.stream().filter(range -> partitionOf(range) == partition).count();
+    List<InodeRange> ranges =
+        lost.subList(0, Math.min(lost.size(), Math.max(own, SHARED_RANGES_MAX)));
     if (!ranges.isEmpty()) {
       Deadline deadline = Deadline.in(meta.scheduler(), meta.reads().operationTimeout());
       ReadRequest.Builder request =
