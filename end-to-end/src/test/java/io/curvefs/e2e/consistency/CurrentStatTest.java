@@ -47,7 +47,8 @@ class CurrentStatTest {
     Predicate<String> calls =
         name -> name.startsWith("curvefs.fuse.operations{") && name.matches(".*(GETATTR|LOOKUP).*");
     Files.createDirectory(there.path("quiet"));
-    Path file = Files.createFile(there.path("quiet/leased"));
+    Files.createFile(here.path("quiet/leased"));
+    Path file = there.path("quiet/leased");
     Await.until(
         "stat calls that the kernel serves itself",
         Duration.ofMinutes(1),
@@ -67,7 +68,8 @@ class CurrentStatTest {
   @Test
   void stat_shows_the_length_after_each_close_and_fsync() throws IOException {
     Files.createDirectory(there.path("logs"));
-    Path watched = Files.createFile(there.path("logs/out"));
+    Files.createFile(here.path("logs/out"));
+    Path watched = there.path("logs/out");
     for (int round = 0; round < ROUNDS; round++) {
       assertThat(Files.size(watched)).isEqualTo(2L * round);
       try (FileOutputStream out = new FileOutputStream(here.path("logs/out").toFile(), true)) {

@@ -295,7 +295,8 @@ class OldKernelTest {
 
   @Test
   void stat_shows_the_changes_of_the_other_host_at_once() {
-    inGuest(USER, "mkdir watched; touch watched/log");
+    inGuest(USER, "mkdir watched");
+    outside("touch watched/log");
     String stat = "os.stat('watched').st_mtime_ns, os.stat('watched/log').st_size";
     for (int round = 1; round <= 3; round++) {
       guest.run("names = os.listdir('watched'); listed_at, size = " + stat);

@@ -23,8 +23,8 @@ final class KernelCacheTuner {
 
   /**
    * The mount's share of the host's dirty pages. With the default of 1 %, a mapped array is written
-   * back, and so uploaded, at each pass over it. The rest stays for the disks, because this process
-   * must be able to write to them while it flushes.
+   * back, and so uploaded, at each pass over it. One mount must not take them all, because this
+   * process has to write to local disks while it flushes.
    */
   private static final int DIRTY_PERCENT = 40;
 

@@ -35,7 +35,8 @@ public final class InlineUploadQueues {
 
   /**
    * The group's budget for deferred blocks, besides {@link #BYTES_MAX} of data. A log has up to
-   * about 25. Once the budget is spent, further blocks are uploaded without a deferral.
+   * about 25 while garbage is being collected. Once the budget is spent, further blocks are
+   * uploaded without a deferral.
    */
   public static final int DEFERRED_BLOCKS_MAX = 16_384;
 

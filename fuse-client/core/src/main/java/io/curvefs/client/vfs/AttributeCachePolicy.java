@@ -119,7 +119,7 @@ public final class AttributeCachePolicy {
    * @param start the result of {@link NamespaceClient#beginCall} before the name was resolved
    */
   public void beforeLookupReply(InodeId inode, long start) throws ErrorCodeException {
-    if (!isEnabled || namespace.hasCurrentAttributes(inode, start)) {
+    if (!isEnabled || isOpen.test(inode) || namespace.hasCurrentAttributes(inode, start)) {
       return;
     }
     Attributes last = namespace.lastCached(inode);

@@ -189,7 +189,8 @@ final class FileHandle {
     if (isReadOnly()) {
       return; // a reader neither waits for the data of writers nor gets their errors
     }
-    if (file.isPrivate) {
+    // After a crash of the worker, only the writer's handle would learn that the data is lost.
+    if (file.isPrivate && file.unreleased.get() == 1) {
       throwIfDataDropped();
       return;
     }

@@ -19,6 +19,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.concurrent.Stripes;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -64,8 +65,7 @@ final class OpenFiles {
   private final Stripes<Object> stripes = new Stripes<>(Object::new);
 
   /** The latest files whose data {@link #beginRelease} has discarded. */
-  private final Cache<InodeId, Boolean> discarded =
-      Caffeine.newBuilder().maximumSize(DISCARDED_MAX).executor(Runnable::run).build();
+  private final Cache<InodeId, Boolean> discarded;
 
   /** Who uses a handle. */
   enum HandleOwner {
@@ -93,6 +93,13 @@ final class OpenFiles {
     this.data = data;
     this.readAheadBytesMax = readAheadBytesMax;
     this.state = meta.state();
+    this.discarded =
+        Caffeine.newBuilder()
+            .maximumSize(DISCARDED_MAX)
+            .expireAfterWrite(Duration.ofMinutes(1)) // a restore can bring the file back
+            .ticker(meta.scheduler()::nanoTime)
+            .executor(Runnable::run)
+            .build();
     this.handles = new HandleTable<>(state);
     FileHandleRecord.inherit(state).forEach(this::inherit);
   }
@@ -137,7 +144,7 @@ final class OpenFiles {
         files.put(inode, shared);
       }
       shared.handles++;
-      shared.unreleased++;
+      shared.unreleased.incrementAndGet();
       shared.generation = Math.max(shared.generation, generation);
       if (writable && shared.dirty == null) {
         DirtyFileRecord dirty =
@@ -403,7 +410,8 @@ final class OpenFiles {
     }
     InodeId inode = released.data.inode();
     try {
-      if (beginRelease(released.file) && !released.closeFailed && released.data.isDirty()) {
+      beginRelease(released.file);
+      if (!released.closeFailed && released.data.isDirty()) {
         if (released.saved != null && !released.saved.isWritable()) {
           released.data.makeDurable();
         } else {
@@ -443,18 +451,13 @@ final class OpenFiles {
     }
   }
 
-  /**
-   * Returns whether a release has to flush. Only the last release of a private file does, after
-   * discarding the data that is not being uploaded yet.
-   */
-  private boolean beginRelease(SharedFileState file) {
+  /** The last release of a private file discards the data that is not being uploaded yet. */
+  private void beginRelease(SharedFileState file) {
     synchronized (stripes.of(file.data.inode())) {
-      boolean isLast = --file.unreleased == 0;
-      if (isLast && file.isPrivate) {
+      if (file.unreleased.decrementAndGet() == 0 && file.isPrivate && file.data.isDirty()) {
         discarded.put(file.data.inode(), true);
         file.data.discardDirty();
       }
-      return isLast || !file.isPrivate;
     }
   }
 

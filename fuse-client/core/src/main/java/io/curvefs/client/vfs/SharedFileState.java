@@ -5,6 +5,7 @@ import io.curvefs.client.file.PendingContent;
 import io.curvefs.client.meta.Attributes;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 import org.jspecify.annotations.Nullable;
@@ -14,8 +15,8 @@ final class SharedFileState {
   final FileIo data;
   int handles;
 
-  /** The handles whose release has not begun. Guarded by the lock of its stripe. */
-  int unreleased;
+  /** The handles whose release has not begun. Changed under the lock of its stripe. */
+  final AtomicInteger unreleased = new AtomicInteger();
 
   /**
    * Whether the file has no name, and no other mount can ever read it. Its dirty data then need not

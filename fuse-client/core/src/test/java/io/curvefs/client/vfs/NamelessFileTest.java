@@ -55,19 +55,23 @@ class NamelessFileTest extends OnLocalMount {
   }
 
   @Test
-  void other_descriptors_and_handles_still_read_the_data() throws IOException {
+  void a_duplicate_descriptor_and_another_handle_still_read_the_data() throws IOException {
     long first = create();
     vfs.entries().unlink(root, name("f"));
-    long second = vfs.handles().open(vfs.handles().inodeOf(first), OpenMode.READ).handle();
     vfs.writes().write(first, 0, random(1, BYTES));
 
     vfs.writes().flushOnClose(first);
+
     assertThat(content(vfs, first)).isEqualTo(random(1, BYTES));
+    assertThat(puts()).isZero();
+
+    long second = vfs.handles().open(vfs.handles().inodeOf(first), OpenMode.READ).handle();
+    vfs.writes().flushOnClose(first);
     vfs.handles().release(first);
+
+    assertThat(puts()).isOne();
     assertThat(content(vfs, second)).isEqualTo(random(1, BYTES));
     vfs.handles().release(second);
-
-    assertThat(puts()).isZero();
   }
 
   @Test

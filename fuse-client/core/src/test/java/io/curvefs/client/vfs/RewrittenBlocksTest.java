@@ -62,6 +62,24 @@ class RewrittenBlocksTest extends OnLocalMount {
   }
 
   @Test
+  void a_rewrite_is_flushed_at_its_own_age() throws Exception {
+    long handle = vfs.handles().createOpen(CALLER, root, name("f"), 0644).handle();
+    InodeId file = vfs.handles().inodeOf(handle);
+    vfs.writes().write(handle, 0, random(0, BYTES));
+    vfs.trees().drain(file);
+    vfs.writes().write(handle, 0, random(1, BYTES + 1));
+
+    awaitThat(
+        "the flush of the rewrite",
+        () -> {
+          mount.data.flushOlderThan(Duration.ofSeconds(-25)); // as if those had passed
+          return mount.namespace.freshAttributes(file).length() == BYTES + 1;
+        });
+
+    vfs.handles().release(handle);
+  }
+
+  @Test
   void an_overwrite_after_an_fsync_is_uploaded_as_its_blocks_fill() throws Exception {
     long handle = vfs.handles().createOpen(CALLER, root, name("f"), 0644).handle();
     vfs.writes().write(handle, 0, random(0, BYTES));

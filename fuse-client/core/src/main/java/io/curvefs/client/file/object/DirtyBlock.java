@@ -36,6 +36,8 @@ public final class DirtyBlock {
   /** See {@link DirtyBlocks}. */
   private boolean isRewritten;
 
+  private @Nullable Long rewriteSeenNanos;
+
   DirtyBlock(BlockPlacement placement) {
     this.placement = placement;
   }
@@ -144,6 +146,14 @@ public final class DirtyBlock {
 
   void markRewritten() {
     isRewritten = true;
+  }
+
+  /** Returns the time since the first call that found the block rewritten; 0 if it is not. */
+  long rewriteAgeNanos(long now) {
+    if (isRewritten && rewriteSeenNanos == null) {
+      rewriteSeenNanos = now;
+    }
+    return rewriteSeenNanos == null ? 0 : now - rewriteSeenNanos;
   }
 
   boolean isRewritten() {

@@ -72,6 +72,15 @@ final class DirtyBlocks {
     return rewritten >= DirtyBlock.BYTES && 2 * rewritten > bytes();
   }
 
+  /** Returns the greatest {@link DirtyBlock#rewriteAgeNanos}. */
+  long rewriteAgeNanos(long now) {
+    long age = 0;
+    for (DirtyBlock window : windows.values()) {
+      age = Math.max(age, window.rewriteAgeNanos(now));
+    }
+    return age;
+  }
+
   /** Records a program's flush, after which a write to the same place is no rewrite. */
   void onFlushRequested() {
     sealed.clear();

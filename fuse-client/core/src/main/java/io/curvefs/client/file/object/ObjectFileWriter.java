@@ -157,11 +157,7 @@ final class ObjectFileWriter implements DirtyMemoryLimiter.DirtyFile {
   private void flushOld() {
     try {
       // No caller is waiting, so only a log sends its data through Raft, to be merged later.
-      if (store.tails().logs().contains(inode)) {
-        makeDurable();
-      } else {
-        makeDurable(false);
-      }
+      makeDurable(store.tails().logs().contains(inode) && store.smallWrites().acceptsLogs());
     } catch (IOException e) {
       log.error("inode {}: {}", inode, e.getMessage());
     } finally {

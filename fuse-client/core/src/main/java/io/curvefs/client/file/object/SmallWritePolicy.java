@@ -45,6 +45,14 @@ public final class SmallWritePolicy {
     return active.getAsBoolean();
   }
 
+  /**
+   * Whether the periodic flush of a log may be inline. Such flushes are not counted, because those
+   * of all logs start at the same moment.
+   */
+  synchronized boolean acceptsLogs() {
+    return isActive() && !backoff.isPaused();
+  }
+
   /** Starts a small flush, and returns whether it may be inline. {@link #endFlush} must follow. */
   synchronized boolean beginFlush() {
     if (++flushes > PARALLEL_FLUSHES_MAX) {

@@ -44,8 +44,10 @@ public final class UncommittedFileWrites {
   /** How long a flush waits for the commit of small journaled data before it sends a mark. */
   static final Duration INLINE_COMMIT_WAIT = Duration.ofSeconds(2);
 
-  /** The age at which rewritten data is flushed, which is Linux's default for all dirty data. */
-  private static final Duration REWRITE_AGE = Duration.ofSeconds(30);
+  /**
+   * How much longer rewritten data stays dirty. That makes 30 s, as Linux allows all dirty data.
+   */
+  private static final Duration REWRITE_DELAY = Duration.ofSeconds(25);
 
   private final ObjectIoContext store;
   private final InodeId inode;
@@ -365,19 +367,21 @@ public final class UncommittedFileWrites {
    */
   boolean tryBeginBackgroundFlush(Duration age) {
     synchronized (lock) {
-      long ageNanos = store.scheduler().nanoTime() - firstWriteNanos;
-      // The first commit is never postponed, because it protects the file from late data.
+      long now = store.scheduler().nanoTime();
       boolean young =
-          ageNanos < age.toNanos()
-              || (ageNanos < REWRITE_AGE.toNanos()
-                  && hasChangedVersion
-                  && !pending.hasWriteThrough()
-                  && active.areMostlyRewritten());
+          active.rewriteAgeNanos(now) < age.toNanos() + REWRITE_DELAY.toNanos()
+              && (now - firstWriteNanos < age.toNanos() || awaitsMoreRewrites());
       boolean due = retry.isDue() || (!young && !retry.isPaused());
       boolean begins = due && !flushingOld && overlay.hasUndurable();
       flushingOld |= begins;
       return begins;
     }
+  }
+
+  /** The first commit is never postponed, because it protects the file from late data. */
+  @GuardedBy("lock")
+  private boolean awaitsMoreRewrites() {
+    return hasChangedVersion && !pending.hasWriteThrough() && active.areMostlyRewritten();
   }
 
   void endBackgroundFlush() {
