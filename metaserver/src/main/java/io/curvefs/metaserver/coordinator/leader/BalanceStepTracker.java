@@ -248,6 +248,17 @@ public final class BalanceStepTracker {
         : null;
   }
 
+  /**
+   * Forgets a finished transfer to this server, so that a repeated request asks the group again.
+   * The server may have lost the leadership before any heartbeat has reported it.
+   */
+  public synchronized void forgetFinishedTransfer(RaftGroupId group, ServerId to) {
+    CompletableFuture<?> outcome = pendingTransfer(group, to);
+    if (outcome != null && outcome.isDone()) {
+      started.remove(group);
+    }
+  }
+
   public synchronized boolean isChanging(RaftGroupId group) {
     return started.containsKey(group);
   }

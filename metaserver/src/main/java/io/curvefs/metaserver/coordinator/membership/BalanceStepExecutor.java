@@ -376,6 +376,7 @@ public final class BalanceStepExecutor extends PeriodicCoordinatorJob {
                   + " upgrade it")
               .formatted(from, id));
     }
+    reign.balance().forgetFinishedTransfer(id, to);
     // set if the request is a retry
     CompletableFuture<?> outcome = reign.balance().pendingTransfer(id, to);
     if (outcome == null) {

@@ -297,8 +297,9 @@ class BalanceStepExecutorTest {
     pass(1);
     ask(lead(5, 3));
     assertThat(leaders.get(5)).isEqualTo(3);
-    ask(lead(5, 3)); // asked again, because the answer was lost
-    assertThat(asked).containsExactly(5);
+    leaders.put(5, 2); // before any heartbeat has reported the transfer
+    ask(lead(5, 3));
+    assertThat(leaders.get(5)).isEqualTo(3);
     assertThatThrownBy(() -> ask(lead(9, 3))).hasMessageContaining("there is no group 9");
     assertThatThrownBy(() -> ask(lead(5, 4)))
         .hasMessageContaining("server 4 is not a member of group 5: its members are [1, 2, 3]");
