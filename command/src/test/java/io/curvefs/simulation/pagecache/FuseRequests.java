@@ -94,6 +94,10 @@ final class FuseRequests {
     return send("SETATTR", inode, mount -> mount.requests().setattr(set).length());
   }
 
+  long resetLength(InodeId inode) throws IOException {
+    return send("SETATTR", inode, mount -> mount.requests().resetLength(inode).length());
+  }
+
   Opened open(InodeId inode, Flags flags, int thread) throws IOException {
     return send(
         "OPEN",

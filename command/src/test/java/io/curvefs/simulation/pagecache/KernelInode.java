@@ -136,13 +136,17 @@ final class KernelInode {
 
   /** fuse_do_setattr. The caller has the inode's lock. */
   void truncate(long newLength) throws IOException {
+    truncate(() -> kernel.requests().truncate(id, newLength));
+  }
+
+  void truncate(SimulatedKernel.AttributeRequest request) throws IOException {
     awaitWriteBack();
     isTruncating = true;
     isLengthUnstable = true;
     try {
       long replied;
       try {
-        replied = kernel.requests().truncate(id, newLength);
+        replied = request.send();
       } finally {
         isTruncating = false;
         wakeWaiters();

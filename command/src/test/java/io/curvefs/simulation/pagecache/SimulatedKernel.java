@@ -170,6 +170,24 @@ public final class SimulatedKernel implements Kernel {
     }
   }
 
+  /** The mount calls ftruncate(2) through its own mount point, and replies with the length. */
+  @Override
+  public void resetLength(InodeId file, Runnable then) {
+    KernelInode inode = inodes.get(file);
+    process.spawn(
+        () -> {
+          inode.lock.acquireUninterruptibly();
+          try {
+            inode.truncate(() -> requests.resetLength(file));
+            count("length-reset");
+          } catch (IOException e) {
+            SplitChecker.requireNoWrongGroup(e);
+          }
+          inode.lock.release();
+          then.run();
+        });
+  }
+
   /** The mount looks the file up through its own mount point, and calls fsync(2). */
   @Override
   public void syncPages(InodeId file) {

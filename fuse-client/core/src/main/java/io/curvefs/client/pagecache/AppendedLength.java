@@ -47,6 +47,9 @@ final class AppendedLength {
    * that the waiting request may be holding.
    */
   void awaitReset(Kernel kernel) {
+    if (resetting.availablePermits() > 0) {
+      return;
+    }
     kernel.runIdle(
         () -> {
           if (BriefWait.tryAcquire(resetting)) {

@@ -84,6 +84,13 @@ final class CachedFile {
   @GuardedBy("this")
   private long raisedVersion;
 
+  /** The greatest length that the kernel was given since its last truncate, and its version. */
+  @GuardedBy("this")
+  private long greatestLength;
+
+  @GuardedBy("this")
+  private long greatestVersion;
+
   /** Whether the file has had more than one handle. */
   volatile boolean isShared;
 
@@ -297,12 +304,40 @@ final class CachedFile {
             && (isExtended(now) || (evenIfKnown && now.dataVersion() >= version));
     if (raises) {
       raisedVersion = now.dataVersion();
+      recordIfGreatest(now);
     }
     return raises;
   }
 
+  @GuardedBy("this")
+  private void recordIfGreatest(Attributes now) {
+    if (now.length() > greatestLength) {
+      greatestLength = now.length();
+      greatestVersion = now.dataVersion();
+    }
+  }
+
+  /**
+   * Returns whether another host has truncated the file below a length that the kernel may still
+   * have, while earlier readers are at work. A short read would not lower that length, because
+   * Linux ignores its result if it overlaps another one.
+   */
+  synchronized boolean hasShrunkUnderReaders(CachedHandle opened) {
+    return isShared
+        && opened.openedVersion > greatestVersion
+        && opened.openedLength < greatestLength
+        && !hasWriter();
+  }
+
+  /** Records the reply to a truncate, whose length the kernel always accepts. */
+  synchronized void onTruncateReply(Attributes now) {
+    greatestLength = 0;
+    onReply(now);
+  }
+
   /** Records a length that the kernel has, or is about to get. */
   synchronized void onLength(Attributes now) {
+    recordIfGreatest(now);
     if (now.dataVersion() >= version) {
       version = now.dataVersion();
       length = now.length();

@@ -211,6 +211,7 @@ public final class PageCache implements FileDataListener {
     if (file == null) {
       return new CacheValidity(hasLength, hasPages);
     }
+    file.appended.awaitReset(kernel); // its reply would undo a greater length of this open
     dropExposedPage(file, now);
     // Drop the pages of a mapped file here instead of leaving that to the kernel, because the mount
     // would not see when the kernel's own invalidation ends; see MappedWriteCommitter.
@@ -250,6 +251,9 @@ public final class PageCache implements FileDataListener {
       data.commitAppends(Long.MAX_VALUE);
       // Lower the kernel's length now. Otherwise a read would get EINTR, which stdio does not
       // retry.
+      file.appended.startReset(kernel);
+      file.appended.awaitReset(kernel);
+    } else if (file.hasShrunkUnderReaders(handle)) {
       file.appended.startReset(kernel);
       file.appended.awaitReset(kernel);
     }
@@ -374,7 +378,7 @@ public final class PageCache implements FileDataListener {
     // set its length, and so cannot undo the truncate.
     boolean isHeld = BriefWait.tryAcquire(file.notifying);
     file.appended.end = 0;
-    file.onReply(now);
+    file.onTruncateReply(now);
     if (isHeld) {
       file.notifying.release();
     } else {

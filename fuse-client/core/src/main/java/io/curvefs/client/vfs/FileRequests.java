@@ -147,6 +147,13 @@ public final class FileRequests {
     }
   }
 
+  /** Serves the truncation with which the mount gives the kernel a file's actual length. */
+  public Attributes resetLength(InodeId inode) throws ErrorCodeException {
+    Attributes actual = vfs.attributes().get(inode);
+    cache.beforeTruncateReply(actual);
+    return actual;
+  }
+
   public Attributes setattr(SetAttributes.Builder set) throws IOException {
     vfs.attributes().set(set);
     Attributes after = vfs.attributes().get(new InodeId(set.getInode()));

@@ -104,6 +104,21 @@ class PageCacheTest {
   }
 
   @Test
+  void only_an_open_of_a_truncated_version_beside_other_readers_lowers_the_length() {
+    CachedFile file = handle.file();
+    cache.beforeReply(at(2, 20));
+
+    assertThat(file.hasShrunkUnderReaders(cache.open(FILE, at(1, 10), null))).isFalse();
+    assertThat(file.hasShrunkUnderReaders(cache.open(FILE, at(3, 20), null))).isFalse();
+    CachedHandle truncated = cache.open(FILE, at(4, 5), null);
+    assertThat(file.hasShrunkUnderReaders(truncated)).isTrue();
+
+    cache.beforeTruncateReply(at(4, 5));
+
+    assertThat(file.hasShrunkUnderReaders(truncated)).isFalse();
+  }
+
+  @Test
   void a_first_open_does_not_undo_a_truncate_that_overtook_it() {
     cache.release(handle);
     cache.versions().recordAttributes(at(3, 0));

@@ -148,9 +148,7 @@ final class FuseOperations {
   private void setattr(long request, long inode, long stat, long toSet, long fileInfo)
       throws IOException {
     if (fileInfo != 0 && FuseReplies.handle(fileInfo) == MappedPageSync.HANDLE) {
-      Attributes actual = vfs.attributes().get(requests.inode(inode));
-      vfs.pageCache().beforeTruncateReply(actual);
-      replies.attributes(request, actual);
+      replies.attributes(request, vfs.requests().resetLength(requests.inode(inode)));
       return;
     }
     long id = requests.inode(inode).value();
