@@ -329,6 +329,11 @@ final class CachedFile {
         && !hasWriter();
   }
 
+  /** Whether these attributes may be longer than the file is in the kernel. */
+  synchronized boolean mayRaise(Attributes now) {
+    return now.length() > appended.end && (isExtended(now) || now.length() > greatestLength);
+  }
+
   /** Records the reply to a truncate, whose length the kernel always accepts. */
   synchronized void onTruncateReply(Attributes now) {
     greatestLength = 0;

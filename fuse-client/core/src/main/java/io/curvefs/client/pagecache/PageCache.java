@@ -386,6 +386,18 @@ public final class PageCache implements FileDataListener {
     }
   }
 
+  /**
+   * Prepares for the reply to {@link Kernel#resetLength}. It fails instead of raising the length,
+   * because that would expose the padding of the last page, which cannot be dropped now.
+   */
+  public void beforeResetReply(Attributes now) throws ErrorCodeException {
+    CachedFile file = files.get(now.id());
+    if (file != null && file.mayRaise(now)) {
+      throw new ErrorCodeException(ErrorCode.EAGAIN);
+    }
+    beforeTruncateReply(now);
+  }
+
   /** Records that this mount has set a file's length. */
   public void onTruncated(InodeId inode, long length) {
     onOverwritten(inode, length, Long.MAX_VALUE);

@@ -150,7 +150,7 @@ public final class FileRequests {
   /** Serves the truncation with which the mount gives the kernel a file's actual length. */
   public Attributes resetLength(InodeId inode) throws ErrorCodeException {
     Attributes actual = vfs.attributes().get(inode);
-    cache.beforeTruncateReply(actual);
+    cache.beforeResetReply(actual);
     return actual;
   }
 

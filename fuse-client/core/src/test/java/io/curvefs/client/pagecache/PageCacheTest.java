@@ -1,9 +1,11 @@
 package io.curvefs.client.pagecache;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.curvefs.client.meta.Attributes;
 import io.curvefs.client.testing.FakeKernel;
+import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
@@ -116,6 +118,17 @@ class PageCacheTest {
     cache.beforeTruncateReply(at(4, 5));
 
     assertThat(file.hasShrunkUnderReaders(truncated)).isFalse();
+  }
+
+  @Test
+  void a_reset_lowers_the_length_but_never_raises_it() throws ErrorCodeException {
+    assertThatThrownBy(() -> cache.beforeResetReply(at(2, 20)))
+        .isInstanceOf(ErrorCodeException.class);
+    assertThat(handle.file().length()).isEqualTo(10);
+
+    cache.beforeResetReply(at(3, 5));
+
+    assertThat(handle.file().length()).isEqualTo(5);
   }
 
   @Test
