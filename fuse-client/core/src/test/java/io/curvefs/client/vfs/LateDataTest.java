@@ -308,22 +308,31 @@ class LateDataTest extends WritebackFixture {
     assertThat(sync.get()).as("the error of fsync").isInstanceOf(IOException.class);
   }
 
-  @Test
-  void late_data_yields_to_a_successor_that_waits_for_the_closed_part() throws Exception {
+  /**
+   * Late data that is still in memory misses the commit of the closed part, which ends its mark.
+   */
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void late_data_yields_to_a_successor_that_waits_for_the_closed_part(boolean isJournaled)
+      throws Exception {
     objects.hold(Operation.PUT);
     long handle = mount.vfs.handles().open(file, OpenMode.WRITE).handle();
     append(mount, handle, FIRST);
     mount.vfs.writes().flushOnClose(handle);
     append(mount, handle, LATE);
-    mount.data.find(file).makeDurable();
+    if (isJournaled) {
+      mount.data.find(file).makeDurable();
+    }
     mount.vfs.handles().onAbandoned(handle);
     FutureTask<OpenResult> successor =
         new FutureTask<>(() -> other.vfs.handles().open(file, OpenMode.RETRIED_APPEND));
     new Thread(successor).start();
     awaitThat("the successor waits", () -> other.vfs.pending().waiting() == 1);
-    awaitUploaded();
-    append(other, successor.get().handle(), THEIRS);
-    other.vfs.handles().release(successor.get().handle());
+    objects.heal();
+    long resumed = successor.get().handle();
+    drainQuietly();
+    append(other, resumed, THEIRS);
+    other.vfs.handles().release(resumed);
 
     assertEndsAs(FIRST, THEIRS);
   }

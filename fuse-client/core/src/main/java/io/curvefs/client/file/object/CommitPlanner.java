@@ -352,11 +352,16 @@ final class CommitPlanner {
    * Makes a commit of late data conditional on the data version, so that it fails if another mount
    * has changed the file. A commit of expired appends is made to fail in any case, because another
    * mount may be about to continue the file without them.
+   *
+   * <p>A commit of the marked blocks before late data is conditional too. It ends their mark, which
+   * is the only record that a waiting successor has changed the file.
    */
   void setCondition(CommitExtents.Builder request, PendingCommit commit, boolean isLate) {
     synchronized (lock) {
       request.clearIfVersion();
-      if (isLate && commit.blocks().stream().anyMatch(file::isUnacknowledged)) {
+      if (isLate
+          && (file.hasUnacknowledged()
+              || commit.blocks().stream().anyMatch(file::isUnacknowledged))) {
         boolean hasExpired = commit.blocks().stream().anyMatch(file::hasExpired);
         request.setIfVersion(
             hasExpired ? -1 : file.conflicts.ownVersion()); // no file has version -1
