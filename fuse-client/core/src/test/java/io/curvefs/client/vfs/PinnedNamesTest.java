@@ -479,9 +479,10 @@ class PinnedNamesTest {
     KernelNameTracker tracker = Objects.requireNonNull(reader.meta.kernelNames());
     InodeId job = make(ROOT, "job", FileType.DIRECTORY).id();
     double before = cluster.nameWaits();
-    // Repeated, because a starved writer can come after the pin has expired.
+    // Repeated, because a starved writer can come after the pin has expired. The count of waits
+    // cannot end the loop, because a new leader of the group adds to it.
     WritebackFixture.awaitThat(
-        "a delayed change",
+        "a pause of private pins",
         () -> {
           String entry = "status" + ++number;
           make(ROOT, entry, FileType.REGULAR);
@@ -491,10 +492,10 @@ class PinnedNamesTest {
             reader.vfs.entries().unlink(ROOT, name(entry));
           }
           writer.vfs.entries().rename(ROOT, name(entry + ".new"), ROOT, name(entry));
-          return cluster.nameWaits() > before;
+          return !tracker.addPrivate(job);
         });
 
-    WritebackFixture.awaitThat("a pause of private pins", () -> !tracker.addPrivate(job));
+    assertThat(cluster.nameWaits()).as("delayed changes").isGreaterThan(before);
     assertThat(tracker.add(job)).as("pins in quiet directories").isTrue();
   }
 
