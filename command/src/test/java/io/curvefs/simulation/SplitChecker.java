@@ -82,11 +82,19 @@ public record SplitChecker(SimulatedCluster cluster) implements EntryHook {
         .isTrue();
     for (RaftGroupId group : cluster.dataGroups()) {
       if (split.getChildrenList().contains(group.value())) {
-        assertThat(storedIn(group))
-            .as("the partitions of group %s", group)
-            .isEqualTo(routedTo(cluster.tables(), group));
+        List<PartitionId> stored = storedIn(group);
+        List<PartitionId> expected = routedTo(cluster.tables(), group);
+        expected.removeIf(partition -> isBeingDeleted(partition) && !stored.contains(partition));
+        assertThat(stored).as("the partitions of group %s", group).isEqualTo(expected);
       }
     }
+  }
+
+  /** The parent may have dropped the rows of such a partition before it was sealed. */
+  private boolean isBeingDeleted(PartitionId partition) {
+    return cluster.tables().fileSystems().stream()
+        .filter(fileSystem -> fileSystem.getId() == partition.getFileSystem())
+        .anyMatch(fileSystem -> fileSystem.getState() == FileSystem.State.DELETING);
   }
 
   private boolean hasMarker(RaftGroupId group) {
