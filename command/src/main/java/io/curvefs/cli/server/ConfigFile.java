@@ -10,6 +10,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine;
 import picocli.CommandLine.Model.ArgSpec;
@@ -24,6 +25,8 @@ import picocli.CommandLine.Model.OptionSpec;
  */
 final class ConfigFile implements CommandLine.IDefaultValueProvider {
   static final String OPTION = "--config";
+
+  private static final Pattern KEY = Pattern.compile("^\\h*[\\w-]*\\h*");
 
   private final Path file;
   private final CommandLine command;
@@ -68,7 +71,7 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
   private void read(int line, String logical) {
     Properties one = new Properties();
     try {
-      one.load(new StringReader(logical));
+      one.load(new StringReader(withPlainBlanksAroundKey(logical)));
     } catch (IOException | IllegalArgumentException e) { // a malformed \\uxxxx
       throw lineError(line, String.valueOf(e.getMessage()), e);
     }
@@ -89,6 +92,25 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
             null);
       }
     }
+  }
+
+  /**
+   * Replaces no-break spaces before and after the key, which text from a web page often has. Those
+   * after the separator are left to {@link ConfigValueParser}.
+   */
+  private static String withPlainBlanksAroundKey(String logical) {
+    return KEY.matcher(logical).replaceFirst(key -> key.group().replaceAll("\\h", " "));
+  }
+
+  /** Adds the file and the line to the error for a value that does not have its option's type. */
+  RuntimeException explain(CommandLine.ParameterException invalid) {
+    if (invalid.getArgSpec() instanceof OptionSpec option) {
+      ConfigEntry entry = entries.get(option.longestName());
+      if (entry != null) {
+        return lineError(entry.line, String.valueOf(invalid.getMessage()), invalid);
+      }
+    }
+    return invalid;
   }
 
   private OptionSpec option(int line, String key) {

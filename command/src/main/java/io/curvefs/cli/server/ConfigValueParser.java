@@ -7,8 +7,8 @@ import java.util.regex.Pattern;
 /** Parses the text after {@code key =} in a configuration file. */
 final class ConfigValueParser {
   private static final Pattern QUOTED =
-      Pattern.compile("([\"'])(.*?)\\1\\s*(#.*)?", Pattern.DOTALL);
-  private static final Pattern COMMENT = Pattern.compile("(^|\\s)#.*", Pattern.DOTALL);
+      Pattern.compile("([\"'])(.*?)\\1[\\s\\h]*(#.*)?", Pattern.DOTALL);
+  private static final Pattern COMMENT = Pattern.compile("(^|[\\s\\h])#.*", Pattern.DOTALL);
 
   private ConfigValueParser() {}
 
@@ -20,7 +20,7 @@ final class ConfigValueParser {
    *     key
    */
   static String parse(String written, boolean isPath) {
-    String text = written.strip();
+    String text = strip(written);
     if (text.startsWith("\"") || text.startsWith("'")) {
       Matcher quoted = QUOTED.matcher(text);
       if (!quoted.matches()) {
@@ -29,7 +29,7 @@ final class ConfigValueParser {
       }
       return requireNonEmpty(quoted.group(2));
     }
-    String value = requireNonEmpty(COMMENT.matcher(text).replaceFirst("").strip());
+    String value = requireNonEmpty(strip(COMMENT.matcher(text).replaceFirst("")));
     if (isPath && (value.equals("~") || value.startsWith("~/"))) {
       return HomeDirectory.locate(value.substring(1)).toString();
     }
@@ -38,6 +38,11 @@ final class ConfigValueParser {
           "refers to a user's home directory: write the full path: " + value);
     }
     return value;
+  }
+
+  /** Also strips no-break spaces, which {@link String#strip} keeps. */
+  private static String strip(String text) {
+    return text.strip().replaceAll("^[\\s\\h]+|[\\s\\h]+$", "");
   }
 
   private static String requireNonEmpty(String value) {

@@ -185,8 +185,13 @@ public final class MetaServerCommand implements Callable<Integer> {
               .dropWhile(argument -> !argument.equals(command.name()))
               .skip(1)
               .toArray(String[]::new);
-      line.setDefaultValueProvider(new ConfigFile(config, line));
-      line.parseArgs(arguments);
+      ConfigFile file = new ConfigFile(config, line);
+      line.setDefaultValueProvider(file);
+      try {
+        line.parseArgs(arguments);
+      } catch (CommandLine.ParameterException e) {
+        throw file.explain(e);
+      }
     }
     if (id == null || listen == null || dataDirectory == null) {
       throw new IllegalArgumentException(

@@ -37,6 +37,9 @@ class ConfigFileTest {
         "data-dir=/data",
         "data-dir = /data \t",
         "data-dir: /data",
+        "\u00A0data-dir\u00A0=\u00A0/data\u00A0",
+        "data-dir\u202F/data\u00A0# from a web page",
+        "data-dir =\u00A0'/data'\u00A0# quoted",
         "data-dir /data",
         "data-dir = /data # on the new disk",
         "data-dir = \"/data\"",
@@ -83,6 +86,16 @@ class ConfigFileTest {
     assertThat(dataDirectory("# für alle\ndata-dir = /data", ISO_8859_1)).isEqualTo("/data");
     assertThatThrownBy(() -> dataDirectory("id = 1\ndata-dir = /für", ISO_8859_1))
         .hasMessageContainingAll("line 2", "UTF-8");
+  }
+
+  @Test
+  void a_value_of_the_wrong_type_is_refused_with_its_file_and_line() throws IOException {
+    Path file = Files.writeString(directory.resolve("config"), "data-dir = /data\nid = one");
+    MetaServerCommand command = new MetaServerCommand();
+    CommandLine parent = new CommandLine(CommandLine.Model.CommandSpec.create());
+    parent.addSubcommand(command).parseArgs("metaserver", "--config", file.toString());
+
+    assertThatThrownBy(command::call).hasMessageContainingAll(file + ", line 2", "'one'");
   }
 
   @Test
