@@ -86,7 +86,8 @@ public final class StatsCommand implements Callable<Integer> {
       RaftStatsClient raft = new RaftStatsClient(mount.spec().servers(), rpc);
       Optional<MountControlClient.BacklogStatus> staged = mount.backlog();
       staged.ifPresent(UmountCommand::reportDamage);
-      LiveStatsTable table = new LiveStatsTable(staged.isPresent());
+      LiveStatsTable table =
+          new LiveStatsTable(staged.isPresent(), TerminalDetector::stdoutColumns);
       String header = "";
       CounterSample before = CounterSample.of(mount, raft);
       // stop when the pipe closes, as with head(1)

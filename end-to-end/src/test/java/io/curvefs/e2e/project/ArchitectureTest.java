@@ -624,6 +624,7 @@ class ArchitectureTest {
           "io.curvefs.cache.disk..",
           "io.curvefs.cli.clone..",
           "io.curvefs.cli.copy..",
+          "io.curvefs.cli.terminal..",
           "io.curvefs.client.fuse.jnr..",
           "io.curvefs.runtime.time..",
           "io.curvefs.client.mount..",

@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.function.Function;
+import java.util.function.IntSupplier;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -107,10 +108,16 @@ public final class LiveStatsTable {
           interval -> interval.now("curvefs.s3.outage.seconds") > 0,
           List.of(new StatsColumn("s", 7, i -> number(i.now("curvefs.s3.outage.seconds")))));
 
+  /** The titles of the groups that a narrow terminal omits, in that order. */
+  private static final List<String> OMITTED_FIRST =
+      List.of("buffer", "raft", "usage", "memcached", "hit%", "meta");
+
   private final List<ColumnGroup> groups;
+  private final IntSupplier columnsMax;
 
   /** Creates the table for a mount with or without a write-back journal. */
-  public LiveStatsTable(boolean writeback) {
+  public LiveStatsTable(boolean writeback, IntSupplier columnsMax) {
+    this.columnsMax = columnsMax;
     List<ColumnGroup> all = new ArrayList<>(COMMON);
     if (writeback) {
       all.add(WRITEBACK);
@@ -159,7 +166,15 @@ public final class LiveStatsTable {
   }
 
   private Stream<ColumnGroup> shown(CounterSampleDelta interval) {
-    return groups.stream().filter(group -> group.shown.test(interval));
+    List<ColumnGroup> shown = new ArrayList<>(groups);
+    shown.removeIf(group -> !group.shown.test(interval));
+    int room = columnsMax.getAsInt();
+    for (String title : OMITTED_FIRST) {
+      if (shown.stream().mapToInt(group -> group.width() + 1).sum() - 1 > room) {
+        shown.removeIf(group -> group.title.equals(title));
+      }
+    }
+    return shown.stream();
   }
 
   /** Returns the line for one interval. Rates are per second. */

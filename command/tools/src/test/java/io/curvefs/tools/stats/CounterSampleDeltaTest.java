@@ -91,7 +91,7 @@ class CounterSampleDeltaTest {
     before.put("curvefs.fuse.operations.seconds{operation=READ}", 0.0);
     after.put("curvefs.fuse.operations.seconds{operation=READ}", 0.125);
 
-    LiveStatsTable table = new LiveStatsTable(false);
+    LiveStatsTable table = new LiveStatsTable(false, () -> Integer.MAX_VALUE);
     String[] header = table.header(of(before, after)).split("\n");
     String row = table.row(of(before, after));
 
@@ -109,7 +109,8 @@ class CounterSampleDeltaTest {
         of(
             Map.of("curvefs.writeback.bytes", 0.0, "curvefs.warmup.bytes", 0.0),
             Map.of("curvefs.writeback.bytes", 0.0, "curvefs.warmup.bytes", 0.0));
-    assertThat(new LiveStatsTable(false).header(nothing)).doesNotContain("writeback", "warmup");
+    assertThat(new LiveStatsTable(false, () -> Integer.MAX_VALUE).header(nothing))
+        .doesNotContain("writeback", "warmup");
     Map<String, Double> after =
         Map.of(
             "curvefs.writeback.bytes",
@@ -122,12 +123,25 @@ class CounterSampleDeltaTest {
             1.0);
     CounterSampleDelta both = of(Map.of("curvefs.warmup.bytes", 0.0), after);
 
-    LiveStatsTable table = new LiveStatsTable(true);
+    LiveStatsTable table = new LiveStatsTable(true, () -> Integer.MAX_VALUE);
     assertThat(table.header(both)).contains("-writeback-", "-warmup--", "| wait age s|moved jobs");
     assertThat(table.row(both))
         .hasSameSizeAs(table.header(both).split("\n")[1])
         .endsWith("| 4.0K   7.0| 1.0K  1.0");
     assertThat(table.header(nothing)).contains("writeback").doesNotContain("warmup");
+  }
+
+  @Test
+  void a_narrow_terminal_omits_groups_instead_of_wrapping_lines() {
+    CounterSampleDelta busy =
+        of(Map.of(), Map.of("curvefs.warmup.jobs", 1.0, "curvefs.s3.outage.seconds", 5.0));
+    for (int columns : new int[] {85, 100, 130}) {
+      LiveStatsTable table = new LiveStatsTable(true, () -> columns);
+
+      assertThat((table.header(busy) + "\n" + table.row(busy)).lines())
+          .allMatch(line -> line.length() <= columns);
+      assertThat(table.header(busy)).contains("fuse", "-s3-", "writeback", "warmup", "s3 away");
+    }
   }
 
   @Test
