@@ -3,8 +3,11 @@ package io.curvefs.e2e.kubernetes;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
+import io.curvefs.e2e.fixture.Checkout;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
@@ -197,6 +200,79 @@ class KubernetesTest {
     cluster.run("helm install --wait" + RELEASE);
     startPod("reader", "shared", "", "sleep infinity");
     assertThat(cluster.run("kubectl exec reader -- cat /data/team/note")).isEqualTo("kept");
+  }
+
+  @Test
+  @Order(10)
+  void an_init_container_warms_its_node_so_that_the_first_epoch_sends_no_get() throws IOException {
+    startPod("loader", "shared", "datasets/imagenet", "sleep infinity");
+    cluster.run(
+        "kubectl exec loader -- sh -ec 'for i in `seq 24`; do head -c 1M /dev/urandom > /data/$i; done'");
+    cluster.apply(example("static.yaml"));
+    String job = example("warmup-init-container.yaml");
+
+    evictDataset();
+    assertThat(getsOfEpoch("cold", withoutInitContainer(job))).isPositive();
+    evictDataset();
+    assertThat(getsOfEpoch("warm", job)).isZero();
+    assertThat(cluster.run("kubectl logs job/warm -c warmup")).contains("cached 24 files");
+  }
+
+  @Test
+  @Order(11)
+  void an_indexed_job_fills_the_shared_cache_so_that_the_first_epoch_sends_no_get()
+      throws IOException {
+    cluster.run(
+        "helm upgrade"
+            + RELEASE
+            + " --set memcached.enabled=true,memcached.listen=nodeIP,memcached.memory=256M");
+    String admin = "kubectl exec curvefs-metaserver-1 -- curvefs ";
+    cluster.await(admin + "cachecluster add nodes 10.1.0.1:11211");
+    cluster.run(admin + "cachecluster bind nodes --fs train");
+    evictDataset();
+
+    cluster.apply(example("warmup-job.yaml"));
+    awaitJob("warmup");
+
+    assertThat(getsOfEpoch("shared", withoutInitContainer(example("warmup-init-container.yaml"))))
+        .isZero();
+  }
+
+  private static String example(String name) throws IOException {
+    return Files.readString(Checkout.HOME.resolve("deploy/kubernetes/examples").resolve(name))
+        .replaceAll("image: .*", "image: localhost/curvefs:test");
+  }
+
+  private static String withoutInitContainer(String job) {
+    return job.replaceFirst("(?s)      initContainers:.*?(?=      containers:)", "");
+  }
+
+  /** Also waits for the dataset's mount to end, because it has blocks in its memory. */
+  private static void evictDataset() {
+    cluster.await("! grep -q 'datasets/imagenet .*globalmount' /proc/mounts");
+    cluster.run("kubectl exec loader -- curvefs warmup evict /data");
+  }
+
+  /** Runs the example's trainer, checks what it has read, and returns the GETs of its mount. */
+  private static double getsOfEpoch(String name, String job) {
+    String gets = "curvefs stats --once /data | grep requests.verb=GET";
+    String epoch = "find /data -type f | sort | xargs cat | cksum";
+    cluster.apply(
+        job.replace("name: warm-training", "name: " + name)
+            .replace(epoch, String.join("; ", gets, epoch, gets)));
+    awaitJob(name);
+    List<String> log = cluster.run("kubectl logs -c trainer job/" + name).lines().toList();
+    assertThat(log).hasSize(3);
+    assertThat(log.get(1)).isEqualTo(cluster.run("kubectl exec loader -- sh -c '" + epoch + "'"));
+    return Double.parseDouble(log.get(2).replaceFirst(".* ", ""))
+        - Double.parseDouble(log.get(0).replaceFirst(".* ", ""));
+  }
+
+  private static void awaitJob(String name) {
+    cluster.await("kubectl get job " + name + " | grep -E 'Complete|Failed'");
+    assertThat(get("job/" + name, "{.status.failed}"))
+        .as(cluster.tryRun("kubectl logs --all-containers -l job-name=" + name).out())
+        .isEmpty();
   }
 
   private static void addDisk(String name) {
