@@ -28,6 +28,17 @@ public final class QuotaTotals {
     return uses;
   }
 
+  /** Returns the used share of the limit that a quota is closest to, or 0 if it has none. */
+  public static double fullness(QuotaUse use) {
+    return Math.max(
+        share(use.getBytes(), use.getQuota().getBytesMax()),
+        share(use.getInodes(), use.getQuota().getInodesMax()));
+  }
+
+  private static double share(long used, long limit) {
+    return limit > 0 ? (double) used / (double) limit : 0;
+  }
+
   private static QuotaUse sum(QuotaUse one, QuotaUse other) {
     return (one.hasQuota() ? one : other)
         .toBuilder()

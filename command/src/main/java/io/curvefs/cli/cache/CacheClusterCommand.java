@@ -1,11 +1,12 @@
 package io.curvefs.cli.cache;
 
+import io.curvefs.admin.cache.MemcachedProbe;
+import io.curvefs.admin.cache.MemcachedProbe.ProbeResult;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.admin.support.JsonOutput;
 import io.curvefs.admin.support.SettingsWait;
 import io.curvefs.cache.memcached.MemcachedServerCapacity;
-import io.curvefs.cli.cache.MemcachedProbe.ProbeResult;
 import io.curvefs.cli.support.MetaServerRequestCommand;
 import io.curvefs.client.text.ByteSize;
 import io.curvefs.proto.BindCacheClusterRequest;
@@ -152,7 +153,7 @@ public final class CacheClusterCommand {
       List<HostPort> listed = given.stream().map(CacheMembers.Given::address).toList();
       try (AdminClient client = connect()) {
         CacheClusterEditor editor = new CacheClusterEditor(client, name);
-        List<HostPort> members = addresses(editor.require());
+        List<HostPort> members = MemcachedProbe.addresses(editor.require());
         Map<HostPort, Long> capacities = force ? Map.of() : probe(listed, members);
         report(name, editor.update(current -> current.with(given, capacities)));
       }
@@ -182,7 +183,7 @@ public final class CacheClusterCommand {
               .toList();
       try (AdminClient client = connect()) {
         CacheClusterEditor editor = new CacheClusterEditor(client, name);
-        List<HostPort> members = addresses(editor.require());
+        List<HostPort> members = MemcachedProbe.addresses(editor.require());
         for (HostPort server : listed) {
           if (!members.contains(server)) {
             throw new IOException(
@@ -267,7 +268,7 @@ public final class CacheClusterCommand {
       }
       List<HostPort> everyServer =
           all.stream()
-              .flatMap(status -> addresses(status.getCluster()).stream())
+              .flatMap(status -> MemcachedProbe.addresses(status.getCluster()).stream())
               .distinct()
               .toList();
       Map<HostPort, ProbeResult> states = new LinkedHashMap<>();
@@ -281,7 +282,7 @@ public final class CacheClusterCommand {
         System.out.printf(
             "%s  (%s)%n",
             status.getCluster().getName(), users.isEmpty() ? "not used" : "used by " + users);
-        for (HostPort server : addresses(status.getCluster())) {
+        for (HostPort server : MemcachedProbe.addresses(status.getCluster())) {
           System.out.printf(
               "  %-32s %s, %s%n",
               server,
@@ -333,28 +334,10 @@ public final class CacheClusterCommand {
               CacheMembers.of(status.getCluster()).weights().entrySet().stream()
                   .map(
                       server ->
-                          describe(stateOf(server.getKey(), states))
+                          stateOf(server.getKey(), states)
+                              .toJson()
                               .with("weight", server.getValue()))
                   .toList());
-    }
-
-    private static JsonObject describe(ProbeResult state) {
-      JsonObject described = new JsonObject();
-      described.put("address", state.server().toString());
-      described.put("answers", state.isResponsive());
-      if (state.problem() != null) {
-        described.put("problem", state.problem());
-        return described;
-      }
-      return described
-          .with("memcached", state.version())
-          .with("bytes_used", state.bytesUsed())
-          .with("bytes_max", state.capacity().totalBytes())
-          .with("usable_bytes", state.capacity().usableBytes())
-          .with("memory_bytes_max", state.capacity().memoryBytes())
-          .with("ssd_used_bytes", state.ssdBytesUsed())
-          .with("ssd_bytes_max", state.capacity().ssdBytes())
-          .with("item_bytes_max", state.itemBytesMax());
     }
   }
 
@@ -440,11 +423,5 @@ public final class CacheClusterCommand {
           CoordinateRequest.newBuilder().setBindCacheCluster(request), AdminClient.DEFAULT_TIMEOUT);
       new SettingsWait(client).forServersAndMounts(fileSystem);
     }
-  }
-
-  private static List<HostPort> addresses(CacheCluster cluster) {
-    return cluster.getServersList().stream()
-        .map(server -> new HostPort(server.getHost(), server.getPort()))
-        .toList();
   }
 }

@@ -1,5 +1,6 @@
 package io.curvefs.cli.cluster;
 
+import io.curvefs.admin.cluster.BalanceSummary;
 import io.curvefs.admin.cluster.ReplicaCopyReport;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.JsonObject;
@@ -61,10 +62,6 @@ public final class BalanceCommand {
     try (AdminClient client = command.connect()) {
       return send(client, request);
     }
-  }
-
-  static String number(double value) {
-    return String.format(Locale.ROOT, "%.1f", value);
   }
 
   private static String ids(List<Integer> ids) {
@@ -182,7 +179,7 @@ public final class BalanceCommand {
             group.getLeader() == 0 ? "-" : group.getLeader(),
             ids(group.getServersList()),
             ids(group.getBehindList()),
-            number(group.getOperations()),
+            BalanceSummary.number(group.getOperations()),
             group.getInodes(),
             ByteSize.text(group.getBytes()));
       }
@@ -195,7 +192,7 @@ public final class BalanceCommand {
             server.getServer(),
             server.getGroups(),
             server.getLeaders(),
-            number(server.getOperations()),
+            BalanceSummary.number(server.getOperations()),
             server.getInodes(),
             server.getLedInodes(),
             ByteSize.text(server.getBytes()),

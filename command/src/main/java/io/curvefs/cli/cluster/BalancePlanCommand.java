@@ -1,5 +1,6 @@
 package io.curvefs.cli.cluster;
 
+import io.curvefs.admin.cluster.BalanceSummary;
 import io.curvefs.admin.support.JsonObject;
 import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.proto.BalanceReply;
@@ -108,8 +109,8 @@ final class BalancePlanCommand extends BalanceCommand.BalanceViewCommand {
           change(server.getLeaders(), server.getLeadersPlanned()),
           change(server.getLedInodes(), server.getLedInodesPlanned()),
           change(
-              BalanceCommand.number(server.getOperations()),
-              BalanceCommand.number(server.getOperationsPlanned())));
+              BalanceSummary.number(server.getOperations()),
+              BalanceSummary.number(server.getOperationsPlanned())));
     }
     return table;
   }

@@ -1,5 +1,6 @@
 package io.curvefs.cli.cluster;
 
+import io.curvefs.admin.cluster.BalanceSummary;
 import io.curvefs.admin.cluster.ReplicaCopyReport;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.cli.support.MetaServerRequestCommand;

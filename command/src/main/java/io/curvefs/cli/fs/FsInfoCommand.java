@@ -1,5 +1,6 @@
 package io.curvefs.cli.fs;
 
+import io.curvefs.admin.status.UsageTotals;
 import io.curvefs.admin.support.AdminClient;
 import io.curvefs.admin.support.CommandTimeouts;
 import io.curvefs.admin.support.JsonObject;
@@ -11,11 +12,8 @@ import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.FileSystemStatus;
 import io.curvefs.proto.GetUsage;
-import io.curvefs.proto.ReadReply;
-import io.curvefs.proto.ReadRequest;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
-import io.curvefs.proto.TrashedBytes;
 import io.curvefs.slice.HoldStates;
 import io.curvefs.slice.PendingWrites;
 import java.io.IOException;
@@ -25,7 +23,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
 /** Shows one file system, its trash and its mounts. */
-@Command(name = "info", description = "Show a file system's settings and mounts.")
+@Command(name = "info", description = "Show a file system's settings, usage and mounts.")
 final class FsInfoCommand extends FileSystemArgumentCommand {
   @Option(names = "--json", description = "Print JSON.")
   private boolean json;
@@ -63,37 +61,28 @@ final class FsInfoCommand extends FileSystemArgumentCommand {
   }
 
   /**
-   * Adds the size of the trash and of held objects. A failure is only reported, since the other
-   * information is still useful.
+   * Adds the usage, and the size of the trash and of held objects. A failure is only reported,
+   * since the other information is still useful.
    */
   private void addUsage(JsonObject described, FileSystem fileSystem) {
-    if (!PendingWrites.usesTrash(fileSystem) && !fileSystem.hasHolds()) {
+    if (fileSystem.getState() != FileSystem.State.ACTIVE) {
       return;
     }
-    long inodes = 0;
-    long bytes = 0;
-    long held = 0;
+    UsageTotals usage;
     try (AdminClient client = connect()) {
       Routing routing = client.route(name, CommandTimeouts.SHORT_TIMEOUT);
-      ReadRequest.Builder usage =
-          ReadRequest.newBuilder().setGetUsage(GetUsage.getDefaultInstance());
-      for (ReadReply reply :
-          client.readAll(routing, usage, CommandTimeouts.SHORT_TIMEOUT).values()) {
-        inodes += reply.getTrashedInodes();
-        held += reply.getHeldBytes();
-        bytes += reply.getTrashedBytesList().stream().mapToLong(TrashedBytes::getBytes).sum();
-      }
+      usage = UsageTotals.read(client, routing, GetUsage.getDefaultInstance());
     } catch (IOException e) {
-      System.err.println(
-          "curvefs: cannot determine the size of the trash and of held objects: " + e.getMessage());
+      System.err.println("curvefs: cannot determine the usage: " + e.getMessage());
       return;
     }
+    described.putAll(usage.toJson());
     if (PendingWrites.usesTrash(fileSystem)) {
-      described.put("trash_inodes", inodes);
-      described.put("trash_bytes", bytes);
+      described.put("trash_inodes", usage.trashInodes());
+      described.put("trash_bytes", usage.trashBytes());
     }
     if (fileSystem.hasHolds()) {
-      described.put("held_bytes", held);
+      described.put("held_bytes", usage.heldBytes());
       HoldStates.heldUntil(fileSystem.getHolds())
           .ifPresent(
               until ->

@@ -36,7 +36,8 @@ final class CommandList {
               "Manage file systems",
               List.of("fs", "volume", "quota", "source", "cachecluster", "site")),
           Map.entry(
-              "Run a cluster", List.of("metaserver", "cluster", "balance", "clients", "csi", "s3")),
+              "Run a cluster",
+              List.of("status", "metaserver", "cluster", "balance", "clients", "csi", "s3")),
           Map.entry(
               "Back up and migrate",
               List.of("backup", "restore", "recover", "dump", "load", "export")),

@@ -12,6 +12,7 @@ import io.curvefs.cli.clone.CloneCommand;
 import io.curvefs.cli.cluster.BalanceCommand;
 import io.curvefs.cli.cluster.ClientsCommand;
 import io.curvefs.cli.cluster.ClusterCommand;
+import io.curvefs.cli.cluster.StatusCommand;
 import io.curvefs.cli.cluster.TopCommand;
 import io.curvefs.cli.copy.CopyCommand;
 import io.curvefs.cli.csi.CsiCommand;
@@ -76,6 +77,7 @@ import picocli.CommandLine.Command;
       DumpCommand.class,
       LoadDumpCommand.class,
       ExportCommand.class,
+      StatusCommand.class,
       ClusterCommand.class,
       ClientsCommand.class,
       TopCommand.class,

@@ -3,6 +3,7 @@ package io.curvefs.cli.cache;
 import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.curvefs.admin.cache.MemcachedProbe;
 import io.curvefs.cache.memcached.MemcachedServerCapacity;
 import io.curvefs.runtime.rpc.HostPort;
 import java.util.List;

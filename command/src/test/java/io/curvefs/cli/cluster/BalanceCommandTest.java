@@ -3,6 +3,7 @@ package io.curvefs.cli.cluster;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.curvefs.admin.cluster.BalanceSummary;
 import io.curvefs.cli.inspect.InspectionFixture;
 import io.curvefs.cli.inspect.InspectionFixture.Said;
 import io.curvefs.client.cli.Curvefs;

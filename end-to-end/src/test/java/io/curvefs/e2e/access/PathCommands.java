@@ -123,7 +123,7 @@ final class PathCommands {
   static final List<String> WITHOUT_PATH =
       List.of(
           """
-          quickstart, stop, metaserver, s3, csi, mount, clients, top, fsck, gc, dump, load, backup, restore, recover,
+          quickstart, stop, metaserver, s3, csi, mount, status, clients, top, fsck, gc, dump, load, backup, restore, recover,
           fs create, fs list, fs info, fs set, fs delete, fs backup, fs release-held,
           volume list, volume add, volume expand, volume set, volume usage, volume defrag,
           volume fence,

@@ -122,6 +122,7 @@ class JsonStyleTest {
       check("quota", "list", bucket, meta);
       check("quota", "check", bucket, meta);
       check("fs", "info", bucket, meta);
+      check("status", meta);
     } finally {
       mount.unmount();
     }

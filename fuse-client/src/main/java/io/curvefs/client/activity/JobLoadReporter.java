@@ -29,14 +29,20 @@ public final class JobLoadReporter {
   private static final long SNAPSHOT_NANOS_MIN = Duration.ofSeconds(1).toNanos();
 
   private record Totals(
-      double busySeconds, long requests, long metaRequests, long storeBytes, long writtenBytes) {
-    static final Totals NONE = new Totals(0, 0, 0, 0, 0);
+      double busySeconds,
+      long requests,
+      long metaRequests,
+      long storeBytes,
+      long cacheBytes,
+      long writtenBytes) {
+    static final Totals NONE = new Totals(0, 0, 0, 0, 0, 0);
 
     JobRates ratesSince(Totals earlier, double seconds) {
       return JobRates.newBuilder()
           .setRequests((double) (requests - earlier.requests) / seconds)
           .setMetaRequests((double) (metaRequests - earlier.metaRequests) / seconds)
           .setStoreReadBytes((double) (storeBytes - earlier.storeBytes) / seconds)
+          .setCacheReadBytes((double) (cacheBytes - earlier.cacheBytes) / seconds)
           .setWrittenBytes((double) (writtenBytes - earlier.writtenBytes) / seconds)
           .setWaitSeconds(Math.max(0, busySeconds - earlier.busySeconds) / seconds)
           .build();
@@ -91,6 +97,9 @@ public final class JobLoadReporter {
         TierUsage.byTier(job::usage).values().stream().mapToLong(TierUsage::requests).sum(),
         job.metaRequests.sum(),
         job.usage(ServiceTier.STORE).bytes(),
+        job.usage(ServiceTier.MEMORY).bytes()
+            + job.usage(ServiceTier.DISK).bytes()
+            + job.usage(ServiceTier.MEMCACHED).bytes(),
         job.usage(ServiceTier.WRITES).bytes());
   }
 

@@ -2,6 +2,7 @@ package io.curvefs.client.mount;
 
 import io.curvefs.cache.CacheMissBlockLoader;
 import io.curvefs.cache.SliceBlockId;
+import io.curvefs.cache.TierStatistics;
 import io.curvefs.cache.disk.DiskTier;
 import io.curvefs.cache.disk.DiskTierOptions;
 import io.curvefs.cache.disk.RemovedFiles;
@@ -23,8 +24,10 @@ import io.curvefs.client.mount.options.MemoryBudget;
 import io.curvefs.client.mount.options.MountOptions;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.CacheServer;
+import io.curvefs.proto.MountCacheReport;
 import io.curvefs.runtime.metrics.CpuPressure;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.ArrayList;
@@ -50,6 +53,9 @@ final class MountCaches implements AutoCloseable {
 
   private final boolean onVolumes;
   private final TieredBlockCache cache;
+
+  /** Identifies the cache directories, so that mounts which share them are counted once. */
+  private final long diskId;
 
   MountCaches(
       NamespaceClient namespace,
@@ -77,6 +83,9 @@ final class MountCaches implements AutoCloseable {
     memcached.findRemovedFilesWith(inode -> removed.among(Set.of(inode)).contains(inode));
     this.disk =
         onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system(), removed);
+    List<String> directories =
+        options.diskCache().directories().stream().map(Path::toString).sorted().toList();
+    this.diskId = (long) directories.hashCode() << 1 | 1;
     this.trimsMemory = !options.hasMemoryCacheSize();
     this.memory =
         new MemoryTier(pool, budget.cacheBytes(), budget.readAheadBytes(), System::nanoTime);
@@ -130,6 +139,23 @@ final class MountCaches implements AutoCloseable {
 
   long evictableBytesOn(long device) {
     return disk == null ? 0 : disk.evictableBytesOn(device);
+  }
+
+  /** Returns the size and the hits of the disk cache and memcached, without any I/O. */
+  MountCacheReport.Builder report() {
+    TierStatistics shared = memcached.statistics();
+    MountCacheReport.Builder report =
+        MountCacheReport.newBuilder().setSharedHits(shared.hits()).setSharedMisses(shared.misses());
+    if (disk != null) {
+      TierStatistics local = disk.statistics();
+      report
+          .setDiskId(diskId)
+          .setDiskBytes(local.bytes())
+          .setDiskBytesMax(disk.lastKnownBytesMax())
+          .setDiskHits(local.hits())
+          .setDiskMisses(local.misses());
+    }
+    return report;
   }
 
   /** Returns a line for each unusable cache directory. */

@@ -339,6 +339,7 @@ public final class MountStartup {
     TreeJobs trees = new TreeJobs(options.readOnly(), options.acls(), jobBudget);
     JobAccounting jobs = new JobAccounting(Path.of("/proc"), System::nanoTime);
     meta.reportJobLoads(new JobLoadReporter(jobs)::report);
+    meta.reportCaches(warmup::cacheReport);
     // The VFS and its control handler need each other.
     AtomicReference<Vfs> controlled = new AtomicReference<>();
     MountControlHandler control =

@@ -28,6 +28,7 @@ import io.curvefs.client.warmup.WarmupXattrs;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
+import io.curvefs.proto.MountCacheReport;
 import io.curvefs.proto.MountJob;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.netty.util.concurrent.DefaultThreadFactory;
@@ -131,6 +132,19 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
       log.warn("warmup is unavailable for now: {}", problem);
       new DefaultThreadFactory("warmup-retry", true).newThread(this::retryOpen).start();
     }
+  }
+
+  /** Returns the state of the caches and of their warmups, for a heartbeat. Does not block. */
+  MountCacheReport cacheReport() {
+    MountCacheReport.Builder report =
+        caches.report().setSharedCache(meta.routing().getCacheCluster().getName());
+    ActiveWarmup opened = open;
+    if (opened != null) {
+      report
+          .setRunningWarmups(opened.jobs().runningWarmups())
+          .setFailedWarmups(opened.jobs().recentlyFailedWarmups());
+    }
+    return report.build();
   }
 
   private void retryOpen() {

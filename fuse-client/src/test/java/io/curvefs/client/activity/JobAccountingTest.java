@@ -301,6 +301,7 @@ class JobAccountingTest {
                 .setRequests(0.5)
                 .setMetaRequests(0.25)
                 .setStoreReadBytes(100)
+                .setCacheReadBytes(249.75)
                 .setWrittenBytes(20)
                 .build());
     clock.addAndGet(4 * SECOND);

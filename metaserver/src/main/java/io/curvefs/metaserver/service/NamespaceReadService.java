@@ -86,6 +86,7 @@ record NamespaceReadService(
 
   private static final int LOCKED_PAUSE_MICROS = 500;
   private static final int PARTITIONS_MAX = 100_000;
+  private static final int GARBAGE_ROWS_COUNTED_MAX = 10_000;
 
   CompletableFuture<ReadReply> handle(
       MetadataRaftGroup group, ReadRequest request, Deadline deadline) {
@@ -137,6 +138,7 @@ record NamespaceReadService(
         || request.hasGetContents()
         || request.hasListTrash()
         || request.getGetUsage().getPending()
+        || request.getGetUsage().getGarbage()
         || request.hasGetQuotas()
         || request.hasScanChunks()
         || request.hasFindNames()
@@ -416,6 +418,10 @@ record NamespaceReadService(
             .setNowMillis(now)
             .setPendingMillis(oldest == null ? 0 : Math.max(1, now - oldest.getTime()));
       }
+    }
+    if (request.getGarbage()) {
+      reply.setGarbageRows(
+          group.rows().scan(RowKeys.garbage(fileSystem), null, GARBAGE_ROWS_COUNTED_MAX).size());
     }
     for (Row row : group.rows().scan(RowKeys.partitions(fileSystem), null, PARTITIONS_MAX)) {
       Partition partition = row.parse(Partition.parser());

@@ -27,6 +27,7 @@ public final class JobLoads {
         .setRequests(one.getRequests() + other.getRequests())
         .setMetaRequests(one.getMetaRequests() + other.getMetaRequests())
         .setStoreReadBytes(one.getStoreReadBytes() + other.getStoreReadBytes())
+        .setCacheReadBytes(one.getCacheReadBytes() + other.getCacheReadBytes())
         .setWrittenBytes(one.getWrittenBytes() + other.getWrittenBytes())
         .setWaitSeconds(one.getWaitSeconds() + other.getWaitSeconds())
         .build();

@@ -7,8 +7,6 @@ import io.micrometer.core.instrument.Gauge;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
-import java.net.InetSocketAddress;
-import java.nio.charset.StandardCharsets;
 import java.util.Optional;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -22,14 +20,6 @@ import java.util.function.Supplier;
 public final class MetricsEndpoint implements AutoCloseable {
   private static final String PATH = "/metrics";
   private static final String TEXT_FORMAT = "text/plain; version=0.0.4; charset=utf-8";
-  private static final int CONNECTIONS_WAITING_MAX = 16;
-  private static final String SECONDS_MAX = "5";
-
-  static {
-    // Without these timeouts, a stalled client would block the only thread forever.
-    System.setProperty("sun.net.httpserver.maxReqTime", SECONDS_MAX);
-    System.setProperty("sun.net.httpserver.maxRspTime", SECONDS_MAX);
-  }
 
   private final HttpServer server;
   private final HostPort address;
@@ -64,19 +54,7 @@ public final class MetricsEndpoint implements AutoCloseable {
   /** Starts an endpoint for metrics that are not in a registry of this process. */
   public static MetricsEndpoint start(HostPort listen, PageSource source, String option)
       throws IOException {
-    InetSocketAddress local = listen.resolve();
-    if (local.isUnresolved()) {
-      throw new IOException(option + "=" + listen + ": unknown host name");
-    }
-    HttpServer server;
-    try {
-      server = HttpServer.create(local, CONNECTIONS_WAITING_MAX);
-    } catch (IOException e) {
-      throw new IOException(
-          "%s=%s: cannot listen there (%s): choose another port, or 0 for any free one"
-              .formatted(option, listen, e.getMessage()),
-          e);
-    }
+    HttpServer server = HttpListeners.bind(listen, option);
     ExecutorService thread =
         Executors.newSingleThreadExecutor(new DefaultThreadFactory("metrics", true));
     server.setExecutor(thread);
@@ -94,21 +72,14 @@ public final class MetricsEndpoint implements AutoCloseable {
   private static void handle(HttpExchange exchange, PageSource source) throws IOException {
     try (exchange) {
       if (!exchange.getRequestURI().getPath().equals(PATH)) {
-        reply(exchange, 404, "text/plain", "the metrics are at " + PATH + "\n");
+        HttpListeners.reply(exchange, 404, "text/plain", "the metrics are at " + PATH + "\n");
       } else if (!exchange.getRequestMethod().equals("GET")) {
-        reply(exchange, 405, "text/plain", "metrics are read-only: use GET " + PATH + "\n");
+        HttpListeners.reply(
+            exchange, 405, "text/plain", "metrics are read-only: use GET " + PATH + "\n");
       } else {
-        reply(exchange, 200, TEXT_FORMAT, source.page());
+        HttpListeners.reply(exchange, 200, TEXT_FORMAT, source.page());
       }
     }
-  }
-
-  private static void reply(HttpExchange exchange, int status, String type, String text)
-      throws IOException {
-    byte[] body = text.getBytes(StandardCharsets.UTF_8);
-    exchange.getResponseHeaders().set("Content-Type", type);
-    exchange.sendResponseHeaders(status, body.length);
-    exchange.getResponseBody().write(body);
   }
 
   /** Also serves {@code /ready}: status 503 with the problem that the check returns, else 200. */
@@ -118,7 +89,7 @@ public final class MetricsEndpoint implements AutoCloseable {
         exchange -> {
           try (exchange) {
             Optional<String> problem = check.get();
-            reply(
+            HttpListeners.reply(
                 exchange,
                 problem.isEmpty() ? 200 : 503,
                 "text/plain",

@@ -126,6 +126,16 @@ public final class ClusterHealthReport {
     return problems.isEmpty();
   }
 
+  /** Returns the problems with their fixes, the most urgent first. */
+  public List<String> problems() {
+    return List.copyOf(problems);
+  }
+
+  /** Returns the ongoing operations, and the warnings that leave the cluster healthy. */
+  public List<String> notes() {
+    return List.copyOf(notes);
+  }
+
   /** Returns the report, which has at least one line. */
   public List<String> lines() {
     List<String> lines = new ArrayList<>(problems);

@@ -50,7 +50,7 @@ public final class ClusterStatusFormatter {
    * Formats the state with its duration, such as {@code up 3d}, {@code down over 15m}, {@code
    * behind, up 20s}.
    */
-  private static String state(MetaserverStatus server) {
+  static String state(MetaserverStatus server) {
     String state = server.state().text();
     Duration since = server.since();
     if (since == null) {
@@ -66,7 +66,7 @@ public final class ClusterStatusFormatter {
 
   public static String line(FormatHold format) {
     return "format version "
-        + (format.current() == 0 ? "5 or earlier" : format.current())
+        + (format.current() == 0 ? "not raised yet" : format.current())
         + (format.limit() == 0
             ? ""
             : ", held at " + format.limit() + " until " + FormatHold.RELEASE_COMMAND);

@@ -30,6 +30,12 @@ public record JobRankingReport(JobRanking ranking, Map<Long, String> userNames) 
     return Integer.toUnsignedLong(job.getLoad().getUid());
   }
 
+  /** Returns the name of a job's user, or the uid if this host knows no name. */
+  public String userOf(RankedJob job) {
+    String number = uid(job) == JobKey.UNKNOWN_UID ? "-" : Long.toString(uid(job));
+    return userNames.getOrDefault(uid(job), number);
+  }
+
   private int missingMounts() {
     return ranking.getMountsOutdated()
         + ranking.getMountsAwaitingHeartbeat()
@@ -87,12 +93,11 @@ public record JobRankingReport(JobRanking ranking, Map<Long, String> userNames) 
             "BUSIEST HOST");
     for (RankedJob job : ranking.getJobsList()) {
       String name = job.getLoad().getJob();
-      String number = uid(job) == JobKey.UNKNOWN_UID ? "-" : Long.toString(uid(job));
       table.row(
           cells(
               List.of(
                   name.isEmpty() ? "all jobs" : name,
-                  userNames.getOrDefault(uid(job), number),
+                  userOf(job),
                   job.getFileSystem(),
                   job.getHosts()),
               job.getLoad().getRates(),
@@ -146,6 +151,7 @@ public record JobRankingReport(JobRanking ranking, Map<Long, String> userNames) 
         .with("meta_requests_per_second", rates.getMetaRequests())
         .with("requests_per_second", rates.getRequests())
         .with("store_read_bytes_per_second", rates.getStoreReadBytes())
+        .with("cache_read_bytes_per_second", rates.getCacheReadBytes())
         .with("written_bytes_per_second", rates.getWrittenBytes())
         .with("wait_seconds_per_second", rates.getWaitSeconds());
   }

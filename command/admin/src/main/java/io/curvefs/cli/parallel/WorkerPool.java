@@ -60,6 +60,10 @@ public final class WorkerPool implements AutoCloseable {
         });
   }
 
+  public void execute(Runnable task) {
+    threads.execute(task);
+  }
+
   public <T> CompletableFuture<T> submit(Callable<T> call) {
     CompletableFuture<T> result = new CompletableFuture<>();
     threads.execute(

@@ -1,5 +1,9 @@
 package io.curvefs.tools.doctor;
 
+import static io.curvefs.tools.page.HtmlPage.escape;
+import static io.curvefs.tools.page.HtmlPage.row;
+import static io.curvefs.tools.page.HtmlPage.section;
+import static io.curvefs.tools.page.HtmlPage.table;
 import static java.util.stream.Collectors.joining;
 
 import io.curvefs.admin.support.DurationFormat;
@@ -7,44 +11,29 @@ import io.curvefs.admin.support.TimeFormat;
 import io.curvefs.client.control.activity.JobKey;
 import io.curvefs.client.control.activity.TierUsage;
 import io.curvefs.client.text.ByteSize;
-import java.io.IOException;
-import java.io.InputStream;
-import java.io.UncheckedIOException;
-import java.nio.charset.StandardCharsets;
+import io.curvefs.tools.page.HtmlPage;
 import java.time.Duration;
 import java.time.ZoneOffset;
 import java.util.List;
 import java.util.Locale;
-import java.util.Objects;
-import java.util.stream.Stream;
 
 /**
  * Renders a report as one HTML page that runs no script and loads nothing. Every string of the
- * report passes through {@link #escape}, and none is placed in an attribute.
+ * report passes through {@link HtmlPage#escape}, and none is placed in an attribute.
  */
 public final class DoctorPage {
   private DoctorPage() {}
 
   public static String render(DoctorReport report) {
-    return """
-        <!DOCTYPE html>
-        <html lang="en"><head><meta charset="utf-8">
-        <meta http-equiv="Content-Security-Policy"
-          content="default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'">
-        <meta name="viewport" content="width=device-width, initial-scale=1">
-        <title>curvefs doctor: %s</title>
-        <style>%s</style></head>
-        <body>%s<main>%s</main></body></html>
-        """
-        .formatted(
-            escape(report.path()),
-            styleSheet(),
-            header(report),
-            section("Findings", findings(report.findings()))
-                + section("Tiers: " + report.subject(), tiers(report))
-                + section("The whole mount over time", charts(report.intervals()))
-                + section("Jobs", jobs(report.jobs()))
-                + section("Notes", notes(report.notes())));
+    return HtmlPage.document(
+        "curvefs doctor: " + report.path(),
+        "",
+        header(report),
+        section("Findings", findings(report.findings()))
+            + section("Tiers: " + report.subject(), tiers(report))
+            + section("The whole mount over time", charts(report.intervals()))
+            + section("Jobs", jobs(report.jobs()))
+            + section("Notes", notes(report.notes())));
   }
 
   private static String header(DoctorReport report) {
@@ -60,12 +49,6 @@ public final class DoctorPage {
             ReportText.key(report.verdict()),
             report.verdict().title(),
             escape(report.summary()));
-  }
-
-  private static String section(String title, String html) {
-    return html.isEmpty()
-        ? ""
-        : "<section><h2>%s</h2>\n%s</section>\n".formatted(escape(title), html);
   }
 
   private static String findings(List<DoctorReport.Finding> findings) {
@@ -131,46 +114,13 @@ public final class DoctorPage {
         .collect(joining());
   }
 
-  private static String table(CharSequence rows, String... headings) {
-    return rows.isEmpty()
-        ? ""
-        : "<div class=\"table\"><table><thead>%s</thead>%s</table></div>"
-            .formatted(row("th", headings), rows);
-  }
-
-  private static String row(String tag, String... cells) {
-    return Stream.of(cells)
-        .map(html -> "<" + tag + ">" + html + "</" + tag + ">")
-        .collect(joining("", "<tr>", "</tr>\n"));
-  }
-
   private static String share(double fraction) {
-    return "%1$s %%<span class=\"bar\"><span style=\"width: %1$s%%\"></span></span>"
-        .formatted(Math.round(100 * fraction));
+    return Math.round(100 * fraction) + " %" + HtmlPage.bar(fraction);
   }
 
   private static String fix(DoctorReport.Finding finding) {
     String[] parts = ReportText.adviceAndCommand(finding);
     return escape(parts[0])
         + (parts.length > 1 ? " <code class=\"command\">" + escape(parts[1]) + "</code>" : "");
-  }
-
-  /**
-   * Also replaces control characters, characters that reorder text, and the unpaired surrogates
-   * that stand for a file name's invalid bytes, which UTF-8 cannot encode.
-   */
-  private static String escape(String text) {
-    return text.replace("&", "&amp;")
-        .replace("<", "&lt;")
-        .replace(">", "&gt;")
-        .replaceAll("[\\p{Cc}\\p{Cs}\\x{202A}-\\x{202E}\\x{2066}-\\x{2069}]", "&#xFFFD;");
-  }
-
-  private static String styleSheet() {
-    try (InputStream in = DoctorPage.class.getResourceAsStream("page.css")) {
-      return new String(Objects.requireNonNull(in).readAllBytes(), StandardCharsets.UTF_8);
-    } catch (IOException e) {
-      throw new UncheckedIOException(e);
-    }
   }
 }

@@ -4,6 +4,8 @@ import static java.util.stream.Collectors.joining;
 
 import io.curvefs.runtime.metrics.ServiceTier;
 import io.curvefs.tools.doctor.DoctorReport.Interval;
+import io.curvefs.tools.page.ChartAxis;
+import io.curvefs.tools.page.TimeChart;
 import java.util.DoubleSummaryStatistics;
 import java.util.List;
 import java.util.Locale;
@@ -97,7 +99,7 @@ final class TimeCharts {
                 low));
       }
     }
-    return path("area", name, outline);
+    return TimeChart.path("area", name, outline);
   }
 
   /** The line has a gap where the tier served no request. */
@@ -111,45 +113,13 @@ final class TimeCharts {
       line.append(
           String.format(Locale.ROOT, "%.2f %.2fH%.2f", left, y(axis, meanWait(at, tier)), right));
     }
-    return path("line", ReportText.key(tier), line);
-  }
-
-  private static String path(String kind, String name, CharSequence data) {
-    return "<path class=\"%s %s\" d=\"%s\"><title>%s</title></path>\n"
-        .formatted(kind, name, data, name);
+    return TimeChart.path("line", ReportText.key(tier), line);
   }
 
   private String figure(
       String title, String detail, List<ServiceTier> tiers, ChartAxis axis, String paths) {
-    StringBuilder grid = new StringBuilder();
-    for (double tick : axis.ticks()) {
-      grid.append(
-          String.format(
-              Locale.ROOT,
-              """
-          <line x2="100%%" y1="%1$.2f%%" y2="%1$.2f%%"/><text class="y" x="-8" y="%1$.2f%%" dy="4">%2$s</text>
-          """,
-              y(axis, tick),
-              axis.label().apply(tick)));
-    }
-    for (double tick : time.ticks()) {
-      grid.append(
-          String.format(
-              Locale.ROOT,
-              """
-          <line x1="%1$.2f%%" x2="%1$.2f%%" y2="103%%"/><text x="%1$.2f%%" y="100%%" dy="20">%2$s</text>
-          """,
-              time.percent(tick),
-              time.label().apply(tick)));
-    }
     String legend = tiers.stream().map(TimeCharts::legendEntry).collect(joining(" "));
-    return """
-        <figure><figcaption><h3>%s <small>%s</small></h3><div>%s</div></figcaption>
-        <div class="plot"><svg role="img" aria-label="%s" width="100%%" height="160">
-        %s<text x="50%%" y="100%%" dy="38">time since the start</text>
-        <svg viewBox="0 0 100 100" preserveAspectRatio="none">%s</svg></svg></div></figure>
-        """
-        .formatted(title, detail, legend, title, grid, paths);
+    return new TimeChart(time, axis).figure(title, detail, legend, paths);
   }
 
   private List<Interval> withRequests(ServiceTier tier) {

@@ -71,11 +71,13 @@ public final class Quickstart {
    */
   public void run() throws IOException {
     List<Path> absent = QuickstartRollback.absentPaths(paths);
+    QuickstartSettings settings;
     FileChannel lock = paths.lock();
     try {
       QuickstartRollback rollback = new QuickstartRollback(paths, absent);
       try {
-        start(settings());
+        settings = settings();
+        start(settings);
         new QuickstartBenchmark(paths.mount()).run();
       } catch (IOException | RuntimeException e) {
         rollback.run(teardown);
@@ -85,8 +87,14 @@ public final class Quickstart {
       lock.close();
     }
     System.out.printf(
-        "%nThe file system stays mounted at %s; logs are in %s.%nTo stop it:%n  %s stop%s%n",
-        paths.mount(), paths.logs(), home.curvefs(), paths.dataOption());
+        "%nThe file system stays mounted at %s; logs are in %s.%n"
+            + "To watch it in a browser:%n  %s status --serve --meta %s%nTo stop it:%n  %s stop%s%n",
+        paths.mount(),
+        paths.logs(),
+        home.curvefs(),
+        LocalClusterArguments.address(settings.metaPort()),
+        home.curvefs(),
+        paths.dataOption());
   }
 
   /** Returns the settings of an earlier run, or chooses new ones. */

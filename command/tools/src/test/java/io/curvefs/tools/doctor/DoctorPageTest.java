@@ -6,6 +6,7 @@ import io.curvefs.client.control.activity.JobKey;
 import io.curvefs.client.control.activity.TierUsage;
 import io.curvefs.runtime.metrics.ServiceTier;
 import io.curvefs.tools.doctor.DoctorReport.Interval;
+import io.curvefs.tools.page.ChartAxis;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.util.List;

@@ -7,6 +7,7 @@ import io.curvefs.cache.WarmupCacheAccess;
 import io.curvefs.client.caller.JobCaller;
 import io.curvefs.client.control.warmup.WarmupJobKind;
 import io.curvefs.client.control.warmup.WarmupJobRequest;
+import io.curvefs.client.control.warmup.WarmupJobState;
 import io.curvefs.client.control.warmup.WarmupJobStatus;
 import io.curvefs.client.control.warmup.WarmupProtocol.ResultPage;
 import io.curvefs.client.control.warmup.WarmupTierSelection;
@@ -33,7 +34,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.TreeMap;
+import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.stream.Stream;
@@ -98,8 +99,8 @@ public final class WarmupJobs implements AutoCloseable {
    */
   private final JobScheduler<Integer, WarmupJob> active;
 
-  @GuardedBy("this")
-  private final Map<Integer, SavedWarmupJob> ended = new TreeMap<>();
+  /** The finished jobs, in the order of their ids. They are locked like the active ones. */
+  private final Map<Integer, SavedWarmupJob> ended = new ConcurrentSkipListMap<>();
 
   /** The time of the last append to each upload. */
   @GuardedBy("this")
@@ -370,6 +371,27 @@ public final class WarmupJobs implements AutoCloseable {
   }
 
   // ---- queries ----
+
+  /** Counts the running and queued jobs that fill tiers. Does not block. */
+  public int runningWarmups() {
+    return (int)
+        active.all().stream().filter(job -> job.request().kind() == WarmupJobKind.ADD).count();
+  }
+
+  /**
+   * Counts the warmups of the last day that were refused, broke, or failed for some of their files.
+   * Does not block.
+   */
+  public int recentlyFailedWarmups() {
+    long since = context.clock().instant().minus(Duration.ofDays(1)).getEpochSecond();
+    return (int)
+        ended.values().stream()
+            .map(SavedWarmupJob::status)
+            .filter(job -> job.request().kind() == WarmupJobKind.ADD && job.endedSeconds() > since)
+            .filter(job -> job.state() != WarmupJobState.CANCELLED)
+            .filter(job -> job.state() != WarmupJobState.DONE || job.filesFailed() > 0)
+            .count();
+  }
 
   /** Returns the jobs of all users, oldest first; see {@link WarmupCaller#view}. */
   synchronized List<SavedWarmupJob> all() {

@@ -66,6 +66,21 @@ class WarmupJobsTest extends JobsInMemory {
   }
 
   @Test
+  void only_warmups_with_failures_count_as_failed_also_after_a_remount() throws IOException {
+    tree.file(root, "good", 10);
+    run(add(), "/good");
+    run(WarmupJobRequest.of(WarmupJobKind.CHECK, "", WarmupTierSelection.DISK), "/none");
+    assertThat(opened.get(0).recentlyFailedWarmups()).isZero();
+
+    run(add(), "/good", "/none");
+    opened.get(0).close();
+
+    WarmupJobs remounted = open();
+    assertThat(remounted.recentlyFailedWarmups()).isEqualTo(1);
+    assertThat(remounted.runningWarmups()).isZero();
+  }
+
+  @Test
   void what_has_failed_is_tried_once_more_behind_all_others() throws IOException {
     List<InodeId> files = new ArrayList<>();
     for (int i = 0; i < 20; i++) {

@@ -37,6 +37,9 @@ public record SessionRequestHandler(
     SmallWritesRequestHandler smallWrites,
     WriteBackEnabler writeBack,
     TokenService tokens) {
+  /** Limits the memory that a faulty client can occupy with its report. */
+  private static final int CACHE_REPORT_BYTES_MAX = 1024;
+
   public CompletableFuture<CoordinateReply> open(
       LeaderTerm leaderTerm,
       CoordinatorTables tables,
@@ -163,6 +166,10 @@ public record SessionRequestHandler(
     }
     if (heartbeat.getJournal().getAcceptsWrites()) {
       writeBack.onJournal(leaderTerm, tables, heartbeat.getSession(), heartbeat.getJournal());
+    }
+    if (heartbeat.hasCaches()
+        && heartbeat.getCaches().getSerializedSize() <= CACHE_REPORT_BYTES_MAX) {
+      status.setCaches(heartbeat.getCaches());
     }
     if (heartbeat.hasJobLoads()) {
       status.setJobLoads(JobRanker.bounded(heartbeat.getJobLoads()));

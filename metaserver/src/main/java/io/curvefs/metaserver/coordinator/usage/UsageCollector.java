@@ -72,16 +72,6 @@ public record UsageCollector(Scheduler scheduler, GroupReader groups) {
   }
 
   private record QuotaUsage(Tags fileSystem, QuotaUse use) {
-    double fullness() {
-      return Math.max(
-          share(use.getBytes(), use.getQuota().getBytesMax()),
-          share(use.getInodes(), use.getQuota().getInodesMax()));
-    }
-
-    private static double share(long used, long limit) {
-      return limit > 0 ? (double) used / (double) limit : 0;
-    }
-
     void addTo(Map<Series, Long> values) {
       Tags tags = fileSystem.and("inode", Long.toUnsignedString(use.getDirectory()));
       values.put(new Series("curvefs.quota.used.bytes", tags), use.getBytes());
@@ -126,7 +116,7 @@ public record UsageCollector(Scheduler scheduler, GroupReader groups) {
         .forEach(usage -> usage.addTo(values));
     quotas.stream()
         .sorted(
-            Comparator.comparingDouble(QuotaUsage::fullness)
+            Comparator.comparingDouble((QuotaUsage quota) -> QuotaTotals.fullness(quota.use()))
                 .thenComparingLong(quota -> quota.use().getBytes())
                 .reversed())
         .limit(QUOTAS_MAX)

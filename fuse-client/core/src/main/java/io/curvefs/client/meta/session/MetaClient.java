@@ -16,6 +16,7 @@ import io.curvefs.proto.CacheServer;
 import io.curvefs.proto.CoordinateRequest;
 import io.curvefs.proto.FileSystem;
 import io.curvefs.proto.JobLoadReport;
+import io.curvefs.proto.MountCacheReport;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
 import io.curvefs.proto.SiteReads;
@@ -508,6 +509,11 @@ public final class MetaClient implements AutoCloseable {
   /** Sets the source of the job loads reported in each heartbeat. The supplier must not block. */
   public void reportJobLoads(Supplier<JobLoadReport> loads) {
     sessionRpc.reportJobLoads(loads);
+  }
+
+  /** Sets the source of the cache report in each heartbeat. The supplier must not block. */
+  public void reportCaches(Supplier<MountCacheReport> report) {
+    sessionRpc.reportCaches(report);
   }
 
   /** Sets the source of the counters that are added to the site's. The supplier must not block. */

@@ -11,6 +11,7 @@ import io.curvefs.proto.GetRouting;
 import io.curvefs.proto.HeartbeatRequest;
 import io.curvefs.proto.HeldJournal;
 import io.curvefs.proto.JobLoadReport;
+import io.curvefs.proto.MountCacheReport;
 import io.curvefs.proto.MountWorker;
 import io.curvefs.proto.OpenSessionRequest;
 import io.curvefs.proto.Routing;
@@ -48,6 +49,7 @@ final class SessionRpcClient {
 
   private volatile LongSupplier stagedBytes = () -> 0;
   private volatile Supplier<JobLoadReport> jobLoads = JobLoadReport::getDefaultInstance;
+  private volatile @Nullable Supplier<MountCacheReport> caches;
   private final SiteReadReporter siteReads = new SiteReadReporter();
   private volatile @Nullable Supplier<HeldJournal> journal;
   private volatile boolean isJournalReported;
@@ -93,6 +95,10 @@ final class SessionRpcClient {
 
   void reportJobLoads(Supplier<JobLoadReport> loads) {
     jobLoads = loads;
+  }
+
+  void reportCaches(Supplier<MountCacheReport> report) {
+    caches = report;
   }
 
   void reportSiteReads(Supplier<SiteReads> counters) {
@@ -199,6 +205,10 @@ final class SessionRpcClient {
     Supplier<HeldJournal> held = journal;
     if (isMain && held != null) {
       heartbeat.setJournal(held.get());
+    }
+    Supplier<MountCacheReport> report = caches;
+    if (isMain && report != null) {
+      heartbeat.setCaches(report.get());
     }
     return send(CoordinateRequest.newBuilder().setHeartbeat(heartbeat), deadline)
         .whenComplete(

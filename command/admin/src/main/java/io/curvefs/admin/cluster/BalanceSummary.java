@@ -1,4 +1,4 @@
-package io.curvefs.cli.cluster;
+package io.curvefs.admin.cluster;
 
 import io.curvefs.metaserver.balance.BalanceThresholds;
 import io.curvefs.proto.BalanceReply;
@@ -12,7 +12,7 @@ import java.util.Locale;
 import java.util.function.ToDoubleFunction;
 
 /** Says in one line how even the load is. Every ratio follows from the table of the servers. */
-record BalanceSummary(BalanceReply reply) {
+public record BalanceSummary(BalanceReply reply) {
   /** A ratio to the mean load up to this needs no explanation. */
   private static final double EVEN_MAX = 1.25;
 
@@ -22,21 +22,21 @@ record BalanceSummary(BalanceReply reply) {
   private static final long SILENT_MILLIS = BalanceThresholds.DEFAULT.silentAfter().toMillis();
 
   /** Returns the largest figure as a multiple of the mean, or 1 if all are 0. */
-  static double spread(List<ServerBalance> servers, ToDoubleFunction<ServerBalance> figure) {
+  public static double spread(List<ServerBalance> servers, ToDoubleFunction<ServerBalance> figure) {
     DoubleSummaryStatistics all = servers.stream().mapToDouble(figure).summaryStatistics();
     return all.getAverage() == 0 ? 1 : all.getMax() / all.getAverage();
   }
 
-  double operationsSpread() {
+  public double operationsSpread() {
     return spread(reply.getServersList(), ServerBalance::getOperations);
   }
 
-  double inodesSpread() {
+  public double inodesSpread() {
     return spread(reply.getServersList(), server -> (double) server.getInodes());
   }
 
   /** Returns the servers that a plan leaves out, because they have stopped sending heartbeats. */
-  List<Integer> silentServers() {
+  public List<Integer> silentServers() {
     return reply.getServersList().stream()
         .filter(server -> server.getHeartbeatAgeMillis() >= SILENT_MILLIS)
         .map(ServerBalance::getServer)
@@ -44,7 +44,7 @@ record BalanceSummary(BalanceReply reply) {
   }
 
   /** Whether a new leader of the coordinator does not know yet which servers are running. */
-  boolean awaitsHeartbeats() {
+  public boolean awaitsHeartbeats() {
     return reply.getServersList().stream()
         .anyMatch(
             server ->
@@ -65,11 +65,17 @@ record BalanceSummary(BalanceReply reply) {
   }
 
   /** Returns the number of steps until the load is balanced. A starting group counts as one. */
-  int remainingSteps() {
+  public int remainingSteps() {
     return steps() + startingGroups();
   }
 
-  String text() {
+  /** Formats a number of operations per second. */
+  public static String number(double value) {
+    return String.format(Locale.ROOT, "%.1f", value);
+  }
+
+  /** Compares the busiest and the fullest server with the mean. */
+  public String ratios() {
     String load =
         String.format(
             Locale.ROOT, "the busiest server leads %.2f times the mean load", operationsSpread());
@@ -78,6 +84,11 @@ record BalanceSummary(BalanceReply reply) {
           String.format(
               Locale.ROOT, ", and the fullest has %.2f times the mean inodes", inodesSpread());
     }
+    return load;
+  }
+
+  public String text() {
+    String load = ratios();
     if (steps() > 0) {
       String steps = steps() + (steps() == 1 ? " step" : " steps");
       return reply.getRunning() || reply.getPlannedCount() == 0
@@ -108,7 +119,7 @@ record BalanceSummary(BalanceReply reply) {
             .summaryStatistics();
     if (servers.getMax() < SMALL_OPERATIONS) {
       return "; the load is too small to matter (at most %s ops/s on a server)"
-          .formatted(BalanceCommand.number(servers.getMax()));
+          .formatted(number(servers.getMax()));
     }
     return reply.getGroupsList().stream()
         .filter(group -> group.getOperations() > servers.getAverage())
@@ -116,7 +127,7 @@ record BalanceSummary(BalanceReply reply) {
         .map(
             group ->
                 "; group %d alone has %s ops/s, and a group has only one leader"
-                    .formatted(group.getGroup(), BalanceCommand.number(group.getOperations())))
+                    .formatted(group.getGroup(), number(group.getOperations())))
         .orElse("; no available move would improve that");
   }
 }

@@ -1,10 +1,12 @@
-package io.curvefs.cli.cache;
+package io.curvefs.admin.cache;
 
+import io.curvefs.admin.support.JsonObject;
 import io.curvefs.cache.memcached.MemcachedServerCapacity;
 import io.curvefs.cache.memcached.MemcachedTier;
 import io.curvefs.cli.parallel.OrderedTasks;
 import io.curvefs.cli.parallel.WorkerPool;
 import io.curvefs.cli.parallel.WorkerPool.InterruptPolicy;
+import io.curvefs.proto.CacheCluster;
 import io.curvefs.runtime.rpc.HostPort;
 import io.curvefs.runtime.time.Scheduler;
 import java.io.BufferedInputStream;
@@ -26,7 +28,7 @@ import org.jspecify.annotations.Nullable;
  * Queries the version and memory usage of memcached servers, once per command. Uses the version and
  * stats commands of the text protocol (memcached's {@code doc/protocol.txt}).
  */
-final class MemcachedProbe {
+public final class MemcachedProbe {
   private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(2);
 
   /** Total timeout for all responses of one server. */
@@ -49,7 +51,7 @@ final class MemcachedProbe {
    * @param itemBytesMax of one item: its {@code -I}
    * @param problem why it did not answer, then nothing else is known; null: it did
    */
-  record ProbeResult(
+  public record ProbeResult(
       HostPort server,
       String version,
       long bytesUsed,
@@ -57,7 +59,7 @@ final class MemcachedProbe {
       MemcachedServerCapacity capacity,
       long itemBytesMax,
       @Nullable String problem) {
-    boolean isResponsive() {
+    public boolean isResponsive() {
       return problem == null;
     }
 
@@ -65,13 +67,38 @@ final class MemcachedProbe {
      * Returns whether the server's item size limit is too small for the block parts that mounts
      * store.
      */
-    boolean isItemLimitTooSmall() {
+    public boolean isItemLimitTooSmall() {
       return isResponsive() && itemBytesMax < MemcachedTier.ITEM_BYTES_MIN;
+    }
+
+    public JsonObject toJson() {
+      JsonObject described = new JsonObject();
+      described.put("address", server.toString());
+      described.put("answers", isResponsive());
+      if (problem != null) {
+        described.put("problem", problem);
+        return described;
+      }
+      return described
+          .with("memcached", version)
+          .with("bytes_used", bytesUsed)
+          .with("bytes_max", capacity.totalBytes())
+          .with("usable_bytes", capacity.usableBytes())
+          .with("memory_bytes_max", capacity.memoryBytes())
+          .with("ssd_used_bytes", ssdBytesUsed)
+          .with("ssd_bytes_max", capacity.ssdBytes())
+          .with("item_bytes_max", itemBytesMax);
     }
   }
 
+  public static List<HostPort> addresses(CacheCluster cluster) {
+    return cluster.getServersList().stream()
+        .map(server -> new HostPort(server.getHost(), server.getPort()))
+        .toList();
+  }
+
   /** Probes the servers in parallel, and returns the results in the same order. */
-  static List<ProbeResult> probeAll(List<HostPort> servers) throws IOException {
+  public static List<ProbeResult> probeAll(List<HostPort> servers) throws IOException {
     List<ProbeResult> results = new ArrayList<>();
     try (WorkerPool threads =
         new WorkerPool(Scheduler.SYSTEM, "probe", SERVERS_AT_ONCE, InterruptPolicy.FAIL)) {

@@ -1,4 +1,4 @@
-package io.curvefs.tools.doctor;
+package io.curvefs.tools.page;
 
 import java.math.BigDecimal;
 import java.math.MathContext;
@@ -14,10 +14,13 @@ import java.util.stream.IntStream;
  * @param label formats a tick with its unit
  * @param fraction maps a value to its position, from 0 to 1
  */
-record ChartAxis(List<Double> ticks, DoubleFunction<String> label, DoubleUnaryOperator fraction) {
+public record ChartAxis(
+    List<Double> ticks, DoubleFunction<String> label, DoubleUnaryOperator fraction) {
   private static final int STEPS_MAX = 5;
   private static final double LATENCY_SECONDS_MIN = 1e-6;
 
+  private static final List<Unit> COUNTS =
+      List.of(new Unit(1, ""), new Unit(1e3, " k"), new Unit(1e6, " M"));
   private static final List<Unit> RATES =
       List.of(
           new Unit(1, " B/s"),
@@ -51,22 +54,22 @@ record ChartAxis(List<Double> ticks, DoubleFunction<String> label, DoubleUnaryOp
     }
   }
 
-  static ChartAxis count(double max) {
-    return roundedUp(Math.max(1, max), new Unit(1, ""));
+  public static ChartAxis count(double max) {
+    return roundedUp(Math.max(1, max), Unit.largestIn(max, COUNTS));
   }
 
-  static ChartAxis bytesPerSecond(double max) {
+  public static ChartAxis bytesPerSecond(double max) {
     return roundedUp(Math.max(1, max), Unit.largestIn(max, RATES));
   }
 
-  static ChartAxis elapsed(double seconds) {
+  public static ChartAxis elapsed(double seconds) {
     Unit unit = Unit.largestIn(seconds / 3, TIMES);
     double step = unit.step(seconds);
     return linear(seconds, step, (int) (seconds / step), unit);
   }
 
   /** Returns a logarithmic axis, because the tiers differ by orders of magnitude. */
-  static ChartAxis latency(double secondsMin, double secondsMax) {
+  public static ChartAxis latency(double secondsMin, double secondsMax) {
     int low = (int) Math.floor(exponent(secondsMin));
     int high = Math.max(low + 1, (int) Math.ceil(exponent(secondsMax)));
     return new ChartAxis(
@@ -79,7 +82,7 @@ record ChartAxis(List<Double> ticks, DoubleFunction<String> label, DoubleUnaryOp
     return Unit.largestIn(seconds, LATENCIES).text(seconds);
   }
 
-  double percent(double value) {
+  public double percent(double value) {
     return 100 * fraction.applyAsDouble(value);
   }
 

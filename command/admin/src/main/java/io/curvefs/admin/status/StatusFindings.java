@@ -1,0 +1,180 @@
+package io.curvefs.admin.status;
+
+import io.curvefs.admin.cache.MemcachedProbe.ProbeResult;
+import io.curvefs.admin.cluster.ClusterHealthReport;
+import io.curvefs.admin.status.ClusterOverview.SharedCache;
+import io.curvefs.admin.support.BackupStatusReport;
+import io.curvefs.admin.support.DurationFormat;
+import io.curvefs.admin.volume.PoolSetUsage;
+import io.curvefs.id.InodeId;
+import io.curvefs.posix.QuotaTotals;
+import io.curvefs.proto.BackupStatus;
+import io.curvefs.proto.BalanceStep;
+import io.curvefs.proto.FileSystemStatus;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Collectors;
+
+/**
+ * Finds what an admin must fix in a {@link ClusterOverview}, and says how. What only one user must
+ * fix, such as a full home directory or a failed warmup, is not a problem of the cluster.
+ */
+public final class StatusFindings {
+  /** These two limits are also those of the alerts in docs/alerts.yml. */
+  private static final Duration BACKUP_AGE_MAX_WITHOUT_SCHEDULE = Duration.ofDays(2);
+
+  private static final Duration PENDING_AGE_MAX = Duration.ofHours(1);
+  private static final double NEARLY_FULL = 0.95;
+  private static final int NAMES_MAX = 3;
+
+  private final List<String> problems;
+  private final List<String> notes;
+
+  public StatusFindings(ClusterOverview overview) {
+    ClusterHealthReport health = new ClusterHealthReport(overview.cluster(), overview.time());
+    problems = new ArrayList<>(health.problems());
+    notes = new ArrayList<>(health.notes());
+    overview.details().forEach(this::checkJournals);
+    checkMounts(overview.knownMounts().silent());
+    overview.details().forEach(this::checkSpace);
+    overview.sharedCaches().forEach(this::checkSharedCache);
+    overview.cluster().fileSystems().forEach(this::checkBackups);
+    checkMissing(overview.missing());
+    for (BalanceStep step : overview.cluster().balance().getInProgressList()) {
+      if (step.getKind() == BalanceStep.Kind.SPLIT) {
+        notes.add("group %d is being split".formatted(step.getGroup()));
+      }
+    }
+  }
+
+  /** Returns the problems with their fixes, the most urgent first. */
+  public List<String> problems() {
+    return List.copyOf(problems);
+  }
+
+  /** Returns the ongoing operations, and the warnings that need no action now. */
+  public List<String> notes() {
+    return List.copyOf(notes);
+  }
+
+  /** Returns the first few items, such as {@code gpu1, gpu2, gpu3 and 97 more}. */
+  public static String someOf(Collection<?> items) {
+    String first =
+        items.stream().limit(NAMES_MAX).map(String::valueOf).collect(Collectors.joining(", "));
+    return items.size() > NAMES_MAX
+        ? first + " and " + (items.size() - NAMES_MAX) + " more"
+        : first;
+  }
+
+  /** Returns a number with its noun, such as {@code 1 mount} or {@code 1,000 mounts}. */
+  public static String counted(long number, String noun) {
+    return String.format(Locale.ROOT, "%,d %s%s", number, noun, number == 1 ? "" : "s");
+  }
+
+  private void checkJournals(String name, FileSystemDetails details) {
+    if (!details.lostFiles().isEmpty()) {
+      problems.add(
+          ("'%s' lacks the write-back data of %s, whose journal is not mounted on %s: mount it there"
+                  + " again, or if the host is lost, run 'curvefs writeback status DIR' for the files"
+                  + " and the next step")
+              .formatted(
+                  name,
+                  counted(
+                      details.lostFiles().values().stream().mapToLong(Long::longValue).sum(),
+                      "file"),
+                  someOf(details.lostFiles().keySet())));
+    } else if (details.usage().pendingAge().compareTo(PENDING_AGE_MAX) > 0) {
+      problems.add(
+          "write-back data of '%s' has waited %s for its upload: 'curvefs writeback status DIR' shows the files and their hosts"
+              .formatted(name, DurationFormat.approximate(details.usage().pendingAge())));
+    }
+  }
+
+  private void checkMounts(MountSet silent) {
+    if (silent.size() > 0) {
+      problems.add(
+          "the heartbeats of %s on %s have stopped: check the host and its network"
+              .formatted(counted(silent.size(), "mount"), someOf(silent.byHost().keySet())));
+    }
+  }
+
+  private void checkSpace(String name, FileSystemDetails details) {
+    for (PoolSetUsage pool : details.volumes()) {
+      if ((double) (pool.total() - pool.free()) >= NEARLY_FULL * (double) pool.total()) {
+        problems.add(
+            "the volumes of '%s' have only %s free in pool set '%s': remove files, or add a volume with 'curvefs volume add'"
+                .formatted(name, PoolSetUsage.text(pool.free()), pool.poolSet()));
+      }
+    }
+    if (details.quotas().stream()
+        .anyMatch(
+            quota ->
+                quota.getDirectory() == InodeId.ROOT.value()
+                    && QuotaTotals.fullness(quota) >= NEARLY_FULL)) {
+      problems.add(
+          "'%s' has nearly used up the quota of its root directory: remove files, or raise it with 'curvefs quota set'"
+              .formatted(name));
+    }
+    details.heldSpace().holds().forEach(hold -> notes.add(hold.describe()));
+  }
+
+  private void checkSharedCache(SharedCache cache) {
+    List<ProbeResult> down = cache.servers().stream().filter(one -> !one.isResponsive()).toList();
+    if (!down.isEmpty()) {
+      problems.add(
+          ("memcached on %s does not respond (%s), so its part of '%s' is read from the store: start"
+                  + " it, or run 'curvefs cachecluster remove-server %s %s'")
+              .formatted(
+                  someOf(down.stream().map(ProbeResult::server).toList()),
+                  down.get(0).problem(),
+                  cache.name(),
+                  cache.name(),
+                  down.get(0).server()));
+    }
+  }
+
+  private void checkBackups(FileSystemStatus status) {
+    BackupStatus backup = status.getBackup();
+    String name = status.getFileSystem().getName();
+    Duration age = Duration.ofSeconds(backup.getAgeSeconds());
+    Duration interval = Duration.ofSeconds(backup.getIntervalSeconds());
+    Optional<String> laterHistory = BackupStatusReport.laterHistory(status);
+    if (laterHistory.isPresent()) {
+      notes.remove(laterHistory.get());
+      problems.add(laterHistory.get());
+    } else if (age.compareTo(
+            interval.isZero() ? BACKUP_AGE_MAX_WITHOUT_SCHEDULE : interval.multipliedBy(2))
+        > 0) {
+      Optional<String> failure = BackupStatusReport.failure(status);
+      failure.ifPresent(notes::remove);
+      problems.add(
+          "the backup of '%s' is late, with none for %s: %srun 'curvefs fs backup %s'%s"
+              .formatted(
+                  name,
+                  DurationFormat.approximate(age),
+                  failure.isEmpty() ? "" : "fix its error (" + backup.getError() + "), then ",
+                  name,
+                  interval.isZero()
+                      ? ", and schedule it with 'curvefs fs set " + name + " --backup-interval 1h'"
+                      : ""));
+    }
+  }
+
+  private void checkMissing(Map<String, String> missing) {
+    if (!missing.isEmpty()) {
+      problems.add(
+          "cannot show %s: %s. %s"
+              .formatted(
+                  someOf(missing.keySet()),
+                  missing.values().iterator().next(),
+                  problems.isEmpty()
+                      ? "Try again with an admin token, and see 'curvefs cluster'"
+                      : "Fix the other problems first"));
+    }
+  }
+}

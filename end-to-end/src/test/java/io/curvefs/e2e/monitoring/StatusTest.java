@@ -1,0 +1,146 @@
+package io.curvefs.e2e.monitoring;
+
+import static io.curvefs.localcluster.LocalClusterArguments.line;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.Await;
+import io.curvefs.e2e.fixture.Checkout;
+import io.curvefs.e2e.fixture.Chromium;
+import io.curvefs.e2e.fixture.Cluster;
+import io.curvefs.e2e.fixture.Covers;
+import io.curvefs.e2e.fixture.Memcached;
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.Shell;
+import io.curvefs.e2e.fixture.Storage;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.json.JsonMapper;
+
+/** Runs {@code curvefs status} on a real cluster, first healthy and then with four faults. */
+@Timeout(600)
+@Tag("extended")
+class StatusTest {
+  private static final Duration TIMEOUT = Duration.ofMinutes(2);
+
+  @TempDir private Path directory;
+
+  @Test
+  @Covers("status")
+  void the_text_and_the_page_show_the_usage_and_then_name_each_fault() throws Exception {
+    Chromium browser = Chromium.find();
+    try (Cluster cluster =
+            new Cluster(
+                3,
+                List.of(
+                    "--groups=2", "--session-lease-millis=8000", "--metadata-lease-millis=5000"));
+        Memcached memcached = Memcached.start()) {
+      cluster.createFileSystem("train", Cluster.NO_SMALL_WRITES);
+      cluster.createFileSystem(Storage.VOLUME, "scratch");
+      cluster.cacheCluster("add", "shared", memcached.address()).ok();
+      cluster.cacheCluster("bind", "shared", "--fs", "train").ok();
+      Mount mount = cluster.mount("train", "writeback");
+      Files.write(mount.path("dataset"), new byte[3 << 20]);
+      mount.awaitUploads();
+      Shell.run(Checkout.CURVEFS, "warmup", "add", mount.path("dataset")).ok();
+      cluster.run(List.of("quota", "set", "train", "/", "--bytes", "12M")).ok();
+      Path log = directory.resolve("serve.log");
+      Process serve =
+          new ProcessBuilder(
+                  line(Checkout.CURVEFS, "status", "--serve", "--meta", cluster.addresses()))
+              .redirectErrorStream(true)
+              .redirectOutput(log.toFile())
+              .start();
+      try {
+        Await.until("the URL", TIMEOUT, () -> Files.readString(log).contains("Ctrl-C"));
+        String url = Files.readString(log).replaceFirst("(?s).*(http://\\S+).*", "$1");
+        awaitPage(url, "<h1>Healthy", "<td>25%", "1 mount, 3.0 MiB of");
+        assertHealthy(cluster);
+        assertThat(browser.load(url, directory.resolve("healthy")))
+            .contains("Throughput", "replica leader", "class=\"host good\"", "3.0 MiB")
+            .doesNotContain(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
+
+        cluster.s3().kill();
+        Files.write(mount.path("checkpoint"), new byte[1 << 20]);
+        cluster.fs("set", "train", "--backup-interval", "1s").ok();
+        mount.kill();
+        mount.forget();
+        memcached.kill();
+        cluster.metaserver(3).kill();
+
+        String[] faults = {
+          "server 3 is down",
+          "memcached on " + memcached.address() + " does not respond",
+          "the backup of 'train' is late",
+          "'train' lacks the write-back data of 1 file"
+        };
+        awaitPage(url, faults);
+        Path file = directory.resolve("status.html");
+        Shell.Result status = cluster.run(List.of("status", "--html", file.toString()));
+        assertThat(status.exit()).isEqualTo(1);
+        assertThat(status.out().lines()).allMatch(line -> line.length() <= 100);
+        assertThat(status.out().replaceAll("\\s+", " ")).contains(faults).contains("2 of 3 up");
+        assertThat(Files.readString(file)).contains(faults).doesNotContain("refresh");
+        assertThat(browser.load(url, directory.resolve("faulty")))
+            .contains(faults)
+            .contains("replica bad", "class=\"host bad\"")
+            .doesNotContain(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
+      } finally {
+        serve.destroyForcibly().waitFor();
+      }
+    }
+  }
+
+  private static void assertHealthy(Cluster cluster) {
+    JsonNode status =
+        JsonMapper.shared().readTree(cluster.run(List.of("status", "--json")).ok().out());
+    JsonNode train = named("train", status.get("file_systems"));
+
+    assertThat(status.get("problems")).isEmpty();
+    assertThat(train.get("fullest_quota_percent").asDouble()).isEqualTo(25);
+    assertThat(named("scratch", status.get("file_systems")).at("/pool_sets/0/total_bytes").asLong())
+        .isPositive();
+    assertThat(status.at("/mounts/mounts").asInt()).isEqualTo(1);
+    assertThat(status.at("/mounts/disk_cache/used_bytes").asLong()).isGreaterThanOrEqualTo(3 << 20);
+    assertThat(status.at("/shared_caches/0/used_bytes").asLong()).isGreaterThanOrEqualTo(3 << 20);
+    for (JsonNode usage :
+        List.of(
+            train,
+            named("train", JsonMapper.shared().readTree(cluster.fs("list", "--json").ok().out())),
+            JsonMapper.shared().readTree(cluster.fs("info", "train", "--json").ok().out()))) {
+      assertThat(usage.get("used_bytes").asLong()).isEqualTo(3 << 20);
+      assertThat(usage.get("used_inodes").asLong()).isEqualTo(2);
+    }
+  }
+
+  private static JsonNode named(String name, JsonNode list) {
+    return list.valueStream()
+        .filter(one -> one.get("name").asString().equals(name))
+        .findFirst()
+        .orElseThrow();
+  }
+
+  private static void awaitPage(String url, String... texts) {
+    AtomicReference<String> page = new AtomicReference<>("");
+    try {
+      Await.until(
+          "the page",
+          TIMEOUT,
+          () -> {
+            page.set(Shell.run("curl", "-sSf", "--noproxy", "*", url).ok().out());
+            return Stream.of(texts).allMatch(page.get()::contains);
+          });
+    } catch (AssertionError e) {
+      throw new AssertionError(
+          List.of(texts) + " are not all in " + page.get().replaceAll("(?s).*<body>", ""), e);
+    }
+  }
+}
