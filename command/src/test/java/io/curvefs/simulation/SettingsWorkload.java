@@ -61,7 +61,7 @@ final class SettingsWorkload implements Workload {
   }
 
   private void change(SimulatedMount mount) throws IOException {
-    boolean mustSucceed = scenario.isHealthy();
+    boolean mustSucceed = scenario.isHealthy() && !hasSessionOfCrashedMount();
     List<String> warnings = new ArrayList<>();
     try (var client = mount.admin().forCommands()) {
       mount.admin().coordinate(nextChange());
@@ -86,6 +86,16 @@ final class SettingsWorkload implements Workload {
       assertThat(warnings).isEmpty();
     }
     mount.process().pause(Duration.ofSeconds(2));
+  }
+
+  /**
+   * A delayed heartbeat can keep such a session beyond the recovery, and the wait then names it.
+   */
+  private boolean hasSessionOfCrashedMount() {
+    return mounts.stream()
+        .filter(mount -> !mount.process().isAlive())
+        .anyMatch(
+            mount -> scenario.cluster().tables().isLive(mount.meta().pendingWrites().session()));
   }
 
   @Override
