@@ -14,6 +14,7 @@ import org.jspecify.annotations.Nullable;
  * The overlap is safe, because the metaserver ignores a mark for a block that is already committed.
  *
  * <p>The caller must hold the file's lock. Only {@link Ticket#close} takes the lock itself.
+ * Assertions check this, because Error Prone cannot see that the parts of a file share one lock.
  */
 public final class CommitOrder {
   enum Request {
@@ -111,6 +112,7 @@ public final class CommitOrder {
   }
 
   Ticket begin(Request request) {
+    assert Thread.holdsLock(lock);
     Ticket ticket = new Ticket(request);
     if (request == Request.MARK) {
       check(mayMark(), request);
@@ -126,6 +128,7 @@ public final class CommitOrder {
 
   /** Returns the commit that must be repeated first, if any. */
   @Nullable PendingCommit takeUnanswered() {
+    assert Thread.holdsLock(lock);
     check(mayCommit(), Request.COMMIT);
     PendingCommit again = unanswered;
     unanswered = null;
@@ -134,16 +137,19 @@ public final class CommitOrder {
   }
 
   void beginRecovery() {
+    assert Thread.holdsLock(lock);
     boolean isCommitting = inFlight != null && inFlight.request == Request.COMMIT;
     check(outcome == Outcome.KNOWN && !isCommitting, Outcome.RECOVERING);
     outcome = Outcome.RECOVERING;
   }
 
   void endDoubt() {
+    assert Thread.holdsLock(lock);
     outcome = isInDoubt() ? Outcome.KNOWN : outcome;
   }
 
   private void check(boolean isLegal, Enum<?> next) {
+    assert Thread.holdsLock(lock);
     if (!isLegal) {
       throw new IllegalStateException(
           "%s with outcome %s and request %s"
@@ -156,51 +162,62 @@ public final class CommitOrder {
    * commit, all its blocks must be uploaded first, because it can only be retried as a whole.
    */
   boolean mayCommit() {
+    assert Thread.holdsLock(lock);
     return inFlight == null && !isInDoubt() && (unanswered == null || !unanswered.awaitsUploads());
   }
 
   boolean mayMark() {
+    assert Thread.holdsLock(lock);
     return marking == null && !isRecovering();
   }
 
   /** Whether a request other than a mark is in flight. */
   boolean isBusy() {
+    assert Thread.holdsLock(lock);
     return inFlight != null;
   }
 
   boolean isIdle() {
+    assert Thread.holdsLock(lock);
     return inFlight == null && marking == null && !isInDoubt();
   }
 
   /** Whether a request may have changed the data version without this mount's knowledge. */
   boolean hasOpenRequest() {
+    assert Thread.holdsLock(lock);
     return !isIdle() || outcome == Outcome.UNANSWERED;
   }
 
   boolean isInDoubt() {
+    assert Thread.holdsLock(lock);
     return outcome == Outcome.IN_DOUBT || isRecovering();
   }
 
   boolean isRecovering() {
+    assert Thread.holdsLock(lock);
     return outcome == Outcome.RECOVERING;
   }
 
   // ---- the order with other mounts' appends ----
 
   List<PendingWrite> predecessors() {
+    assert Thread.holdsLock(lock);
     return predecessors;
   }
 
   void appendAfter(List<PendingWrite> foreign) {
+    assert Thread.holdsLock(lock);
     predecessors = foreign;
   }
 
   /** Returns the marks that a block's commit must still wait for. */
   List<PendingWrite> awaitedBy(PendingBlock block) {
+    assert Thread.holdsLock(lock);
     return block.predecessors().equals(endedPredecessors) ? List.of() : block.predecessors();
   }
 
   void predecessorsEnded(List<PendingWrite> foreign) {
+    assert Thread.holdsLock(lock);
     endedPredecessors = foreign;
     predecessors = predecessors.equals(foreign) ? List.of() : predecessors;
   }

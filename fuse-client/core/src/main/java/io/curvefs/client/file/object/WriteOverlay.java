@@ -22,6 +22,7 @@ import org.jspecify.annotations.Nullable;
  * data, so it also keeps the derived state, such as the end offset, up to date.
  *
  * <p>The methods for readers take the file's lock. The callers of all other methods must hold it.
+ * Assertions check this, because Error Prone cannot see that the parts of a file share one lock.
  */
 public final class WriteOverlay {
   private final ObjectIoContext store;
@@ -96,6 +97,7 @@ public final class WriteOverlay {
       @Nullable PageChanges changes,
       boolean isAppend,
       Deque<BufferPage> pages) {
+    assert Thread.holdsLock(lock);
     beforeData(isAppend);
     List<Long> due =
         isAppend
@@ -109,6 +111,7 @@ public final class WriteOverlay {
   }
 
   void recover(List<PendingBlock> blocks) {
+    assert Thread.holdsLock(lock);
     for (PendingBlock block : blocks) {
       beforeData(block.isAppend());
       pending.add(block);
@@ -131,6 +134,7 @@ public final class WriteOverlay {
    */
   @Nullable PendingBlock seal(
       long start, SliceId fresh, boolean mayInline, Consumer<PendingBlock> prepare) {
+    assert Thread.holdsLock(lock);
     PendingBlock block = active.seal(start, fresh, mayInline && fitsInCommit(), changed);
     if (block == null) {
       return null;
@@ -149,6 +153,7 @@ public final class WriteOverlay {
 
   /** Attaches attribute changes to the dirty data, or else to the last block. */
   void attach(SetAttributes set) {
+    assert Thread.holdsLock(lock);
     changed = store.clock().now();
     mtime = set.hasMtime() ? set.getMtime() : mtime;
     if (active.isEmpty()) {
@@ -158,12 +163,14 @@ public final class WriteOverlay {
   }
 
   void setMtimeOfSealed(Timestamp time) {
+    assert Thread.holdsLock(lock);
     pending.all().forEach(block -> block.setMtime(time));
     mtime = time;
   }
 
   /** Records a successful upload, and returns the block's data. The caller then owns its pages. */
   DirtyBlock uploaded(PendingBlock block) {
+    assert Thread.holdsLock(lock);
     block.uploaded();
     publish(writtenEnd);
     return block.endSending(store.buffer());
@@ -171,12 +178,14 @@ public final class WriteOverlay {
 
   /** Like {@link #uploaded}, for an append to the journal. */
   DirtyBlock appended(PendingBlock block) {
+    assert Thread.holdsLock(lock);
     publish(writtenEnd);
     return block.appended(store.buffer());
   }
 
   /** Cuts unchanged bytes out of the mapped pages of a file that another mount writes too. */
   void omitUnchanged() {
+    assert Thread.holdsLock(lock);
     for (PendingBlock block : pending.undurable().toList()) {
       PageChanges.Origin origin = block.origin();
       if (origin != null && origin.isShared()) {
@@ -193,6 +202,7 @@ public final class WriteOverlay {
    *     assumed
    */
   void committed(PendingCommit commit, long length, boolean hasMoved) {
+    assert Thread.holdsLock(lock);
     attributes.committed(commit.attributes());
     hasMovedAppends |= hasMoved;
     pending.remove(commit.blocks(), BlockState.COMMITTED, store.buffer());
@@ -207,12 +217,14 @@ public final class WriteOverlay {
    * a reconciliation.
    */
   void remove(List<PendingBlock> blocks, BlockState last) {
+    assert Thread.holdsLock(lock);
     pending.remove(blocks, last, store.buffer());
     onCut();
   }
 
   /** See {@link SealedBlockQueue#replace}. */
   List<PendingBlock> replace(Map<PendingBlock, PendingBlock> replacements) {
+    assert Thread.holdsLock(lock);
     publish(writtenEnd);
     return pending.replace(replacements, store.buffer());
   }
@@ -222,17 +234,20 @@ public final class WriteOverlay {
    * current one may now lack a block.
    */
   void onCut() {
+    assert Thread.holdsLock(lock);
     active.closeSlice();
     publish(Math.max(pending.end(), active.end()));
   }
 
   void discardDirty() {
+    assert Thread.holdsLock(lock);
     active.release(store.buffer());
     attributes.clear();
     publish(pending.end());
   }
 
   void dropUndurable() {
+    assert Thread.holdsLock(lock);
     pending.remove(pending.writeThroughSuffix(), BlockState.DROPPED, store.buffer());
     active.release(store.buffer());
     attributes.clear();
@@ -253,18 +268,22 @@ public final class WriteOverlay {
 
   /** Returns whether there is dirty or write-through data, which a failure would lose. */
   boolean hasUndurable() {
+    assert Thread.holdsLock(lock);
     return !active.isEmpty() || pending.hasWriteThrough();
   }
 
   UncommittedChanges changes() {
+    assert Thread.holdsLock(lock);
     return new UncommittedChanges(writtenEnd, mtime, changed, attributes.get());
   }
 
   boolean endsLine() {
+    assert Thread.holdsLock(lock);
     return endsLine;
   }
 
   boolean hasMovedAppends() {
+    assert Thread.holdsLock(lock);
     return hasMovedAppends;
   }
 

@@ -6,10 +6,31 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.curvefs.client.file.object.CommitOrder.Request;
 import io.curvefs.client.file.object.CommitOrder.Ticket;
 import io.curvefs.id.InodeId;
+import java.lang.reflect.Method;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtensionContext;
+import org.junit.jupiter.api.extension.InvocationInterceptor;
+import org.junit.jupiter.api.extension.ReflectiveInvocationContext;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 class CommitOrderTest {
-  private final CommitOrder order = new CommitOrder(new FileWriteLock(null, new InodeId(7)));
+  private final FileWriteLock lock = new FileWriteLock(null, new InodeId(7));
+  private final CommitOrder order = new CommitOrder(lock);
+
+  @RegisterExtension
+  final InvocationInterceptor holdLock =
+      new InvocationInterceptor() {
+        @Override
+        public void interceptTestMethod(
+            Invocation<Void> test,
+            ReflectiveInvocationContext<Method> method,
+            ExtensionContext context)
+            throws Throwable {
+          synchronized (lock) {
+            test.proceed();
+          }
+        }
+      };
 
   private void assertRefuses(Request... requests) {
     for (Request request : requests) {
