@@ -8,6 +8,7 @@ import io.curvefs.e2e.fixture.Checkout;
 import io.curvefs.e2e.fixture.Chromium;
 import io.curvefs.e2e.fixture.Cluster;
 import io.curvefs.e2e.fixture.Covers;
+import io.curvefs.e2e.fixture.Daemon;
 import io.curvefs.e2e.fixture.Memcached;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Shell;
@@ -17,6 +18,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -52,16 +54,13 @@ class StatusTest {
       mount.awaitUploads();
       Shell.run(Checkout.CURVEFS, "warmup", "add", mount.path("dataset")).ok();
       cluster.run(List.of("quota", "set", "train", "/", "--bytes", "12M")).ok();
-      Path log = directory.resolve("serve.log");
-      Process serve =
-          new ProcessBuilder(
-                  line(Checkout.CURVEFS, "status", "--serve", "--meta", cluster.addresses()))
-              .redirectErrorStream(true)
-              .redirectOutput(log.toFile())
-              .start();
+      Daemon serve =
+          Daemon.start(
+              directory.resolve("serve.log"),
+              "The status is at",
+              line("status", "--serve", "--meta", cluster.addresses()));
       try {
-        Await.until("the URL", TIMEOUT, () -> Files.readString(log).contains("Ctrl-C"));
-        String url = Files.readString(log).replaceFirst("(?s).*(http://\\S+).*", "$1");
+        String url = serve.log().replaceFirst("(?s).*(http://\\S+).*", "$1");
         awaitPage(url, "<h1>Healthy", "<td>25%", "1 mount, 3.0 MiB of");
         assertHealthy(cluster);
         assertThat(browser.load(url, directory.resolve("healthy")))
@@ -71,6 +70,7 @@ class StatusTest {
         cluster.s3().kill();
         Files.write(mount.path("checkpoint"), new byte[1 << 20]);
         cluster.fs("set", "train", "--backup-interval", "1s").ok();
+        awaitPage(url, "the object store does not respond to 1 mount of 'train'");
         mount.kill();
         mount.forget();
         memcached.kill();
@@ -84,24 +84,30 @@ class StatusTest {
         };
         awaitPage(url, faults);
         Path file = directory.resolve("status.html");
-        Shell.Result status = cluster.run(List.of("status", "--html", file.toString()));
+        Shell.Result status =
+            awaitStatus(
+                cluster,
+                result -> Stream.of(faults).allMatch(unwrapped(result)::contains),
+                "--html",
+                file);
         assertThat(status.exit()).isEqualTo(1);
         assertThat(status.out().lines()).allMatch(line -> line.length() <= 100);
-        assertThat(status.out().replaceAll("\\s+", " ")).contains(faults).contains("2 of 3 up");
+        assertThat(status.out()).contains("2 of 3 up");
         assertThat(Files.readString(file)).contains(faults).doesNotContain("refresh");
         assertThat(browser.load(url, directory.resolve("faulty")))
             .contains(faults)
             .contains("replica bad", "class=\"host bad\"")
             .doesNotContain(Cluster.ACCESS_KEY, Cluster.SECRET_KEY);
       } finally {
-        serve.destroyForcibly().waitFor();
+        serve.kill();
       }
     }
   }
 
   private static void assertHealthy(Cluster cluster) {
     JsonNode status =
-        JsonMapper.shared().readTree(cluster.run(List.of("status", "--json")).ok().out());
+        JsonMapper.shared()
+            .readTree(awaitStatus(cluster, result -> result.exit() == 0, "--json").out());
     JsonNode train = named("train", status.get("file_systems"));
 
     assertThat(status.get("problems")).isEmpty();
@@ -119,6 +125,28 @@ class StatusTest {
       assertThat(usage.get("used_bytes").asLong()).isEqualTo(3 << 20);
       assertThat(usage.get("used_inodes").asLong()).isEqualTo(2);
     }
+  }
+
+  /** Repeats the command, because it rightly reports an election that a busy host has caused. */
+  private static Shell.Result awaitStatus(
+      Cluster cluster, Predicate<Shell.Result> isExpected, Object... options) {
+    AtomicReference<Shell.Result> latest = new AtomicReference<>();
+    try {
+      Await.until(
+          "the expected status",
+          TIMEOUT,
+          () -> {
+            latest.set(cluster.run(line("status", List.of(options))));
+            return isExpected.test(latest.get());
+          });
+    } catch (AssertionError e) {
+      throw new AssertionError("the last status was " + latest.get(), e);
+    }
+    return latest.get();
+  }
+
+  private static String unwrapped(Shell.Result status) {
+    return status.out().replaceAll("\\s+", " ");
   }
 
   private static JsonNode named(String name, JsonNode list) {

@@ -54,7 +54,9 @@ final class MountCaches implements AutoCloseable {
   private final boolean onVolumes;
   private final TieredBlockCache cache;
 
-  /** Identifies the cache directories, so that mounts which share them are counted once. */
+  /**
+   * Identifies the disk cache, which the mounts of a file system with the same directories share.
+   */
   private final long diskId;
 
   MountCaches(
@@ -85,7 +87,7 @@ final class MountCaches implements AutoCloseable {
         onDisk == null ? null : DiskTier.open(onDisk, pool, InstantSource.system(), removed);
     List<String> directories =
         options.diskCache().directories().stream().map(Path::toString).sorted().toList();
-    this.diskId = (long) directories.hashCode() << 1 | 1;
+    this.diskId = (uuid.getLeastSignificantBits() ^ (long) directories.hashCode() << 1) | 1;
     this.trimsMemory = !options.hasMemoryCacheSize();
     this.memory =
         new MemoryTier(pool, budget.cacheBytes(), budget.readAheadBytes(), System::nanoTime);

@@ -30,6 +30,7 @@ import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.InodeId;
 import io.curvefs.proto.MountCacheReport;
 import io.curvefs.proto.MountJob;
+import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.IOException;
@@ -138,6 +139,10 @@ final class MountWarmupController implements ControlXattrs, OpenListener, AutoCl
   MountCacheReport cacheReport() {
     MountCacheReport.Builder report =
         caches.report().setSharedCache(meta.routing().getCacheCluster().getName());
+    Gauge outage = registry.find("curvefs.s3.outage.seconds").gauge();
+    if (outage != null) {
+      report.setStoreOutageSeconds((int) Math.ceil(outage.value()));
+    }
     ActiveWarmup opened = open;
     if (opened != null) {
       report

@@ -29,6 +29,9 @@ public record ClusterOverview(
     List<SharedCache> sharedCaches,
     @Nullable JobRankingReport jobs,
     Map<String, String> missing) {
+  /** The name of the part that lists the file systems. */
+  public static final String FILE_SYSTEMS = "the file systems";
+
   /** A memcached cluster, and what its servers have answered this host. */
   public record SharedCache(String name, List<ProbeResult> servers) {
     public long respondingServers() {

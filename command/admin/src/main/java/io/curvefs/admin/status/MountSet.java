@@ -98,7 +98,7 @@ public record MountSet(List<Client> mounts) {
     return sum(MountCacheReport::getFailedWarmups);
   }
 
-  /** Counts the size of a cache directory once, even if several mounts of its host share it. */
+  /** Counts the size of a disk cache once, even if several mounts of its host share it. */
   public CacheUsage diskCaches() {
     return new CacheUsage(
         sumOfDisks(MountCacheReport::getDiskBytes),

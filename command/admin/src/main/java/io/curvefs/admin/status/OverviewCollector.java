@@ -36,9 +36,10 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 
 /**
- * Collects one {@link ClusterOverview}. All parts are requested in parallel, and share a deadline.
- * No mount is contacted, because the coordinator keeps their last heartbeats. The number of
- * requests therefore does not depend on the number of mounts.
+ * Collects one {@link ClusterOverview}. All parts are requested in parallel, and all but the
+ * metaservers' status, which has its own timeouts, share a deadline. No mount is contacted, because
+ * the coordinator keeps their last heartbeats. The number of requests therefore does not depend on
+ * the number of mounts.
  */
 public final class OverviewCollector {
   /** Leaves time for a request to fail with its own cause. */
@@ -51,6 +52,9 @@ public final class OverviewCollector {
   private final WorkerPool threads;
   private final Map<String, String> missing = new LinkedHashMap<>();
   private long deadlineNanos;
+
+  private record FileSystems(
+      List<FileSystemStatus> all, Map<String, CompletableFuture<FileSystemDetails>> details) {}
 
   private OverviewCollector(AdminClient client, WorkerPool threads) {
     this.client = client;
@@ -78,17 +82,26 @@ public final class OverviewCollector {
     CompletableFuture<MountSet> mounts = threads.submit(this::mounts);
     CompletableFuture<List<SharedCache>> caches = threads.submit(this::sharedCaches);
     CompletableFuture<JobRankingReport> jobs = threads.submit(() -> jobs(userNames));
-    CompletableFuture<Map<String, CompletableFuture<FileSystemDetails>>> started =
-        threads.submit(this::startDetails);
+    CompletableFuture<FileSystems> started = threads.submit(this::startDetails);
     deadlineNanos = client.scheduler().nanoTime() + WAIT_MAX.toNanos();
-    ReportedClusterStatus cluster = ClusterStatusCollector.collect(client, given);
+    ReportedClusterStatus servers = ClusterStatusCollector.collect(client, given);
 
+    FileSystems fileSystems =
+        await(ClusterOverview.FILE_SYSTEMS, started).orElse(new FileSystems(List.of(), Map.of()));
     Map<String, FileSystemDetails> details = new TreeMap<>();
     for (Map.Entry<String, CompletableFuture<FileSystemDetails>> fileSystem :
-        await("the file systems", started).orElse(Map.of()).entrySet()) {
+        fileSystems.details().entrySet()) {
       await("the usage of '" + fileSystem.getKey() + "'", fileSystem.getValue())
           .ifPresent(found -> details.put(fileSystem.getKey(), found));
     }
+    // The list in the servers' status is silently empty if its request has failed.
+    ReportedClusterStatus cluster =
+        new ReportedClusterStatus(
+            servers.servers(),
+            servers.routing(),
+            servers.balance(),
+            fileSystems.all(),
+            servers.problem());
     return new ClusterOverview(
         Instant.now(),
         cluster,
@@ -121,7 +134,7 @@ public final class OverviewCollector {
     return client.callCoordinator(request, UsageTotals.TIMEOUT);
   }
 
-  private Map<String, CompletableFuture<FileSystemDetails>> startDetails() throws IOException {
+  private FileSystems startDetails() throws IOException {
     // The routing comes second, so that it knows every group that the file systems name.
     List<FileSystemStatus> all = client.fileSystems("", UsageTotals.TIMEOUT);
     Routing cluster = client.route("", UsageTotals.TIMEOUT);
@@ -134,7 +147,7 @@ public final class OverviewCollector {
             threads.submit(() -> FileSystemDetails.read(client, routing)));
       }
     }
-    return started;
+    return new FileSystems(all, started);
   }
 
   private MountSet mounts() throws IOException {

@@ -39,6 +39,7 @@ public final class StatusFindings {
     ClusterHealthReport health = new ClusterHealthReport(overview.cluster(), overview.time());
     problems = new ArrayList<>(health.problems());
     notes = new ArrayList<>(health.notes());
+    checkStores(overview.knownMounts());
     overview.details().forEach(this::checkJournals);
     checkMounts(overview.knownMounts().silent());
     overview.details().forEach(this::checkSpace);
@@ -74,6 +75,22 @@ public final class StatusFindings {
   /** Returns a number with its noun, such as {@code 1 mount} or {@code 1,000 mounts}. */
   public static String counted(long number, String noun) {
     return String.format(Locale.ROOT, "%,d %s%s", number, noun, number == 1 ? "" : "s");
+  }
+
+  private void checkStores(MountSet mounts) {
+    MountSet cutOff = mounts.where(mount -> mount.getCaches().getStoreOutageSeconds() > 0);
+    if (cutOff.size() > 0) {
+      problems.add(
+          "the object store does not respond to %s of %s on %s, whose programs wait: check the store and the network to it"
+              .formatted(
+                  counted(cutOff.size(), "mount"),
+                  someOf(
+                      cutOff.mounts().stream()
+                          .map(mount -> "'" + mount.getFileSystem() + "'")
+                          .distinct()
+                          .toList()),
+                  someOf(cutOff.byHost().keySet())));
+    }
   }
 
   private void checkJournals(String name, FileSystemDetails details) {
@@ -147,6 +164,8 @@ public final class StatusFindings {
     if (laterHistory.isPresent()) {
       notes.remove(laterHistory.get());
       problems.add(laterHistory.get());
+    } else if (status.hasBackup() && interval.isZero() && !backup.hasNewest()) {
+      notes.add("'%s' has no backup, and its automatic backups are off".formatted(name));
     } else if (age.compareTo(
             interval.isZero() ? BACKUP_AGE_MAX_WITHOUT_SCHEDULE : interval.multipliedBy(2))
         > 0) {
@@ -168,13 +187,13 @@ public final class StatusFindings {
   private void checkMissing(Map<String, String> missing) {
     if (!missing.isEmpty()) {
       problems.add(
-          "cannot show %s: %s. %s"
+          "cannot show %s (%s): %s"
               .formatted(
                   someOf(missing.keySet()),
                   missing.values().iterator().next(),
                   problems.isEmpty()
-                      ? "Try again with an admin token, and see 'curvefs cluster'"
-                      : "Fix the other problems first"));
+                      ? "try again with an admin token, and see 'curvefs cluster'"
+                      : "fix the other problems first"));
     }
   }
 }

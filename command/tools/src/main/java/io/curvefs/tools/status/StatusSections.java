@@ -43,7 +43,7 @@ final class StatusSections {
   /** Returns the sections. The first one is about the metaservers. */
   static List<StatusSection> of(ClusterOverview overview) {
     List<StatusSection> sections = new ArrayList<>(List.of(metaservers(overview)));
-    if (overview.cluster().problem() == null) {
+    if (!overview.missing().containsKey(ClusterOverview.FILE_SYSTEMS)) {
       sections.add(fileSystems(overview));
     }
     Optional.of(volumes(overview)).filter(one -> !one.rows().isEmpty()).ifPresent(sections::add);
@@ -77,7 +77,7 @@ final class StatusSections {
     return new StatusSection(
         "Metaservers",
         summary,
-        List.of("ID", "Address", "State", "Leads", "Ops/s", "Inodes", "Disk free", "Disk used"),
+        List.of("ID", "ADDRESS", "STATE", "LEADS", "OPS/S", "INODES", "DISK FREE", "DISK USED"),
         servers.stream()
             .sorted(Comparator.comparing(ServerOverview::isHealthy))
             .map(StatusSections::serverRow)
@@ -113,7 +113,7 @@ final class StatusSections {
     return new StatusSection(
         "File systems",
         all.isEmpty() ? "none; 'curvefs fs create' makes one" : all.size() + " in total",
-        List.of("Name", "Used", "Inodes", "Quota", "Trash", "Garbage", "Held", "Backup"),
+        List.of("NAME", "USED", "INODES", "QUOTA", "TRASH", "GARBAGE", "HELD", "BACKUP"),
         all.stream()
             .sorted(bySize.reversed())
             .map(status -> fileSystemRow(status, detailsOf.apply(status).orElse(null)))
@@ -170,7 +170,7 @@ final class StatusSections {
     return new StatusSection(
         "Volumes",
         counted(rows.size(), "pool set"),
-        List.of("File system", "Pool set", "Size", "Free", "Used"),
+        List.of("FILE SYSTEM", "POOL SET", "SIZE", "FREE", "USED"),
         rows,
         "curvefs volume usage NAME",
         List.of());
@@ -182,7 +182,7 @@ final class StatusSections {
         mounts.size() == 0
             ? "none"
             : Cell.count(mounts.size()).text() + " on " + counted(mounts.byHost().size(), "host"),
-        List.of("Version", "Mounts", "Not uploaded"),
+        List.of("VERSION", "MOUNTS", "NOT UPLOADED"),
         mounts.byVersion().entrySet().stream()
             .sorted(Comparator.comparing(version -> -version.getValue().size()))
             .map(
@@ -225,7 +225,7 @@ final class StatusSections {
         "Caches",
         "%s running, %d failed in the last day"
             .formatted(counted(mounts.runningWarmups(), "warmup"), mounts.failedWarmups()),
-        List.of("Cache", "On", "Size", "Cached", "Used", "Hit rate"),
+        List.of("CACHE", "ON", "SIZE", "CACHED", "USED", "HIT RATE"),
         rows,
         "curvefs cachecluster list",
         lines);
@@ -253,7 +253,7 @@ final class StatusSections {
                     Cell.count(ranking.getJobsCount() + ranking.getJobsOmitted()).text(),
                     ByteSize.text(total.getCacheReadBytes() + total.getStoreReadBytes()),
                     ByteSize.text(total.getWrittenBytes())),
-        List.of("Job", "User", "File system", "Hosts", "Requests/s", "Read/s", "Written/s"),
+        List.of("JOB", "USER", "FILE SYSTEM", "HOSTS", "REQUESTS/S", "READ/S", "WRITTEN/S"),
         ranking.getJobsList().stream().map(job -> jobRow(report, job)).toList(),
         "curvefs top",
         List.of());

@@ -6,7 +6,6 @@ import io.curvefs.cli.terminal.TextTable;
 import io.curvefs.client.text.TerminalEscaper;
 import io.curvefs.tools.status.StatusSection.Cell;
 import java.util.List;
-import java.util.Locale;
 
 /** Formats the status for one screen, however large the cluster is. */
 public final class StatusText {
@@ -60,9 +59,7 @@ public final class StatusText {
   }
 
   private static List<String> table(StatusSection section, int nameCharsMax) {
-    TextTable table =
-        new TextTable(
-            section.headings().stream().map(one -> one.toUpperCase(Locale.ROOT)).toList());
+    TextTable table = new TextTable(section.headings());
     section.rows().stream()
         .limit(ROWS_MAX)
         .forEach(

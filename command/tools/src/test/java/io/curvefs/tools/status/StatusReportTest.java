@@ -26,6 +26,7 @@ import io.curvefs.proto.RankedJob;
 import io.curvefs.proto.ReadReply;
 import io.curvefs.proto.Routing;
 import io.curvefs.proto.Session;
+import io.curvefs.proto.Timestamp;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -102,7 +103,7 @@ class StatusReportTest {
     String name = "</title><img src=x>\u001b[2J\n" + "long".repeat(40);
     for (int i = 0; i < 1000; i++) {
       clients.add(mount(name + i, "/mnt", 1).setHeartbeatAgeMillis(i < 100 ? 15_000 : 0).build());
-      addFileSystem(name + i, BackupStatus.newBuilder());
+      addFileSystem(name + i, BackupStatus.newBuilder().setIntervalSeconds(3600));
       jobs.addJobs(
           RankedJob.newBuilder().setFileSystem(name).setLoad(JobLoad.newBuilder().setJob(name)));
     }
@@ -137,7 +138,11 @@ class StatusReportTest {
   @CsvSource({"3600, 7200, 0", "3600, 7201, 1", "0, 172800, 0", "0, 172801, 1"})
   void a_backup_is_late_after_two_intervals_or_two_days(long interval, long age, int problems) {
     addFileSystem(
-        "train", BackupStatus.newBuilder().setIntervalSeconds(interval).setAgeSeconds(age));
+        "train",
+        BackupStatus.newBuilder()
+            .setNewest(Timestamp.getDefaultInstance())
+            .setIntervalSeconds(interval)
+            .setAgeSeconds(age));
 
     assertThat(problems())
         .hasSize(problems)
@@ -161,12 +166,23 @@ class StatusReportTest {
   }
 
   @Test
+  void a_file_system_that_was_never_meant_to_have_backups_is_no_problem() {
+    addFileSystem("scratch", BackupStatus.newBuilder().setAgeSeconds(30 * 86_400));
+
+    assertThat(problems()).isEmpty();
+    assertThat(new StatusFindings(overview()).notes())
+        .singleElement()
+        .asString()
+        .contains("no backup");
+  }
+
+  @Test
   void a_part_that_does_not_respond_is_named_and_the_rest_is_shown() {
-    addFileSystem("train", BackupStatus.newBuilder());
+    addFileSystem("train", BackupStatus.newBuilder().setIntervalSeconds(3600));
     missing.put("the shared caches", "no response within 10 s");
 
     assertThat(StatusText.render(overview(), new StatusFindings(overview())))
-        .contains("cannot show the shared caches: no response", "1023.0 GiB");
+        .contains("cannot show the shared caches (no response", "1023.0 GiB");
   }
 
   @Test
