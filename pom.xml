@@ -25,6 +25,7 @@
     <module>command/admin</module>
     <module>command/tools</module>
     <module>command</module>
+    <module>simulation</module>
     <module>hadoop</module>
     <module>end-to-end</module>
   </modules>
@@ -41,9 +42,9 @@
     <jnr-fuse.version>0.5.8</jnr-fuse.version>
     <jnr-ffi.version>2.2.16</jnr-ffi.version>
     <asm.version>9.2</asm.version>
-    <awssdk.version>2.57.8</awssdk.version>
+    <awssdk.version>2.59.7</awssdk.version>
     <s3proxy.version>4.1.0</s3proxy.version>
-    <jackson-bom.version>3.2.4</jackson-bom.version>
+    <jackson-bom.version>3.3.0</jackson-bom.version>
     <jraft.version>1.4.1</jraft.version>
     <rocksdbjni.version>11.8.1</rocksdbjni.version>
     <netty.version>4.1.142.Final</netty.version>
@@ -52,7 +53,7 @@
     <guava.version>33.7.1-jre</guava.version>
     <caffeine.version>3.3.1</caffeine.version>
     <xmemcached.version>2.4.9</xmemcached.version>
-    <micrometer.version>1.17.4</micrometer.version>
+    <micrometer.version>1.18.0</micrometer.version>
     <picocli.version>4.7.7</picocli.version>
     <commons-compress.version>1.28.0</commons-compress.version>
     <progressbar.version>0.10.2</progressbar.version>
@@ -64,7 +65,7 @@
     <!-- Tests and checks. -->
     <junit.version>5.14.1</junit.version>
     <assertj.version>3.27.7</assertj.version>
-    <jqwik.version>1.10.1</jqwik.version>
+    <jqwik.version>1.9.3</jqwik.version> <!-- 1.10 prints unrelated text into the output of every run -->
     <archunit.version>1.5.0</archunit.version>
     <jmh.version>1.37</jmh.version>
     <jazzer.version>0.30.0</jazzer.version> <!-- only bin/fuzz downloads it -->
@@ -80,6 +81,7 @@
     <cyclonedx-plugin.version>2.9.3</cyclonedx-plugin.version>
     <dependency-plugin.version>3.9.0</dependency-plugin.version>
     <enforcer-plugin.version>3.6.2</enforcer-plugin.version>
+    <flatten-plugin.version>1.8.0</flatten-plugin.version>
     <jar-plugin.version>3.4.2</jar-plugin.version>
     <os-plugin.version>1.7.1</os-plugin.version>
     <spotless-plugin.version>2.46.1</spotless-plugin.version>
@@ -141,6 +143,7 @@
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-metaserver</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-csi</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
       <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-command</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
+      <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-simulation</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
 
       <dependency><groupId>com.google.protobuf</groupId><artifactId>protobuf-java</artifactId><version>${protobuf.version}</version></dependency>
       <!-- With a Netty of its own under other names, and without protobuf: the versions of both stay ours. -->
@@ -346,6 +349,18 @@
           <excludedGroups>${excluded.test.groups}</excludedGroups>
           <forkedProcessExitTimeoutInSeconds>60</forkedProcessExitTimeoutInSeconds>
         </configuration>
+      </plugin>
+      <!-- Replaces ${revision} in the POMs that 'mvn install' publishes, because other projects cannot resolve it. -->
+      <plugin>
+        <groupId>org.codehaus.mojo</groupId><artifactId>flatten-maven-plugin</artifactId><version>${flatten-plugin.version}</version>
+        <configuration>
+          <flattenMode>resolveCiFriendliesOnly</flattenMode>
+          <updatePomFile>true</updatePomFile>
+          <outputDirectory>${project.build.directory}</outputDirectory>
+        </configuration>
+        <executions>
+          <execution><goals><goal>flatten</goal></goals><phase>verify</phase></execution>
+        </executions>
       </plugin>
       <plugin>
         <groupId>com.diffplug.spotless</groupId><artifactId>spotless-maven-plugin</artifactId><version>${spotless-plugin.version}</version>

@@ -6,6 +6,10 @@
   <artifactId>curvefs-csi</artifactId>
   <name>CurveFS: the Kubernetes CSI driver</name>
   <dependencies>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-core</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-control</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-jobs</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-cache</artifactId></dependency>

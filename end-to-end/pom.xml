@@ -10,6 +10,20 @@
     <test.forks>3</test.forks>
   </properties>
   <dependencies>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-server</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-cache</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-metaserver</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-core</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-volumes</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-control</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-jobs</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-fuse-client</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-csi</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-admin</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-tools</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-command</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-space-allocator</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId><type>test-jar</type><scope>test</scope></dependency>
@@ -44,6 +58,7 @@
         <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-tools</artifactId><type>test-jar</type><scope>test</scope></dependency>
         <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-csi</artifactId><type>test-jar</type><scope>test</scope></dependency>
         <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-command</artifactId><type>test-jar</type><scope>test</scope></dependency>
+        <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-simulation</artifactId><type>test-jar</type><scope>test</scope></dependency>
       </dependencies>
       <build>
         <plugins>
@@ -53,6 +68,7 @@
               <dependenciesToScan>
                 <dependency>io.curvefs:curvefs-fuse-client:test-jar:*</dependency>
                 <dependency>io.curvefs:curvefs-command:test-jar:*</dependency>
+                <dependency>io.curvefs:curvefs-simulation:test-jar:*</dependency>
                 <dependency>io.curvefs:curvefs-metaserver:test-jar:*</dependency>
                 <dependency>io.curvefs:curvefs-client-core:test-jar:*</dependency>
                 <dependency>io.curvefs:curvefs-client-volumes:test-jar:*</dependency>

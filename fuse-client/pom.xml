@@ -10,6 +10,12 @@
     <test.forks>4</test.forks>
   </properties>
   <dependencies>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-space-allocator</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-cache</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-core</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-control</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-jobs</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-volumes</artifactId></dependency>

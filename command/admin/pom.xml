@@ -6,6 +6,13 @@
   <artifactId>curvefs-admin</artifactId>
   <name>CurveFS: administration</name>
   <dependencies>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-space-allocator</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-cache</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-core</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-control</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-jobs</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-volumes</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-metaserver</artifactId></dependency>

@@ -6,6 +6,11 @@
   <artifactId>curvefs-tools</artifactId>
   <name>CurveFS: quickstart, benchmarks and diagnosis</name>
   <dependencies>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-core</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-control</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-admin</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-fuse-client</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId><type>test-jar</type><scope>test</scope></dependency>

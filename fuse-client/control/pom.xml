@@ -6,6 +6,9 @@
   <artifactId>curvefs-client-control</artifactId>
   <name>CurveFS: control protocol of a mount</name>
   <dependencies>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-cache</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-core</artifactId></dependency>
     <dependency><groupId>tools.jackson.core</groupId><artifactId>jackson-databind</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId><type>test-jar</type><scope>test</scope></dependency>

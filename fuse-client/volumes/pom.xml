@@ -6,6 +6,11 @@
   <artifactId>curvefs-client-volumes</artifactId>
   <name>CurveFS: files on block volumes</name>
   <dependencies>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-runtime</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-space-allocator</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-s3-adapter</artifactId></dependency>
+    <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-cache</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-core</artifactId></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-client-core</artifactId><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>io.curvefs</groupId><artifactId>curvefs-proto</artifactId><type>test-jar</type><scope>test</scope></dependency>

@@ -105,7 +105,7 @@ record SeedRun(
   AssertionError report() {
     String workloads = System.getProperty(Workloads.PROPERTY, "");
     String command =
-        "bin/test -pl command -Dtest=SimulationTest#replay -D%s=%d%s"
+        "bin/test -pl simulation -Dtest=SimulationTest#replay -D%s=%d%s"
             .formatted(
                 SEED_PROPERTY,
                 seed,
