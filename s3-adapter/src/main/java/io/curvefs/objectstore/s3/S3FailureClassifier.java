@@ -293,10 +293,14 @@ final class S3FailureClassifier {
                   regionAdvice.orElse("check --region and --endpoint")),
           response);
     }
+    String advice =
+        code.equals("NotImplemented")
+            ? "check that the store supports the options that you chose, such as --sse"
+            : "check that --endpoint is an S3 service and that the bucket's name is correct";
     return new ObjectStoreException(
         Kind.REJECTED,
-        "%s was rejected by %s (%s): check that --endpoint is an S3 service and that the bucket's name is correct"
-            .formatted(operation, describeEndpoint(), quote(response)),
+        "%s was rejected by %s (%s): %s"
+            .formatted(operation, describeEndpoint(), quote(response), advice),
         response);
   }
 

@@ -113,7 +113,7 @@ class S3AnswersTest {
     "429, TooManyRequests, OVERLOADED, overloaded",
     "529, Overloaded, OVERLOADED, overloaded",
     "400, InvalidBucketName, REJECTED, name is correct",
-    "501, NotImplemented, REJECTED, NotImplemented"
+    "501, NotImplemented, REJECTED, (NotImplemented: m): check that the store supports"
   })
   @Tag("extended")
   void each_refusal_has_its_kind_and_names_the_remedy(
