@@ -27,6 +27,9 @@ import org.jspecify.annotations.Nullable;
  * approximates LRU, and its <em>frequent</em> half admits by frequency (Caffeine's W-TinyLFU), so
  * that one pass over a large dataset does not evict blocks that every epoch reads.
  *
+ * <p>Small blocks share pages, so that a file of 1 KB does not occupy 64 KiB. Each still counts as
+ * a whole page, because it keeps its page allocated after the others are evicted.
+ *
  * <p>Eviction releases only the tier's own reference; readers keep theirs. When the pool is
  * exhausted, the tier frees pages synchronously on the allocating thread.
  */
@@ -39,6 +42,9 @@ public final class MemoryTier implements AutoCloseable {
   private static final long RANGES_BYTES_MIN = 2L << 20;
   private static final long RANGES_BYTES_MAX = 256L << 20;
 
+  /** Blocks up to this size share pages. */
+  private static final int PACKED_BYTES_MAX = PagePool.PAGE_BYTES / 4;
+
   private final PagePool pool;
   private final long bytesMax;
   private final ReadAheadBuffer readAhead;
@@ -49,6 +55,9 @@ public final class MemoryTier implements AutoCloseable {
   private final PagePool.PageReclaimer reclaimer =
       pages -> reclaim((long) pages * PagePool.PAGE_BYTES);
   private volatile boolean closed;
+
+  /** The block whose page takes the next small blocks. This field holds no reference to it. */
+  private volatile @Nullable PagedBytes packInto;
 
   private final CacheTierCounters counters = new CacheTierCounters();
   private final LongAdder heldBytes = new LongAdder();
@@ -188,9 +197,12 @@ public final class MemoryTier implements AutoCloseable {
 
   /** Caches a block. The tier takes its own reference. */
   public void put(SliceBlockId id, PagedBytes content) {
-    heldBytes.add(content.heldBytes());
-    if (!readAhead.fill(id, content)) {
-      addToRecent(id, content.retain());
+    PagedBytes kept = retainPacked(content);
+    heldBytes.add(kept.heldBytes());
+    if (readAhead.fill(id, kept)) {
+      kept.release();
+    } else {
+      addToRecent(id, kept);
     }
     if (closed) {
       clear();
@@ -205,6 +217,19 @@ public final class MemoryTier implements AutoCloseable {
     if (frequent.asMap().containsKey(id) || !recent.add(id, content)) {
       releaseContent(content);
     }
+  }
+
+  /** Returns a new reference to the content, or to a copy of small content in a shared page. */
+  private PagedBytes retainPacked(PagedBytes content) {
+    if (content.length() <= PACKED_BYTES_MAX) {
+      PagedBytes pageOwner = packInto;
+      PagedBytes copy = pageOwner == null ? null : pageOwner.packCopyOf(content);
+      if (copy != null) {
+        return copy;
+      }
+      packInto = content;
+    }
+    return content.retain();
   }
 
   private void addToFrequent(SliceBlockId id, PagedBytes content) {

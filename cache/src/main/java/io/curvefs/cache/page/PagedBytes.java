@@ -31,6 +31,9 @@ public final class PagedBytes {
     void fill(List<ByteBuffer> into) throws IOException;
   }
 
+  /** All content starts at a multiple of this, as O_DIRECT requires. */
+  private static final int ALIGNMENT = 4096;
+
   private final PagePool pool;
   private final BufferPage[] pages;
 
@@ -47,17 +50,56 @@ public final class PagedBytes {
   private ServiceTier origin = ServiceTier.MEMORY;
 
   /** How many of the loaded bytes readers have not consumed yet. */
-  private final AtomicInteger unreadBytes = new AtomicInteger();
+  private final AtomicInteger unreadBytes;
+
+  /** The content in whose page this one lies, and to which it holds a reference; usually null. */
+  private final @Nullable PagedBytes pageOwner;
+
+  /** The offset in the first page from which no content uses it. */
+  private final AtomicInteger unusedFrom;
 
   private PagedBytes(PagePool pool, BufferPage[] pages, int length) {
     this.pool = pool;
     this.pages = pages;
     this.length = length;
+    this.unreadBytes = new AtomicInteger();
+    this.pageOwner = null;
+    this.unusedFrom = new AtomicInteger(aligned(length));
     this.contents = new ByteBuffer[pages.length];
     for (int i = 0; i < pages.length; i++) {
       int held = Math.min(PagePool.PAGE_BYTES, length - i * PagePool.PAGE_BYTES);
       contents[i] = pages[i].buffer().limit(held);
     }
+  }
+
+  private PagedBytes(PagedBytes original, PagedBytes pageOwner, int offset) {
+    this.pool = pageOwner.pool;
+    this.pages = pageOwner.pages;
+    this.length = original.length;
+    this.checksums = original.checksums;
+    this.origin = original.origin;
+    this.unreadBytes = original.unreadBytes;
+    this.pageOwner = pageOwner;
+    this.unusedFrom = new AtomicInteger(PagePool.PAGE_BYTES);
+    this.contents = new ByteBuffer[] {pages[0].buffer().slice(offset, length)};
+    original.copyTo(0, contents[0].duplicate(), length);
+  }
+
+  private static int aligned(int bytes) {
+    return (bytes + ALIGNMENT - 1) / ALIGNMENT * ALIGNMENT;
+  }
+
+  /**
+   * Copies other content into the unused rest of this content's page. The copy has one reference,
+   * and keeps the page allocated until it is released. The caller needs no reference to this.
+   *
+   * @return null if the other content does not fit, or if this one has been freed
+   */
+  public @Nullable PagedBytes packCopyOf(PagedBytes other) {
+    int bytes = aligned(other.length);
+    int offsetMax = PagePool.PAGE_BYTES - bytes;
+    int offset = unusedFrom.getAndUpdate(from -> from > offsetMax ? from : from + bytes);
+    return offset <= offsetMax && tryRetain() ? new PagedBytes(other, this, offset) : null;
   }
 
   /**
@@ -139,7 +181,7 @@ public final class PagedBytes {
     return length;
   }
 
-  /** Returns the memory that the content occupies, in bytes, rounded up to whole pages. */
+  /** Returns the size of the pages that the content keeps allocated, even if it shares one. */
   public int heldBytes() {
     return pages.length * PagePool.PAGE_BYTES;
   }
@@ -206,7 +248,7 @@ public final class PagedBytes {
   /**
    * Releases one reference.
    *
-   * @return whether it was the last one, so that the pages are now free
+   * @return whether the pages are now free
    * @throws IllegalStateException if no reference was left
    */
   @CanIgnoreReturnValue
@@ -215,10 +257,14 @@ public final class PagedBytes {
     if (left < 0) {
       throw new IllegalStateException("content released too often");
     }
-    if (left == 0) {
-      pool.release(pages);
+    if (left > 0) {
+      return false;
     }
-    return left == 0;
+    if (pageOwner != null) {
+      return pageOwner.release();
+    }
+    pool.release(pages);
+    return true;
   }
 
   private void checkHeld() {

@@ -34,7 +34,11 @@ class MemoryTierTest {
   }
 
   private static SliceBlockId block(int number) {
-    return new SliceBlockId(number, 0, 100 + number);
+    return new SliceBlockId(number, 0, PAGE / 2 + number);
+  }
+
+  private static SliceBlockId smallBlock(int number) {
+    return new SliceBlockId(number, 0, 1000 + number);
   }
 
   private void put(SliceBlockId id) throws IOException {
@@ -76,6 +80,56 @@ class MemoryTierTest {
     }
 
     assertThat(tier.statistics().entries()).isEqualTo(2);
+  }
+
+  @Test
+  void sixteen_small_blocks_share_a_page() throws IOException {
+    for (int i = 1; i <= 48; i++) {
+      put(smallBlock(i));
+    }
+
+    assertThat(pool.inUse()).isEqualTo(3);
+    for (int i = 1; i <= 48; i++) {
+      assertAndRelease(tier.find(smallBlock(i)), smallBlock(i));
+    }
+  }
+
+  @Test
+  void a_shared_page_stays_until_its_last_block_is_released() throws IOException {
+    put(smallBlock(1));
+    put(smallBlock(2));
+    PagedBytes second = tier.find(smallBlock(2));
+    tier.clear();
+    put(block(3));
+
+    assertThat(pool.inUse()).isEqualTo(2);
+    assertAndRelease(second, smallBlock(2));
+    assertThat(pool.inUse()).isEqualTo(1);
+  }
+
+  @Test
+  void a_small_block_that_is_put_again_does_not_overwrite_those_in_its_page() throws IOException {
+    for (int i = 1; i <= 40; i++) {
+      put(smallBlock(i));
+      PagedBytes first = tier.find(smallBlock(1));
+      tier.put(smallBlock(1), first);
+      first.release();
+    }
+
+    for (int i = 1; i <= 40; i++) {
+      assertAndRelease(tier.find(smallBlock(i)), smallBlock(i));
+    }
+  }
+
+  @Test
+  void a_freed_page_takes_no_more_small_blocks() throws IOException {
+    put(smallBlock(1));
+    tier.clear();
+    put(block(2)); // reuses the page
+    put(smallBlock(3));
+
+    assertAndRelease(tier.find(block(2)), block(2));
+    assertAndRelease(tier.find(smallBlock(3)), smallBlock(3));
   }
 
   @Test
