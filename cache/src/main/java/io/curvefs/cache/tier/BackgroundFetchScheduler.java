@@ -27,13 +27,21 @@ import org.jspecify.annotations.Nullable;
  * grow without gain.
  */
 final class BackgroundFetchScheduler {
-  /** A small block counts as this much: its cost is the request, not the transfer. */
-  private static final int WEIGHT_MIN = 256 << 10;
+  /** At most this many small blocks count as one block of the largest size. */
+  private static final int SMALL_PER_BLOCK_MAX = 16;
 
   /** All loads in a widened window may miss, so it is at most this multiple of the store's. */
   private static final int WIDENING_MAX = 8;
 
   private final int countMax;
+
+  /**
+   * A small block counts as at least this much, because it costs a request's CPU time. It counts as
+   * more on a host with few cores. There a wide window would only queue for the CPU, in front of
+   * the reads that programs are waiting for.
+   */
+  private final int weightMin;
+
   private final SizeClassWindow small;
   private final SizeClassWindow large;
 
@@ -50,7 +58,7 @@ final class BackgroundFetchScheduler {
   private record QueuedLoad(SliceBlockId id, BooleanSupplier start) {}
 
   /** A limit in blocks of the largest size. Guarded by the scheduler. */
-  private static final class SampledLimit {
+  private final class SampledLimit {
     final AdaptiveConcurrencyLimit blocks;
     int unsampledBytes;
 
@@ -76,7 +84,7 @@ final class BackgroundFetchScheduler {
   }
 
   /** Changed under the scheduler's lock, except for {@link #suspendedBytes}. */
-  private static final class SizeClassWindow {
+  private final class SizeClassWindow {
     final SampledLimit downloads;
     final SampledLimit hits;
 
@@ -106,9 +114,11 @@ final class BackgroundFetchScheduler {
   /**
    * @param countMax maximum number of loads in flight, regardless of link capacity
    */
-  BackgroundFetchScheduler(int countMax) {
+  BackgroundFetchScheduler(int countMax, int cores) {
+    int smallPerBlock = Math.max(2, Math.min(SMALL_PER_BLOCK_MAX, cores));
     this.countMax = countMax;
-    this.small = new SizeClassWindow(countMax / (SliceBlockId.BYTES_MAX / WEIGHT_MIN));
+    this.weightMin = SliceBlockId.BYTES_MAX / smallPerBlock;
+    this.small = new SizeClassWindow(countMax / smallPerBlock);
     this.large = new SizeClassWindow(countMax);
   }
 
@@ -241,7 +251,7 @@ final class BackgroundFetchScheduler {
     return blockBytes > SliceBlockId.BYTES_MAX / 2;
   }
 
-  private static int weight(SliceBlockId id) {
-    return Math.max(WEIGHT_MIN, id.length());
+  private int weight(SliceBlockId id) {
+    return Math.max(weightMin, id.length());
   }
 }

@@ -40,12 +40,13 @@ import org.jspecify.annotations.Nullable;
  * block. Concurrent loads of the same block share one fetch.
  */
 public final class TieredBlockCache implements BlockCache {
+  private static final int CORES = Runtime.getRuntime().availableProcessors();
+
   /**
    * The most data that the disk cache can deliver at once: one block for each core, because
    * verifying a block's checksums occupies a core.
    */
-  private static final long DISK_READ_BYTES_MAX =
-      (long) Runtime.getRuntime().availableProcessors() * SliceBlockId.BYTES_MAX;
+  private static final long DISK_READ_BYTES_MAX = (long) CORES * SliceBlockId.BYTES_MAX;
 
   private final MemoryTier memory;
   private final @Nullable DiskTier disk;
@@ -102,7 +103,7 @@ public final class TieredBlockCache implements BlockCache {
         new LocalTierState(pool, memory, disk, id -> isDuplicate(id, options.loadedToMemcached()));
     this.policy = new ReadPolicy(state);
     this.flights = new SingleFlight(thread -> disk != null && disk.isStuck(thread));
-    this.scheduler = new BackgroundFetchScheduler(options.prefetchThreads());
+    this.scheduler = new BackgroundFetchScheduler(options.prefetchThreads(), CORES);
     this.prefetcher =
         new Prefetcher(
             scheduler,

@@ -11,7 +11,7 @@ import org.junit.jupiter.api.Test;
 class BackgroundFetchSchedulerTest {
   private static final long MILLI = 1_000_000;
 
-  private final BackgroundFetchScheduler scheduler = new BackgroundFetchScheduler(4096);
+  private BackgroundFetchScheduler scheduler = new BackgroundFetchScheduler(4096, 128);
   private final Deque<SliceBlockId> inFlight = new ArrayDeque<>();
 
   private void submit(int count, int bytes) {
@@ -61,6 +61,29 @@ class BackgroundFetchSchedulerTest {
   void more_small_blocks_than_large_ones_are_in_flight() {
     submit(1000, 100_000);
     assertThat(inFlight).hasSize(128);
+  }
+
+  @Test
+  void on_two_cores_small_blocks_do_not_queue_for_the_cpu() {
+    scheduler = new BackgroundFetchScheduler(256, 2);
+    submit(4000, 1000);
+    for (int i = 0; i < 3000; i++) {
+      long nanos = Math.max(30, inFlight.size()) * MILLI; // the cores finish 1,000 a second
+      SliceBlockId id = inFlight.remove();
+      scheduler.recordDownload(id, 0, nanos);
+      scheduler.done(id);
+      assertThat(inFlight).hasSizeBetween(16, 100);
+    }
+  }
+
+  @Test
+  void on_two_cores_a_distant_store_still_gets_hundreds_of_small_requests() {
+    scheduler = new BackgroundFetchScheduler(256, 2);
+    submit(4000, 1000);
+    for (int i = 0; i < 3; i++) {
+      roundTrip(i, 300 * MILLI);
+    }
+    assertThat(inFlight).hasSize(256);
   }
 
   @Test

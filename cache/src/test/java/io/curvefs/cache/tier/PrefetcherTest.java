@@ -57,7 +57,7 @@ class PrefetcherTest {
     HangingFile file = new HangingFile();
     Prefetcher prefetcher =
         new Prefetcher(
-            new BackgroundFetchScheduler(1), 1, id -> file.read(), Duration.ofMillis(50));
+            new BackgroundFetchScheduler(1, 1), 1, id -> file.read(), Duration.ofMillis(50));
     prefetcher.submit(new SliceBlockId(1, 0, 1));
     Threads.await(reading);
     prefetcher.close();
