@@ -1,6 +1,7 @@
 package io.curvefs.runtime.libc;
 
 import jnr.ffi.LibraryLoader;
+import jnr.ffi.annotations.IgnoreError;
 import jnr.ffi.annotations.In;
 import jnr.ffi.annotations.Out;
 
@@ -163,8 +164,9 @@ public interface LibC {
 
   int setxattr(@In byte[] path, String name, @In byte[] value, long size, int flags);
 
-  /** The time is seconds and nanoseconds. */
-  int clock_gettime(int clock, @Out long[] time);
+  /** Stores seconds and nanoseconds at the address. */
+  @IgnoreError
+  int clock_gettime(int clock, long timeAddress);
 
   long sysconf(int name);
 

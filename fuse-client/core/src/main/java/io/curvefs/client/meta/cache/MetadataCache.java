@@ -178,6 +178,16 @@ public final class MetadataCache {
     return page != null && page.entries().stream().allMatch(this::hasFreshInode) ? page : null;
   }
 
+  /** Like {@link #page}, but only if leases cover the listing and the inodes of the page. */
+  public @Nullable DirectoryPage leasedPage(InodeId directory, ByteString after) {
+    DirectoryPage page = directories.page(directory, after, Long.MAX_VALUE); // rules out a walk
+    return page != null && page.entries().stream().allMatch(this::hasLeasedInode) ? page : null;
+  }
+
+  private boolean hasLeasedInode(DirectoryEntry entry) {
+    return inodes.staysLeased(new InodeId(entry.getDentry().getChild()), 0);
+  }
+
   private boolean hasFreshInode(DirectoryEntry entry) {
     CachedInode inode = inodes.get(new InodeId(entry.getDentry().getChild()));
     return inode != null && expiry.isFresh(inode);

@@ -283,6 +283,11 @@ public final class NamespaceClient implements FileAttributeCache {
    */
   public DirectoryPage list(InodeId directory, ByteString after, ListingState listing)
       throws ErrorCodeException {
+    DirectoryPage leased = cache.leasedPage(directory, after);
+    if (leased != null) { // nothing needs revalidating, which would decode the page a second time
+      cache.touch(listing);
+      return leased;
+    }
     revalidator.beforeListing(directory, after);
     return directories.list(directory, after, listing);
   }
