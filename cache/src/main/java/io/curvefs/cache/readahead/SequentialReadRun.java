@@ -22,6 +22,9 @@ final class SequentialReadRun {
   /** Fewer reads may be one large record, or adjacent by chance. */
   private static final int READS_MIN = 3;
 
+  /** Linux answers a record just above its window of 512 KiB with three requests of that size. */
+  private static final long RECORD_WITH_READ_AHEAD_BYTES = READS_MIN * (512L << 10);
+
   long start;
   long end;
 
@@ -91,7 +94,7 @@ final class SequentialReadRun {
     if (grows) {
       backward = other.end <= end;
       wasEverBackward |= backward || other.wasEverBackward;
-      reads = Math.min(READS_MIN, reads + other.reads);
+      reads = Math.min(READS_MIN + 1, reads + other.reads);
     }
     start = Math.min(start, other.start);
     end = Math.max(end, other.end);
@@ -108,7 +111,8 @@ final class SequentialReadRun {
 
   /** Whether it is longer than a record, and so is likely to continue. */
   boolean isLong() {
-    return isDense() && covered >= LONG_BYTES && (start == 0 || reads >= READS_MIN);
+    int readsMin = covered > RECORD_WITH_READ_AHEAD_BYTES ? READS_MIN : READS_MIN + 1;
+    return isDense() && covered >= LONG_BYTES && (start == 0 || reads >= readsMin);
   }
 
   private boolean isDense() {

@@ -95,6 +95,12 @@ class ReadAheadPlannerTest {
   }
 
   @Test
+  void a_record_with_two_windows_of_the_kernel_is_no_stream_until_a_further_read() {
+    assertThat(reader.read(200 * MIB, MIB / 2, 3, MIB / 2)).isZero();
+    assertThat(reader.read(200 * MIB + 3 * MIB / 2, MIB / 2)).isPositive();
+  }
+
+  @Test
   void random_reads_and_page_faults_request_nothing() {
     Random random = new Random(11);
     Reader large = new Reader(100 * GIB, WINDOW, GIB);

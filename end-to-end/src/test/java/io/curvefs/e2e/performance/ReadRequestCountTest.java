@@ -242,8 +242,8 @@ class ReadRequestCountTest {
                 }
               }
             });
-    // The kernel runs ahead of a reader too, by 128 KiB.
-    assertThat(served).isBetween(3.0 * length, 3.0 * 2 * length);
+    // The kernel reads ahead too, by up to two windows of 512 KiB.
+    assertThat(served).isBetween(3.0 * length, 3.0 * 3 * length);
 
     MountControlClient.containing(reader.root()).dropMemory();
     assertThat(cost(DISK_HITS, () -> assertThat(Files.readAllBytes(file)).isEqualTo(content)))
