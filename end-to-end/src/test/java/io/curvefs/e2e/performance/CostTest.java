@@ -41,7 +41,10 @@ class CostTest {
   /** What the kernel has been told it knows for longer than any machine takes for a test. */
   private static final String[] LONG_TIMEOUTS = {"attr_timeout=3600", "entry_timeout=3600"};
 
-  /** The most requests of each type for each step on a tree. */
+  /**
+   * The most requests of each type for each step on a tree. Most kernels fetch a directory's mode
+   * again after each removal in it, on any FUSE file system.
+   */
   private static final String TREE_LIMITS =
       """
       unpack kernel.LOOKUP=240 kernel.SETATTR=204 kernel.GETXATTR=140 kernel.GETATTR=32
@@ -49,7 +52,7 @@ class CostTest {
       unpack rpc.CREATE=68 rpc.COMMIT=64 rpc.SET_ATTRIBUTES=12 entries=148
       read kernel.LOOKUP=88 kernel.OPEN=64 kernel.READ=64 kernel.RELEASE=72 kernel.READDIR=12 entries=0
       list kernel.LOOKUP=12 kernel.READDIR=12 entries=0
-      remove kernel.LOOKUP=32 kernel.UNLINK=64 kernel.GETATTR=16 kernel.READDIR=16
+      remove kernel.LOOKUP=32 kernel.UNLINK=64 kernel.GETATTR=80 kernel.READDIR=16
       remove kernel.OPENDIR=12 kernel.RELEASEDIR=12 rpc.UNLINK=64 entries=72
       """;
 
