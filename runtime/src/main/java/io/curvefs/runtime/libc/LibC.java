@@ -1,7 +1,6 @@
 package io.curvefs.runtime.libc;
 
 import jnr.ffi.LibraryLoader;
-import jnr.ffi.annotations.IgnoreError;
 import jnr.ffi.annotations.In;
 import jnr.ffi.annotations.Out;
 
@@ -164,9 +163,8 @@ public interface LibC {
 
   int setxattr(@In byte[] path, String name, @In byte[] value, long size, int flags);
 
-  /** Stores seconds and nanoseconds at the address. */
-  @IgnoreError
-  int clock_gettime(int clock, long timeAddress);
+  /** The time is seconds and nanoseconds. */
+  int clock_gettime(int clock, @Out long[] time);
 
   long sysconf(int name);
 

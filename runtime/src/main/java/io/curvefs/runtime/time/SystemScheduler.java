@@ -21,18 +21,11 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.random.RandomGenerator;
-import jnr.ffi.Memory;
-import jnr.ffi.Pointer;
 import org.jspecify.annotations.Nullable;
 
 /** See {@link Scheduler#SYSTEM}. */
 final class SystemScheduler implements Scheduler {
   private static final int CLOCK_BOOTTIME = 7;
-
-  /** Every use of a lease reads the boot clock, and passing an array would double its cost. */
-  private static final ThreadLocal<Pointer> TIMESPEC =
-      ThreadLocal.withInitial(
-          () -> Memory.allocateDirect(jnr.ffi.Runtime.getSystemRuntime(), 2 * Long.BYTES));
 
   /** Initialized on first use, because loading the provider delays the start of a command. */
   private static final class Entropy {
@@ -53,9 +46,9 @@ final class SystemScheduler implements Scheduler {
 
   @Override
   public long bootNanos() {
-    Pointer time = TIMESPEC.get();
-    LibC.INSTANCE.clock_gettime(CLOCK_BOOTTIME, time.address());
-    return TimeUnit.SECONDS.toNanos(time.getLongLong(0)) + time.getLongLong(Long.BYTES);
+    long[] time = new long[2];
+    LibC.INSTANCE.clock_gettime(CLOCK_BOOTTIME, time);
+    return TimeUnit.SECONDS.toNanos(time[0]) + time[1];
   }
 
   @Override
