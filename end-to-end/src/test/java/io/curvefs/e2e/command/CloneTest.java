@@ -96,6 +96,38 @@ class CloneTest {
     Await.until("the end of objects", GONE_MAX, () -> objects().stream().noneMatch(gone::contains));
   }
 
+  /** The worker is stopped, so that both requests are sent before either has a reply. */
+  @Test
+  void copy_file_range_still_shares_data_if_a_mounts_first_calls_were_concurrent() {
+    Shell.bash(one.root(), "mkdir first; head -c 1M /dev/urandom > first/source");
+    Mount fresh = cluster.mount(one.fileSystem());
+    Shell.bash(
+        fresh.path("first"),
+        """
+        python3 - %d <<'END'
+        import os, signal, sys, threading
+        source, worker = os.open('source', os.O_RDONLY), int(sys.argv[1])
+        copies = [os.open(name, os.O_WRONLY | os.O_CREAT) for name in 'abc']
+        def clone(copy):
+            assert os.copy_file_range(source, copy, 1 << 20, 0, 0) == 1 << 20
+        threads = [threading.Thread(target=clone, args=(copy,)) for copy in copies[:2]]
+        os.kill(worker, signal.SIGSTOP)
+        for thread in threads:
+            thread.start()
+            thread.join(0.5)
+        os.kill(worker, signal.SIGCONT)
+        for thread in threads:
+            thread.join()
+        clone(copies[2])
+        END
+        """
+            .formatted(fresh.pid()));
+
+    assertThat(fresh.counted(MOVED)).isZero();
+    fresh.unmount();
+    Shell.bash(one.path("first"), "for copy in a b c; do cmp source $copy; done");
+  }
+
   @Test
   void a_clone_is_like_its_original_in_everything_and_moves_no_byte() {
     Shell.bash(

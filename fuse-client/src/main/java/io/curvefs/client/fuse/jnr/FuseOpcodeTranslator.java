@@ -25,6 +25,12 @@ final class FuseOpcodeTranslator {
   private static final int LSEEK = 46;
   private static final int COPY_FILE_RANGE = 47;
 
+  /**
+   * Linux 6.18 tries this opcode first. If two concurrent requests are rejected, it stops sending
+   * either opcode. The body is the same, and so is the reply for less than 4 GiB.
+   */
+  static final int COPY_FILE_RANGE_64 = 53;
+
   private static final int HEADER_BYTES = 40;
 
   /** The first field of struct fuse_setattr_in. */
@@ -79,7 +85,7 @@ final class FuseOpcodeTranslator {
         return RENAME2_MORE_BYTES;
       }
       case LSEEK -> NativeMemory.putInt(request + OPCODE, BMAP);
-      case COPY_FILE_RANGE -> NativeMemory.putInt(request + OPCODE, ACCESS);
+      case COPY_FILE_RANGE, COPY_FILE_RANGE_64 -> NativeMemory.putInt(request + OPCODE, ACCESS);
       case SETATTR -> now.clearsSetuid = takeFlag(request + SETATTR_VALID, FATTR_KILL_SUIDGID);
       case WRITE -> now.clearsSetuid = takeFlag(request + WRITE_FLAGS, WRITE_KILL_SUIDGID);
       default -> {

@@ -126,7 +126,8 @@ final class InFlightFuseRequests {
     private boolean mayBeOvertaken;
 
     private InFlightRequest(long header, boolean isReplayed) {
-      opcode = NativeMemory.getInt(header + OPCODE);
+      int sent = NativeMemory.getInt(header + OPCODE);
+      opcode = sent == FuseOpcodeTranslator.COPY_FILE_RANGE_64 ? COPY_FILE_RANGE : sent;
       unique = NativeMemory.getLong(header + UNIQUE);
       node = NativeMemory.getLong(header + NODE);
       thread = NativeMemory.getInt(header + PID);
