@@ -299,18 +299,10 @@ class BalanceCommandTest {
       }
 
       assertThat(run.exit()).as(run.err()).isZero();
-      assertThat(spread(meta, 0)).as("inodes after%n%s", run.out()).isLessThan(1.3);
-      // A run keeps to its plan, so it does not undo an election that has moved a leader meanwhile.
-      if (spread(meta, 1) >= 1.5) {
-        run = InspectionFixture.run("balance", "run", "--wait", "--no-split", meta);
-      }
-      assertThat(spread(meta, 1)).as("led inodes after%n%s", run).isLessThan(1.5);
+      JsonNode spreads = InspectionFixture.run("balance", "plan", "--json", meta).json();
+      assertThat(spreads.at("/spreads/0/now").asDouble()).as("inodes").isLessThan(1.3);
+      assertThat(spreads.at("/spreads/1/now").asDouble()).as("led inodes").isLessThan(1.5);
     }
-  }
-
-  private static double spread(String meta, int index) {
-    JsonNode plan = InspectionFixture.run("balance", "plan", "--json", meta).json();
-    return plan.at("/spreads/" + index + "/now").asDouble();
   }
 
   /** As it says itself. */

@@ -69,6 +69,7 @@ final class BalanceRunner {
       StepSchedule schedule,
       Map<ServerId, String> servers,
       Set<RaftGroupId> unsettledGroups,
+      Map<RaftGroupId, GroupView> plannedGroups,
       int failures) {}
 
   private final LeaderTerm term;
@@ -246,6 +247,7 @@ final class BalanceRunner {
             new StepSchedule(plan.steps()),
             serverStates(tables, picture),
             unsettledGroups(picture),
+            picture.after(plan.steps()).groupsById(),
             term.balance().failed().size());
     progress = null;
     term.balance().setSplitsAhead(plan.hasSplits());
@@ -368,7 +370,20 @@ final class BalanceRunner {
                 .filter(group -> !unsettled.contains(group))
                 .map(group -> "group " + group + " is available again"))
         .findFirst()
-        .orElse(null);
+        .orElseGet(
+            () -> current.schedule().remaining().isEmpty() ? election(current, picture) : null);
+  }
+
+  /** Describes an election that has undone a part of a finished plan, or returns null. */
+  private static @Nullable String election(Attempt finished, ClusterPlacementState picture) {
+    for (GroupView group : picture.groups()) {
+      GroupView planned = finished.plannedGroups().get(group.id());
+      ServerId leader = group.leader();
+      if (planned != null && leader != null && !leader.equals(planned.leader())) {
+        return "group " + group.id() + " has elected server " + leader;
+      }
+    }
+    return null;
   }
 
   /** Returns the groups that a plan has to leave as they are. */
