@@ -165,9 +165,17 @@ class SplitTest {
       Path retired = cluster.dataDirectory(1).resolve("groups/5");
       Await.until("the deletion of the retired group", SOON, () -> !Files.exists(retired));
       cluster.metaserver(1).kill();
+      assertRebuildsWithoutTheLog(cluster);
       cluster.startMetaserver(1);
       checkAndRemoveEverything(cluster, 20 * 5);
     }
+  }
+
+  /** The deleted parents must not be needed, even if the log with the splits' commits is lost. */
+  private static void assertRebuildsWithoutTheLog(Cluster cluster) {
+    Shell.bash(cluster.directory(), "cp -a metaserver-1 damaged; rm -r damaged/groups/log");
+    Path data = cluster.directory().resolve("damaged");
+    InProcessCommand.curvefs("cluster", "rebuild", "--data-dir", data, "--dry-run").ok();
   }
 
   /** The delays are only printed, because they depend on the machine. */

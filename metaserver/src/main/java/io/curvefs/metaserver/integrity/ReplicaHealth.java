@@ -82,6 +82,12 @@ public final class ReplicaHealth {
     }
   }
 
+  /** Whether the last finished check has found that a replica differs from another one. */
+  public boolean differs(int group) {
+    WatchedReplica replica = running.get(group);
+    return replica != null && replica.status().getDiffersMillis() != 0;
+  }
+
   /** Describes the running and the damaged replicas. */
   public List<ReplicaIntegrity> all() {
     List<ReplicaIntegrity> stopped = damaged.all();

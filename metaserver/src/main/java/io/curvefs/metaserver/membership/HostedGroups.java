@@ -5,6 +5,7 @@ import io.curvefs.id.RaftGroupId;
 import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.table.CoordinatorStateMachine;
+import io.curvefs.metaserver.coordinator.table.CoordinatorTables;
 import io.curvefs.metaserver.group.CommittedTransactions;
 import io.curvefs.metaserver.group.ForegroundLoad;
 import io.curvefs.metaserver.group.LeaderState;
@@ -30,6 +31,7 @@ import io.curvefs.metaserver.store.RowView.Row;
 import io.curvefs.metaserver.store.SplitKeys;
 import io.curvefs.proto.CoordinatorOutcome;
 import io.curvefs.proto.GroupLoad;
+import io.curvefs.proto.GroupSplit;
 import io.curvefs.proto.Outcome;
 import io.curvefs.proto.Partition;
 import io.curvefs.proto.SealGroup;
@@ -242,13 +244,30 @@ public final class HostedGroups implements AutoCloseable {
       throws IOException {
     directory.markRetired(retired);
     for (RaftGroupId id : retired) {
-      if (!closed && directory.has(id) && !isInUse.test(id)) {
+      if (!closed && directory.has(id) && !isInUse.test(id) && tryFlushSplit(id)) {
         stop(id);
         delete(id);
         health.damaged().forget(id);
         log.info("group {} has been split, and its replica was removed from this server", id);
       }
     }
+  }
+
+  /**
+   * Returns false until this server's replica of the coordinator, if it has one, has applied a
+   * split. A rebuild from that replica, even without its log, then never needs the parent.
+   */
+  private boolean tryFlushSplit(RaftGroupId parent) {
+    RaftGroupReplica<CoordinatorOutcome> local = coordinatorGroup;
+    if (local == null) {
+      return true;
+    }
+    GroupSplit split = new CoordinatorTables(local.rows()).split(parent.value());
+    if (split == null || !split.getDone()) {
+      return false;
+    }
+    local.flushRows();
+    return true;
   }
 
   DamagedReplicas damaged() {
@@ -327,6 +346,7 @@ public final class HostedGroups implements AutoCloseable {
     return Stream.concat(
             Stream.ofNullable(coordinatorGroup).map(group -> replica(group).build()),
             groups.values().stream().map(HostedGroups::loadWithPartitions))
+        .map(load -> load.toBuilder().setDiffers(health.differs(load.getGroup())).build())
         .toList();
   }
 

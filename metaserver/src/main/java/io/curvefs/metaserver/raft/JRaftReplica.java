@@ -354,6 +354,11 @@ final class JRaftReplica<O> implements RaftGroupReplica<O> {
   }
 
   @Override
+  public void flushRows() {
+    store.flush();
+  }
+
+  @Override
   public void verifyFiles(LongConsumer onRead) throws IOException {
     files.verify(onRead);
   }

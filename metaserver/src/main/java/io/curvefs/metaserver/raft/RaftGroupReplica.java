@@ -198,6 +198,9 @@ public interface RaftGroupReplica<O> extends AutoCloseable {
   /** Returns the memory and disk usage of the rows. */
   ReplicaRowStore.SizeStats storeStats();
 
+  /** Blocks until the current {@link #rows} are on disk, and no longer depend on the log. */
+  void flushRows();
+
   /**
    * Verifies the files of the rows and of the Raft snapshot, without delaying writes.
    *

@@ -468,6 +468,11 @@ final class SimulatedReplica<O> implements RaftGroupReplica<O> {
   }
 
   @Override
+  public void flushRows() {
+    disk.flushed = store.checkpoint();
+  }
+
+  @Override
   public void verifyFiles(LongConsumer onRead) {} // a simulated disk has no files
 
   @Override

@@ -34,6 +34,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.LongSupplier;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -175,6 +176,14 @@ public final class ServerReports {
   public synchronized boolean hasReplica(int server, int group) {
     Report report = reports.get(server);
     return report != null && report.groups.containsKey(group);
+  }
+
+  /** Returns whether any member's latest report says that its replica differs from another. */
+  public synchronized boolean replicasDiffer(int group, List<Integer> members) {
+    return members.stream()
+        .flatMap(server -> Stream.ofNullable(reports.get(server)))
+        .flatMap(report -> Stream.ofNullable(report.groups.get(group)))
+        .anyMatch(GroupLoad::getDiffers);
   }
 
   /** Returns the disk space of all replicas in a server's latest report. */

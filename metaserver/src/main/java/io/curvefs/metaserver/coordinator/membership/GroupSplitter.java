@@ -106,6 +106,11 @@ public final class GroupSplitter extends PeriodicCoordinatorJob {
               older.get(0).getHost(),
               older.size() == 1 ? "" : ", like " + (older.size() - 1) + " more,");
     }
+    // The children would forget the difference, and a copy of a wrong replica could then outvote.
+    if (term.reports().replicasDiffer(group, tables.membersOf(group))) {
+      return "the replicas of group %d differ: 'curvefs cluster check' says what to do"
+          .formatted(group);
+    }
     return hasSoundReplicas(term.reports().picture(tables, List.of()), new RaftGroupId(group))
         ? null
         : "group %d needs one replica or at least three, and all must be running and up to date: 'curvefs cluster' shows what is missing"

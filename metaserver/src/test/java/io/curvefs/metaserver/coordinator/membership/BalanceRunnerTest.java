@@ -81,6 +81,7 @@ class BalanceRunnerTest {
   private long hotRequests;
 
   private long hotRequestsTotal;
+  private volatile boolean server2Differs;
   private volatile boolean transfersFail;
   private volatile boolean movesHang;
   private volatile boolean splitsHang;
@@ -207,6 +208,7 @@ class BalanceRunnerTest {
     List<Integer> owners = tables.fileSystem(1).getPartitionGroupsList();
     for (int group : groups) {
       GroupLoad.Builder load = beat.addGroupsBuilder().setGroup(group).setLastIndex(100);
+      load.setDiffers(server2Differs && id == 2);
       List<Integer> living = tables.membersOf(group).stream().filter(up::contains).toList();
       int leader = leaders.getOrDefault(group, 0);
       load.setLeader(
@@ -288,6 +290,20 @@ class BalanceRunnerTest {
   }
 
   @Test
+  void a_run_spreads_the_leaders_again_if_elections_have_moved_them_meanwhile() throws Exception {
+    run(true);
+    while (status().getPlannedCount() > 0) {
+      pass(1);
+    }
+    leaders.replaceAll((group, leader) -> 1);
+
+    BalanceReply after = finish();
+
+    assertThat(after.getDeviationsList()).singleElement().asString().contains("has elected");
+    assertThat(after.getServersList()).map(ServerBalance::getLedInodes).allMatch(led -> led > 5000);
+  }
+
+  @Test
   void neither_an_older_command_nor_the_default_settings_split_a_group() throws Exception {
     run(false);
     finish();
@@ -337,6 +353,17 @@ class BalanceRunnerTest {
 
     assertThat(finish().getDeviationsList()).anyMatch(why -> why.endsWith("can be split now"));
     assertThat(coordinator.tables().splits()).isNotEmpty();
+  }
+
+  @Test
+  void no_group_is_split_while_its_replicas_differ() throws Exception {
+    server2Differs = true;
+    pass(1);
+
+    BalanceReply plan = plan();
+
+    assertThat(plan.getObstaclesList()).isNotEmpty().allMatch(why -> why.contains("differ"));
+    assertThat(plan.getPlannedList()).noneMatch(step -> step.getKind() == BalanceStep.Kind.SPLIT);
   }
 
   @Test
