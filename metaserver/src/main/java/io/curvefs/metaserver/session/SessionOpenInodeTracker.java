@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Tracks which sessions have which inodes open, for one leader term. Opens from before the term are
@@ -44,6 +45,10 @@ public final class SessionOpenInodeTracker {
    */
   @GuardedBy("this")
   private final Map<FileKey, Long> retained = new HashMap<>();
+
+  /** When a session last timed out, while its mount may still return with any file open. */
+  @GuardedBy("this")
+  private @Nullable Long timedOutAt;
 
   /**
    * Files that cannot be opened, with the number of in-flight changes that require them to stay
@@ -179,7 +184,7 @@ public final class SessionOpenInodeTracker {
   /** Whether the session holds the file open, and certainly no other does. */
   public synchronized boolean isOpenOnlyBy(FileKey file, SessionId session) {
     return unreported.isEmpty()
-        && !retained.containsKey(file)
+        && timedOutAt == null
         && opens.getOrDefault(file, 0) == 1
         && isOpenBy(file, session);
   }
@@ -209,6 +214,7 @@ public final class SessionOpenInodeTracker {
     List<FileKey> files = openBy(session).stream().filter(which).toList();
     synchronized (this) {
       files.forEach(file -> retained.put(file, nowNanos));
+      timedOutAt = nowNanos;
     }
   }
 
@@ -219,6 +225,9 @@ public final class SessionOpenInodeTracker {
   /** Closes the files that have been retained for the given time. */
   public synchronized void releaseRetained(long nowNanos, Duration retention) {
     retained.values().removeIf(since -> nowNanos - since >= retention.toNanos());
+    if (timedOutAt != null && nowNanos - timedOutAt >= retention.toNanos()) {
+      timedOutAt = null;
+    }
   }
 
   public synchronized void removeSession(SessionId session) {

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.InodeId;
 import io.curvefs.id.SessionId;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
@@ -37,6 +38,19 @@ class SessionOpenInodeTrackerTest {
     opens.unblockOpens(FILE);
     assertThat(opens.open(FILE, ONE, 1)).isTrue();
     assertThat(opens.tryBlockOpens(FILE)).isFalse();
+  }
+
+  @Test
+  void no_file_is_private_while_a_mount_whose_session_has_timed_out_may_return() {
+    opens.open(FILE, ONE, 1);
+    opens.open(FILE, TWO, 1);
+    opens.retain(TWO, file -> false, 0);
+    opens.removeSession(TWO);
+
+    opens.releaseRetained(9, Duration.ofNanos(10));
+    assertThat(opens.isOpenOnlyBy(FILE, ONE)).isFalse();
+    opens.releaseRetained(10, Duration.ofNanos(10));
+    assertThat(opens.isOpenOnlyBy(FILE, ONE)).isTrue();
   }
 
   @Test

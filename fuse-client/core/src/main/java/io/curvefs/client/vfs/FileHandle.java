@@ -189,7 +189,7 @@ final class FileHandle {
     if (isReadOnly()) {
       return; // a reader neither waits for the data of writers nor gets their errors
     }
-    // After a crash of the worker, only the writer's handle would learn that the data is lost.
+    // A loss after this close fails all reads; see OpenFiles.requireWholeIfNameless.
     if (file.isPrivate && file.unreleased.get() == 1) {
       throwIfDataDropped();
       return;

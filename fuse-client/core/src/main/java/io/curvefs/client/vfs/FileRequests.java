@@ -96,6 +96,7 @@ public final class FileRequests {
           Attributes found = attributesEvenIfRemoved(inode, false);
           staleReads.checkLinked(found, () -> files.find(inode) != null);
           vfs.snapshots().rejectIfDeleted(found);
+          files.requireWholeIfNameless(found);
           return found;
         });
   }
@@ -123,6 +124,7 @@ public final class FileRequests {
           }
           Attributes found = attributesEvenIfRemoved(inode, open != null);
           vfs.snapshots().rejectIfDeleted(found);
+          files.requireWholeIfNameless(found);
           return found;
         });
   }

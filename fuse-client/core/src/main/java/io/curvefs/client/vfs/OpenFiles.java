@@ -120,6 +120,7 @@ final class OpenFiles {
       shared.data.setBypassesJournal(true);
     }
     if (saved.hasLostData()) {
+      shared.inheritsLoss = true;
       losses.incrementAndGet();
     }
     handles.inherit(saved.handle(), newHandle(shared, null, saved.generation(), saved));
@@ -483,6 +484,18 @@ final class OpenFiles {
       // Nobody can read the data that could not be flushed.
     }
     throw new ErrorCodeException(ErrorCode.ENOENT);
+  }
+
+  /**
+   * Fails if a file without a name has lost dirty data. Its close may have succeeded without a
+   * flush, so its readers would otherwise take the rest for the whole file.
+   */
+  void requireWholeIfNameless(Attributes known) throws ErrorCodeException {
+    SharedFileState shared = known.nlink() == 0 ? files.get(known.id()) : null;
+    if (shared != null
+        && (shared.inheritsLoss || (shared.isPrivate && shared.data.failures() > 0))) {
+      throw FileIo.dataDropped(known.id());
+    }
   }
 
   int count() {

@@ -24,6 +24,9 @@ final class SharedFileState {
    */
   volatile boolean isPrivate;
 
+  /** Whether an earlier worker has lost dirty data of the file. */
+  volatile boolean inheritsLoss;
+
   /** Handles that have written to the file. */
   final Set<FileHandle> writers = ConcurrentHashMap.newKeySet();
 

@@ -1,0 +1,53 @@
+package io.curvefs.e2e.mount;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.e2e.fixture.Mount;
+import io.curvefs.e2e.fixture.Python;
+import io.curvefs.e2e.fixture.SharedCluster;
+import io.curvefs.e2e.fixture.Storage;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** The close of a temporary file does not flush, so a later loss must not pass unnoticed. */
+@Timeout(300)
+@Tag("extended")
+class NamelessFileCrashTest {
+  private static final String JOB =
+      """
+      import os
+      def temporary(path, sync):
+          file = os.open(path, os.O_RDWR | os.O_CREAT)
+          os.unlink(path)
+          os.write(file, b'x' * 1_000_000)
+          sync(file)
+          os.close(os.dup(file))
+          return file
+      def reopened(file):
+          with open(f'/proc/self/fd/{file}', 'rb') as again:
+              return again.read().count(b'x')
+      def same(file):
+          os.posix_fadvise(file, 0, 0, os.POSIX_FADV_DONTNEED)
+          return os.pread(file, 1 << 20, 0).count(b'x')
+      """;
+
+  @Test
+  void a_temporary_file_is_whole_or_unreadable_after_a_crash_of_the_worker() {
+    Mount mount = SharedCluster.get().mount(SharedCluster.newFileSystem(Storage.BUCKET));
+    try (Python job = new Python(JOB)) {
+      job.run("synced = temporary('%s', os.fsync)".formatted(mount.path("synced")));
+      job.run("closed = temporary('%s', id)".formatted(mount.path("closed")));
+
+      mount.killWorker();
+      mount.awaitServing();
+
+      // On a slow machine, the background flush can precede the crash.
+      assertThat(job.ask("reopened(closed)")).isIn("EIO", "1000000");
+      assertThat(job.ask("same(closed)")).isIn("EIO", "1000000");
+      assertThat(job.ask("reopened(synced), same(synced)")).isEqualTo("(1000000, 1000000)");
+    } finally {
+      mount.forget();
+    }
+  }
+}
