@@ -27,6 +27,7 @@ final class FuseXattrHandlers {
   private final XattrHandler xattrs;
   private final FuseReplies replies;
   private final FuseRequestRunner requests;
+  private final MappedPageSync pageSync;
   private final boolean acls;
 
   /**
@@ -36,7 +37,12 @@ final class FuseXattrHandlers {
    *     set
    */
   FuseXattrHandlers(
-      XattrHandler xattrs, FuseReplies replies, FuseRequestRunner requests, boolean acls) {
+      XattrHandler xattrs,
+      FuseReplies replies,
+      FuseRequestRunner requests,
+      MappedPageSync pageSync,
+      boolean acls) {
+    this.pageSync = pageSync;
     this.acls = acls;
     this.xattrs = xattrs;
     this.replies = replies;
@@ -116,7 +122,11 @@ final class FuseXattrHandlers {
   }
 
   private void removexattr(long request, long inode, long nameAddress) throws IOException {
-    xattrs.remove(replies.credentials(request), requests.inode(inode), name(nameAddress));
+    // Linux removes a file's capabilities before any truncation, even one that only resets its
+    // length.
+    if (pageSync.openedBy(replies, request) == null) {
+      xattrs.remove(replies.credentials(request), requests.inode(inode), name(nameAddress));
+    }
     replies.done(request);
   }
 

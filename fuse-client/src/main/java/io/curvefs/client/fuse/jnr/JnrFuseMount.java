@@ -154,7 +154,8 @@ public final class JnrFuseMount {
       new FuseLockCallbacks(vfs.locks(), replies, inFlight, metrics).install(callbacks);
     }
     new FuseFileRangeCallbacks(vfs, replies, requests, newer).install(callbacks);
-    new FuseXattrHandlers(vfs.xattrs(), replies, requests, options.acls()).install(callbacks);
+    new FuseXattrHandlers(vfs.xattrs(), replies, requests, kernel.pageSync, options.acls())
+        .install(callbacks);
     new FuseOperations(
             vfs,
             replies,

@@ -101,17 +101,19 @@ final class MappedPageSync {
           long thread = NativeThreads.currentId();
           byThread.put(thread, inode);
           int descriptor = LibC.INSTANCE.open(path, LibC.O_CLOEXEC | flags, 0);
-          byThread.remove(thread);
           opened.complete(descriptor >= 0);
           if (descriptor >= 0) {
             use.accept(descriptor);
             LibC.INSTANCE.close(descriptor);
           }
+          byThread.remove(thread);
         },
         threads);
   }
 
-  /** Returns the file that a request's caller is opening for a sync; null for any other caller. */
+  /**
+   * Returns the file that a request's caller is opening or using here; null for any other caller.
+   */
   @Nullable InodeId openedBy(FuseReplies replies, long request) {
     return byThread.isEmpty() ? null : byThread.get((long) replies.callerThread(request));
   }
