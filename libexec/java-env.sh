@@ -250,6 +250,9 @@ curvefs_java() {
     -Dsun.jnu.encoding=UTF-8 -Dio.netty.tryReflectionSetAccessible=false --enable-native-access=ALL-UNNAMED
     -Dcurvefs.home="$CURVEFS_HOME" "${compiler[@]+"${compiler[@]}"}")
   flags+=(-Dsun.net.inetaddr.ttl=5) # S3 spreads its load by changing its addresses; the default is 30 s
+  # The JVM prints its warnings to standard output, where they would break --json. It warns about its performance counters
+  # whenever containers share /tmp.
+  flags+=(-Xlog:all=off:stdout '-Xlog:all=warning,perf+memops=off:stderr')
   user_selects_collector || flags+=("${collector[@]}")
   archive=$(class_archive "$java" "$CURVEFS_LIB")
   # The archive needs compressed object pointers, which ZGC and heaps of about 32 GiB or more do not have.

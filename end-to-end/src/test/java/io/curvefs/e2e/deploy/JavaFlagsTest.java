@@ -171,6 +171,15 @@ class JavaFlagsTest {
     }
   }
 
+  @Test
+  void a_warning_of_the_jvm_stays_out_of_standard_output() {
+    String warned = "CURVEFS_JAVA_FLAGS=-Xmx256m -Xmn512m";
+    Shell.Result version = Shell.run("env", warned, Checkout.CURVEFS, "--version").ok();
+
+    assertThat(version.out()).startsWith("curvefs ").hasLineCount(1);
+    assertThat(version.err()).contains("MaxNewSize");
+  }
+
   /** Cores and MiB on a host of 128 cores and 1 TiB that has these files, as name and content. */
   private static String usable(Path root, String... files) throws IOException {
     Files.createDirectories(root.resolve("proc/self"));
