@@ -34,6 +34,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
@@ -173,10 +174,12 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
    * Completes the waiters of ended moves. Uses the rows, because the response to the entry that
    * ended a move may have been lost.
    */
-  private void completeWaiters(CoordinatorTables tables) {
+  private void completeWaiters() {
+    // A move that begins after the rows are read would look superseded, so its waiter is left out.
+    Map<Long, CompletableFuture<ReplicaMove>> earlier = new TreeMap<>(waiting);
     Map<Long, ReplicaMove> moves =
-        tables.moves().stream().collect(Collectors.toMap(ReplicaMove::getEpoch, move -> move));
-    waiting.forEach(
+        coordinator.tables().moves().stream().collect(Collectors.toMap(ReplicaMove::getEpoch, move -> move));
+    earlier.forEach(
         (epoch, end) -> {
           ReplicaMove move = moves.get(epoch);
           if (move != null && move.getState() == ReplicaMove.State.RUNNING) {
@@ -225,7 +228,7 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
     for (ReplicaMove move : running) {
       JobStepRunner.attempt(text(move), () -> advance(reign, move));
     }
-    completeWaiters(coordinator.tables());
+    completeWaiters();
   }
 
   private void advance(LeaderTerm reign, ReplicaMove move) throws IOException {
