@@ -6,6 +6,7 @@ import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Python;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Storage;
+import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -27,6 +28,12 @@ class NamelessFileCrashTest {
       def reopened(file):
           with open(f'/proc/self/fd/{file}', 'rb') as again:
               return again.read().count(b'x')
+      def after_chmod(file):
+          os.fchmod(file, 0o600)
+          return same(file)
+      def copied(file, path):
+          with open(path, 'wb') as copy:
+              return os.copy_file_range(file, copy.fileno(), 1 << 20, 0, 0)
       def same(file):
           os.posix_fadvise(file, 0, 0, os.POSIX_FADV_DONTNEED)
           return os.pread(file, 1 << 20, 0).count(b'x')
@@ -38,14 +45,27 @@ class NamelessFileCrashTest {
     try (Python job = new Python(JOB)) {
       job.run("synced = temporary('%s', os.fsync)".formatted(mount.path("synced")));
       job.run("closed = temporary('%s', id)".formatted(mount.path("closed")));
+      job.run("named = '%s'".formatted(mount.path("named")));
+      job.run("writer = os.open(named, os.O_RDWR | os.O_CREAT); os.write(writer, b'lost')");
 
       mount.killWorker();
       mount.awaitServing();
 
       // On a slow machine, the background flush can precede the crash.
-      assertThat(job.ask("reopened(closed)")).isIn("EIO", "1000000");
-      assertThat(job.ask("same(closed)")).isIn("EIO", "1000000");
+      for (String read :
+          List.of(
+              "reopened(closed)",
+              "same(closed)",
+              "after_chmod(closed)",
+              "os.lseek(closed, 0, os.SEEK_HOLE)",
+              "copied(closed, '%s')".formatted(mount.path("copy")))) {
+        assertThat(job.ask(read)).as(read).isIn("EIO", "1000000");
+      }
       assertThat(job.ask("reopened(synced), same(synced)")).isEqualTo("(1000000, 1000000)");
+      // A file that has lost data while it had a name is readable as before.
+      job.run(
+          "again = os.open(named, os.O_RDWR | os.O_TRUNC); os.write(again, b'xx'); os.unlink(named)");
+      assertThat(job.ask("same(again)")).isEqualTo("2");
     } finally {
       mount.forget();
     }

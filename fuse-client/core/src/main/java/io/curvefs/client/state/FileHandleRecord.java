@@ -26,6 +26,7 @@ public record FileHandleRecord(StateRecord record) {
   private static final int BYPASSES_JOURNAL = 7;
   private static final int OPENER = 8;
   private static final int FIRST_WRITER = 9;
+  private static final int IS_PRIVATE = 10;
 
   public static FileHandleRecord add(
       MountState state, InodeId inode, long handle, int generation, boolean writable) {
@@ -135,6 +136,15 @@ public record FileHandleRecord(StateRecord record) {
 
   public void setFirstWriter(int thread) {
     record.set(FIRST_WRITER, thread);
+  }
+
+  /** Whether the handle has written to a file without a name, whose close does not flush. */
+  public boolean isPrivate() {
+    return record.get(IS_PRIVATE) != 0;
+  }
+
+  public void markPrivate() {
+    record.set(IS_PRIVATE, 1);
   }
 
   public void remove() {

@@ -157,6 +157,7 @@ final class FileHandle {
         saved.markWritten();
       }
       file.writers.add(this);
+      recordIfPrivate();
     }
     DirtyFileRecord dirty = file.dirty;
     if (dirty != null) {
@@ -171,6 +172,13 @@ final class FileHandle {
     closeFailed = false;
     if (refusesWrites.getAsBoolean()) {
       flush(); // the final flush may have missed this write
+    }
+  }
+
+  /** Lets the next worker know that a close of this writer may not have flushed. */
+  void recordIfPrivate() {
+    if (file.isPrivate && saved != null) {
+      saved.markPrivate();
     }
   }
 
@@ -189,7 +197,7 @@ final class FileHandle {
     if (isReadOnly()) {
       return; // a reader neither waits for the data of writers nor gets their errors
     }
-    // A loss after this close fails all reads; see OpenFiles.requireWholeIfNameless.
+    // A loss after this close fails all reads; see SharedFileState.isIncomplete.
     if (file.isPrivate && file.unreleased.get() == 1) {
       throwIfDataDropped();
       return;

@@ -120,7 +120,9 @@ final class OpenFiles {
       shared.data.setBypassesJournal(true);
     }
     if (saved.hasLostData()) {
-      shared.inheritsLoss = true;
+      if (saved.isPrivate()) {
+        shared.inheritsPrivateLoss = true;
+      }
       losses.incrementAndGet();
     }
     handles.inherit(saved.handle(), newHandle(shared, null, saved.generation(), saved));
@@ -455,7 +457,8 @@ final class OpenFiles {
   /** The last release of a private file discards the data that is not being uploaded yet. */
   private void beginRelease(SharedFileState file) {
     synchronized (stripes.of(file.data.inode())) {
-      if (file.unreleased.decrementAndGet() == 0 && file.isPrivate && file.data.isDirty()) {
+      if (file.unreleased.decrementAndGet() == 0
+          && ((file.isPrivate && file.data.isDirty()) || file.isIncomplete())) {
         discarded.put(file.data.inode(), true);
         file.data.discardDirty();
       }
@@ -467,6 +470,7 @@ final class OpenFiles {
     SharedFileState shared = files.get(inode);
     if (shared != null) {
       shared.isPrivate = true;
+      shared.writers.forEach(FileHandle::recordIfPrivate);
     }
   }
 
@@ -486,15 +490,11 @@ final class OpenFiles {
     throw new ErrorCodeException(ErrorCode.ENOENT);
   }
 
-  /**
-   * Fails if a file without a name has lost dirty data. Its close may have succeeded without a
-   * flush, so its readers would otherwise take the rest for the whole file.
-   */
-  void requireWholeIfNameless(Attributes known) throws ErrorCodeException {
-    SharedFileState shared = known.nlink() == 0 ? files.get(known.id()) : null;
-    if (shared != null
-        && (shared.inheritsLoss || (shared.isPrivate && shared.data.failures() > 0))) {
-      throw FileIo.dataDropped(known.id());
+  /** Fails with EIO if the file is {@linkplain SharedFileState#isIncomplete incomplete}. */
+  void requireComplete(InodeId inode) throws ErrorCodeException {
+    SharedFileState shared = files.get(inode);
+    if (shared != null && shared.isIncomplete()) {
+      throw FileIo.dataDropped(inode);
     }
   }
 

@@ -24,8 +24,8 @@ final class SharedFileState {
    */
   volatile boolean isPrivate;
 
-  /** Whether an earlier worker has lost dirty data of the file. */
-  volatile boolean inheritsLoss;
+  /** Whether the file was private in an earlier worker, which has lost dirty data of it. */
+  volatile boolean inheritsPrivateLoss;
 
   /** Handles that have written to the file. */
   final Set<FileHandle> writers = ConcurrentHashMap.newKeySet();
@@ -55,5 +55,13 @@ final class SharedFileState {
     this.programs = programs;
     this.progress = progress;
     this.data = data;
+  }
+
+  /**
+   * Whether a private file has lost dirty data. Its close may have succeeded without a flush, so
+   * only an error keeps its readers from taking the rest for the whole file.
+   */
+  boolean isIncomplete() {
+    return inheritsPrivateLoss || (isPrivate && data.failures() > 0);
   }
 }
