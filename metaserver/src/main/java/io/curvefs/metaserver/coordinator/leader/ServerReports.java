@@ -34,7 +34,6 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.LongSupplier;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -180,10 +179,14 @@ public final class ServerReports {
 
   /** Returns whether any member's latest report says that its replica differs from another. */
   public synchronized boolean replicasDiffer(int group, List<Integer> members) {
-    return members.stream()
-        .flatMap(server -> Stream.ofNullable(reports.get(server)))
-        .flatMap(report -> Stream.ofNullable(report.groups.get(group)))
-        .anyMatch(GroupLoad::getDiffers);
+    for (int server : members) {
+      Report report = reports.get(server);
+      GroupLoad replica = report == null ? null : report.groups.get(group);
+      if (replica != null && replica.getDiffers()) {
+        return true;
+      }
+    }
+    return false;
   }
 
   /** Returns the disk space of all replicas in a server's latest report. */

@@ -178,7 +178,8 @@ public final class ReplicaMover extends PeriodicCoordinatorJob {
     // A move that begins after the rows are read would look superseded, so its waiter is left out.
     Map<Long, CompletableFuture<ReplicaMove>> earlier = new TreeMap<>(waiting);
     Map<Long, ReplicaMove> moves =
-        coordinator.tables().moves().stream().collect(Collectors.toMap(ReplicaMove::getEpoch, move -> move));
+        coordinator.tables().moves().stream()
+            .collect(Collectors.toMap(ReplicaMove::getEpoch, move -> move));
     earlier.forEach(
         (epoch, end) -> {
           ReplicaMove move = moves.get(epoch);
