@@ -47,6 +47,7 @@ record PermittedGrowth(String pattern, long max, String limit) {
               10_000,
               "NamespaceClient.REMOVED_KEPT"),
           mount("KernelNodes.\\w+|StateRecord", 1 << 17, "KernelNodes.NODES_MAX"),
+          mount("AttributeCachePolicy.Listing", 1 << 17, "KernelNodes.NODES_MAX"),
           mount("PrivateDirectories.Directory", 1 << 14, "PrivateDirectories.DIRECTORIES_MAX"),
           mount("WritebackSelector.Entry", 262_139, "WritebackSelector.ENTRIES"),
           mount("PendingDataGate.Required|PendingDataLog.Name", 10_000, "FILES_MAX of each"),

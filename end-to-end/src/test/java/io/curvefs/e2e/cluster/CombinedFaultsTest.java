@@ -188,13 +188,19 @@ class CombinedFaultsTest {
           if (status.exit() != 0) {
             return status;
           }
-          var groups = JsonMapper.shared().readTree(status.out()).get("groups").valueStream();
-          List<Integer> filled =
-              groups
-                  .filter(group -> group.get("inodes").asLong() > 0)
-                  .map(group -> group.get("id").asInt())
-                  .toList();
-          return cluster.balance("split", filled.get(random.nextInt(filled.size())));
+          List<Integer> groups = new ArrayList<>();
+          for (var group : JsonMapper.shared().readTree(status.out()).get("groups")) {
+            if (group.get("inodes").asLong() > 0) {
+              groups.add(group.get("id").asInt());
+            }
+          }
+          Collections.shuffle(groups, random);
+          // A group with one partition cannot be split, and in the end all groups are like that.
+          return groups.stream()
+              .map(group -> cluster.balance("split", group))
+              .filter(result -> !result.err().contains("of its 1 partitions"))
+              .findFirst()
+              .orElse(status);
         });
   }
 
