@@ -19,7 +19,10 @@ record PermittedGrowth(String pattern, long max, String limit) {
           new PermittedGrowth("stored table 81 rows", SLOTS, "a reply for each request slot"),
           server("RecentRefusals.Refusal|ErrorCodeException", SLOTS, "one for each request slot"),
           server("AppliedIndexSample", 3 * 4096, "QuarantineReleaser.SAMPLES_MAX"),
-          server("InodeAllocator.PartitionKey", 2 * 24, "two for each partition"),
+          new PermittedGrowth(
+              "metaserver series", 1250, "a kind of request or entry adds its own once"),
+          server("InodeAllocator.PartitionKey", 2 * 48, "two for each partition"),
+          server("InodeRangeLeaseHolders|RangeKey", 3 << 14, "LeasedRanges.rangesMax"),
           server("RecentClones.\\w+|proto.Slice", 3 << 16, "RecentClones.WEIGHT_MAX"),
           server("CachedRow", 4 << 15, "RowCache.SLOTS_LOG2"),
           server("SkippedRange", 4 * 256, "one for each table"),
