@@ -251,8 +251,10 @@ curvefs_java() {
     -Dcurvefs.home="$CURVEFS_HOME" "${compiler[@]+"${compiler[@]}"}")
   flags+=(-Dsun.net.inetaddr.ttl=5) # S3 spreads its load by changing its addresses; the default is 30 s
   # The JVM prints its warnings to standard output, where they would break --json. It warns about its performance counters
-  # whenever containers share /tmp.
-  flags+=(-Xlog:all=off:stdout '-Xlog:all=warning,perf+memops=off:stderr')
+  # whenever containers share /tmp. These flags would override the logging that the user has set in the JVM's own variables.
+  if [[ ! "${JAVA_TOOL_OPTIONS:-} ${JDK_JAVA_OPTIONS:-}" =~ -Xlog|-verbose|PrintGC ]]; then
+    flags+=(-Xlog:all=off:stdout '-Xlog:all=warning,perf+memops=off:stderr')
+  fi
   user_selects_collector || flags+=("${collector[@]}")
   archive=$(class_archive "$java" "$CURVEFS_LIB")
   # The archive needs compressed object pointers, which ZGC and heaps of about 32 GiB or more do not have.

@@ -180,6 +180,13 @@ class JavaFlagsTest {
     assertThat(version.err()).contains("MaxNewSize");
   }
 
+  @Test
+  void the_user_may_log_to_standard_output() {
+    String logged = "JAVA_TOOL_OPTIONS=-Xlog:gc";
+
+    assertThat(Shell.run("env", logged, Checkout.CURVEFS, "--version").ok().out()).contains("[gc");
+  }
+
   /** Cores and MiB on a host of 128 cores and 1 TiB that has these files, as name and content. */
   private static String usable(Path root, String... files) throws IOException {
     Files.createDirectories(root.resolve("proc/self"));
