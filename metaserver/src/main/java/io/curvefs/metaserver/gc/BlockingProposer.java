@@ -1,5 +1,6 @@
 package io.curvefs.metaserver.gc;
 
+import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.error.ErrorCode;
 import io.curvefs.error.ErrorCodeException;
 import io.curvefs.id.RaftGroupId;
@@ -22,7 +23,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 
 /** Proposes log entries for background tasks and waits for their outcomes. */
-final class BlockingProposer {
+public final class BlockingProposer {
   private static final Duration TIMEOUT = Duration.ofSeconds(30);
   static final Duration REMOTE_TIMEOUT = Duration.ofSeconds(5);
 
@@ -90,7 +91,8 @@ final class BlockingProposer {
     return answers;
   }
 
-  static <T> T await(Scheduler scheduler, RaftGroupId group, CompletableFuture<T> answer)
+  @CanIgnoreReturnValue
+  public static <T> T await(Scheduler scheduler, RaftGroupId group, CompletableFuture<T> answer)
       throws ErrorCodeException {
     try {
       return scheduler.await(answer, TIMEOUT);

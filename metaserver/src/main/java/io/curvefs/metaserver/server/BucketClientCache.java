@@ -74,11 +74,13 @@ final class BucketClientCache
   }
 
   /**
-   * Like {@link #ofOwned}, but also fails while the bucket has a later history. A stale row can
-   * only make the cluster's own newest backup look like one, which delays the deletion until the
-   * row is current.
+   * Like {@link #ofOwned}, but also fails while the bucket has a later history.
+   *
+   * @param fileSystem may be stale, so that the cluster's own newest backup looks like one
+   * @param current asks the coordinator for the row; it is called only to rule that out
    */
-  ObjectStore forDeletion(FileSystem fileSystem) throws IOException {
+  ObjectStore forDeletion(FileSystem fileSystem, BackupHistory.RowSource current)
+      throws IOException {
     ObjectStore store = ofOwned(fileSystem);
     long now = clock.nanoTime();
     String knownUpTo = BackupHistory.knownUpTo(fileSystem);
@@ -86,9 +88,10 @@ final class BucketClientCache
     if (check == null
         || !check.knownUpTo.equals(knownUpTo)
         || now - check.nanos >= BucketOwnership.LEASE.toNanos()) {
-      check =
-          new HistoryCheck(
-              knownUpTo, now, BackupHistory.findLater(store, () -> fileSystem).isPresent());
+      boolean foundLater =
+          BackupHistory.findLater(store, () -> fileSystem).isPresent()
+              && BackupHistory.findLater(store, current).isPresent();
+      check = new HistoryCheck(knownUpTo, now, foundLater);
       historyChecks.put(fileSystem.getId(), check);
     }
     if (check.foundLater) {

@@ -10,6 +10,7 @@ import io.curvefs.metaserver.backup.DataDirectoryRestorer;
 import io.curvefs.metaserver.backup.MetadataSnapshot;
 import io.curvefs.metaserver.coordinator.leader.Coordinator;
 import io.curvefs.metaserver.coordinator.table.ServerFeatures;
+import io.curvefs.metaserver.gc.BlockingProposer;
 import io.curvefs.metaserver.gc.HoldReader;
 import io.curvefs.metaserver.gc.InlineBlockUploader;
 import io.curvefs.metaserver.gc.MaintenanceScheduler;
@@ -316,7 +317,14 @@ public final class MetaServer implements AutoCloseable {
                 finisher,
                 work,
                 new CurrentBuckets(buckets::ofOwned, map, work),
-                buckets::forDeletion,
+                row ->
+                    buckets.forDeletion(
+                        row,
+                        () -> {
+                          BlockingProposer.await(
+                              scheduler, RaftGroupId.COORDINATOR, heartbeats.refresh());
+                          return map.fileSystem(row.getId());
+                        }),
                 new SliceCopier(scheduler, resources.add(scheduler.newCachedPool("slice-copy"))),
                 groupPort,
                 HoldReader.of(leaders),

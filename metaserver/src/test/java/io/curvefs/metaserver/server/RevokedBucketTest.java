@@ -2,6 +2,7 @@ package io.curvefs.metaserver.server;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.fail;
 
 import io.curvefs.objectstore.BackupKeys;
 import io.curvefs.objectstore.testing.MemoryS3Server;
@@ -38,6 +39,26 @@ class RevokedBucketTest {
       fileSystem.getBucketBackupBuilder().setStarted(backup);
       assertThat(buckets.deleteBatch(fileSystem.build())).isTrue();
       assertThat(s3.bucket("data").keys()).isEmpty();
+    }
+  }
+
+  @Test
+  void a_backup_that_a_stale_row_lacks_delays_garbage_collection_only_if_it_is_not_our_own()
+      throws IOException {
+    try (MemoryS3Server s3 = MemoryS3Server.start();
+        BucketClientCache owner = new BucketClientCache(ServerEnvironment.SYSTEM, () -> "old");
+        BucketClientCache restored = new BucketClientCache(ServerEnvironment.SYSTEM, () -> "old")) {
+      FileSystem stale = in(s3);
+      String backup = "20261228T211900.123Z";
+      s3.bucket("data").put(new BackupKeys(stale.getUuid()).manifest(backup), "\0");
+      FileSystem.Builder current = stale.toBuilder();
+      current.getBucketBackupBuilder().setStarted(backup);
+
+      assertThat(owner.forDeletion(stale, current::build)).isSameAs(owner.of(stale));
+      assertThatThrownBy(() -> restored.forDeletion(stale, () -> stale))
+          .hasMessageContaining("later history");
+      assertThat(restored.forDeletion(current.build(), () -> fail("asked the coordinator")))
+          .isSameAs(restored.of(stale));
     }
   }
 
