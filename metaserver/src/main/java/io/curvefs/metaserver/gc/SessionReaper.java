@@ -46,6 +46,8 @@ record SessionReaper(
       // A session row of an expired session was left by an admission entry that arrived late.
       if (ReplyCache.isExpired(group.rows(), session.value())
           || !isLive(group.scheduler(), session)) {
+        // This can overtake the coordinator's report that the session has timed out.
+        leadership.retainRemovedFiles(session, group.rows(), group.scheduler().nanoTime());
         BlockingProposer.propose(
             group,
             leadership,

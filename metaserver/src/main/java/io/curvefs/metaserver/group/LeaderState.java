@@ -14,9 +14,11 @@ import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.space.FreeBlockAllocator;
 import io.curvefs.metaserver.state.ChangedInodes;
 import io.curvefs.metaserver.state.FileLockRows;
+import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.ReplyCache;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.store.RowView;
+import io.curvefs.proto.Inode;
 import io.curvefs.proto.PreparedTransaction;
 import io.curvefs.proto.TransactionId;
 import io.curvefs.runtime.time.Scheduler;
@@ -235,6 +237,21 @@ public final class LeaderState {
   /** Returns whether a session's pins have delayed another session since the last call. */
   public boolean takeHasDelayed(SessionId session) {
     return delayingSessions.remove(session);
+  }
+
+  /**
+   * Keeps the removed files that an ended session has open, because its mount may return. That
+   * includes those in the trash, which can be purged at any time. Call before the session's expiry
+   * is proposed, unless its mount is known to have closed it.
+   */
+  public void retainRemovedFiles(SessionId session, RowView rows, long nowNanos) {
+    opens.retain(
+        session,
+        file -> {
+          Inode inode = new NamespaceRows(rows, file.fileSystem()).inode(file.inode());
+          return inode != null && inode.getNlink() == 0;
+        },
+        nowNanos);
   }
 
   /** Removes the leases and open files of an ended session. */

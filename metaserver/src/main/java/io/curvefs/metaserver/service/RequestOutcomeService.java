@@ -52,6 +52,7 @@ record RequestOutcomeService(PartitionPlacement placement, SessionLivenessQuery 
 
   private CompletableFuture<Outcome> expire(
       MetadataRaftGroup group, LeaderState leadership, SessionId session) {
+    leadership.retainRemovedFiles(session, group.rows(), group.scheduler().nanoTime());
     LogEntry.Builder entry =
         LogEntry.newBuilder()
             .setExpireSession(

@@ -7,7 +7,6 @@ import io.curvefs.id.SessionId;
 import io.curvefs.metaserver.group.InlineUploadQueue;
 import io.curvefs.metaserver.group.LeaderState;
 import io.curvefs.metaserver.group.MetadataRaftGroup;
-import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.state.NamespaceRows;
 import io.curvefs.metaserver.state.PendingWriteRows;
 import io.curvefs.metaserver.state.TransactionLocks;
@@ -82,9 +81,7 @@ public final class ParticipantRequestHandler {
       case EXPIRE_SESSION -> {
         SessionId session = new SessionId(request.getExpireSession().getSession());
         if (request.getTimedOut()) {
-          leadership
-              .opens()
-              .retain(session, file -> isOrphan(group, file), group.scheduler().nanoTime());
+          leadership.retainRemovedFiles(session, group.rows(), group.scheduler().nanoTime());
         }
         yield propose(group, leadership, entry.setExpireSession(request.getExpireSession()))
             .whenComplete((reply, failure) -> leadership.removeSession(session));
@@ -146,10 +143,6 @@ public final class ParticipantRequestHandler {
     return queue == null
         ? CompletableFuture.completedFuture(reply)
         : queue.uploadsInFlight().thenApply(ended -> reply);
-  }
-
-  private static boolean isOrphan(MetadataRaftGroup group, SessionOpenInodeTracker.FileKey file) {
-    return group.rows().get(RowKeys.orphan(file.fileSystem(), file.inode().value())) != null;
   }
 
   /** The order of updates is known for one term, so a request is valid only in that term. */

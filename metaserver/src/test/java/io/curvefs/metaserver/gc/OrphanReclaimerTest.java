@@ -8,19 +8,25 @@ import io.curvefs.metaserver.session.SessionOpenInodeTracker;
 import io.curvefs.metaserver.store.RowKeys;
 import io.curvefs.metaserver.testing.LocalGroup;
 import io.curvefs.metaserver.transaction.ParticipantRequestHandler;
+import io.curvefs.proto.AdmitSession;
 import io.curvefs.proto.ChangeLinks;
 import io.curvefs.proto.Effect;
+import io.curvefs.proto.EmptyTrash;
 import io.curvefs.proto.ExpireSession;
 import io.curvefs.proto.FileType;
 import io.curvefs.proto.Inode;
 import io.curvefs.proto.InsertInode;
+import io.curvefs.proto.LogEntry;
 import io.curvefs.proto.ParticipateRequest;
+import io.curvefs.proto.Trashed;
 import io.curvefs.runtime.time.Scheduler;
+import io.curvefs.runtime.time.WallClock;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -126,6 +132,48 @@ class OrphanReclaimerTest {
         SessionOpenInodeTracker.RETENTION);
     round();
     assertThat(isOrphan(11)).isFalse();
+  }
+
+  @Test
+  void an_open_file_that_leaves_the_trash_after_the_timeout_waits_for_its_mount_too()
+      throws Exception {
+    for (int inode : List.of(10, 11)) {
+      Inode.Builder file = Inode.newBuilder().setId(inode).setType(FileType.REGULAR).setNlink(1);
+      Trashed.Builder item = Trashed.newBuilder().setParent(InodeId.ROOT.value()).setTime(1);
+      local.apply(
+          Effect.newBuilder().setInsertInode(InsertInode.newBuilder().setInode(file)),
+          Effect.newBuilder()
+              .setChangeLinks(
+                  ChangeLinks.newBuilder().setInode(inode).setDelta(-1).setTrash(item)));
+    }
+    local.leadership().opens().open(file(10), SESSION, 1);
+
+    expire(SESSION, true);
+    local.apply(
+        Effect.newBuilder()
+            .setEmptyTrash(EmptyTrash.newBuilder().setUntil(1).addInodes(10).addInodes(11)));
+    assertThat(Stream.of(10, 11).filter(this::isOrphan)).containsExactly(10, 11);
+    round();
+
+    assertThat(Stream.of(10, 11).filter(this::isOrphan)).containsExactly(10);
+  }
+
+  @Test
+  void orphans_wait_for_their_mount_if_the_group_notices_the_timeout_before_it_is_told()
+      throws Exception {
+    local.apply(
+        LogEntry.newBuilder()
+            .setAdmitSession(AdmitSession.newBuilder().setSession(SESSION.value())));
+    orphans(10, 2);
+    local.leadership().opens().open(file(10), SESSION, 1);
+
+    new SessionReaper(
+            session -> CompletableFuture.completedFuture(false), () -> true, WallClock.SYSTEM)
+        .expire(local.group(), local.leadership());
+    expire(SESSION, true);
+    round();
+
+    assertThat(Stream.of(10, 11).filter(this::isOrphan)).containsExactly(10);
   }
 
   @Test
