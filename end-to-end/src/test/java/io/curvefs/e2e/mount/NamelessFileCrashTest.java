@@ -2,11 +2,14 @@ package io.curvefs.e2e.mount;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.curvefs.e2e.fixture.Await;
 import io.curvefs.e2e.fixture.Mount;
 import io.curvefs.e2e.fixture.Python;
 import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Storage;
+import java.time.Duration;
 import java.util.List;
+import java.util.function.Predicate;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -39,12 +42,17 @@ class NamelessFileCrashTest {
           return os.pread(file, 1 << 20, 0).count(b'x')
       """;
 
+  private static final Predicate<String> RELEASES =
+      name -> name.matches("(?i)curvefs\\.fuse\\.[a-z.]*(?<!seconds)\\{.*=release}");
+
   @Test
   void a_temporary_file_is_whole_or_unreadable_after_a_crash_of_the_worker() {
     Mount mount = SharedCluster.get().mount(SharedCluster.newFileSystem(Storage.BUCKET));
     try (Python job = new Python(JOB)) {
       job.run("synced = temporary('%s', os.fsync)".formatted(mount.path("synced")));
       job.run("closed = temporary('%s', id)".formatted(mount.path("closed")));
+      job.run("parent = temporary('%s', id)".formatted(mount.path("shared")));
+      job.run("reader = os.open(f'/proc/self/fd/{parent}', os.O_RDONLY)");
       job.run("named = '%s'".formatted(mount.path("named")));
       job.run("writer = os.open(named, os.O_RDWR | os.O_CREAT); os.write(writer, b'lost')");
 
@@ -66,6 +74,14 @@ class NamelessFileCrashTest {
       job.run(
           "again = os.open(named, os.O_RDWR | os.O_TRUNC); os.write(again, b'xx'); os.unlink(named)");
       assertThat(job.ask("same(again)")).isEqualTo("2");
+
+      // The loss outlives the writer's descriptor and another worker.
+      double releases = mount.counted(RELEASES);
+      assertThat(job.ask("os.close(parent)")).isIn("EIO", "ok");
+      Await.until("the release", Duration.ofSeconds(30), () -> mount.counted(RELEASES) > releases);
+      mount.killWorker();
+      mount.awaitServing();
+      assertThat(job.ask("same(reader)")).isIn("EIO", "1000000");
     } finally {
       mount.forget();
     }

@@ -138,7 +138,7 @@ public record FileHandleRecord(StateRecord record) {
     record.set(FIRST_WRITER, thread);
   }
 
-  /** Whether the handle has written to a file without a name, whose close does not flush. */
+  /** Whether the handle is of a file without a name, whose close may not have flushed its data. */
   public boolean isPrivate() {
     return record.get(IS_PRIVATE) != 0;
   }

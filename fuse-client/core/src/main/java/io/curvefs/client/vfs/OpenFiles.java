@@ -408,6 +408,7 @@ final class OpenFiles {
   void release(long handle) throws IOException {
     FileHandle released = handles.remove(handle);
     if (released.saved != null) {
+      passOnPrivateMarks(released.file);
       released.cached.beforeRelease();
       released.saved.remove();
     }
@@ -450,6 +451,25 @@ final class OpenFiles {
       }
       if (isUnmapped) {
         meta.mappedFiles().update(inode);
+      }
+    }
+  }
+
+  /**
+   * A new worker learns from the handles' records that a file is {@linkplain
+   * SharedFileState#isIncomplete incomplete}. Only its writers' records say that it is private, so
+   * the other handles take that over before one is released.
+   */
+  private void passOnPrivateMarks(SharedFileState file) {
+    if ((!file.isPrivate && !file.inheritsPrivateLoss) || file.unreleased.get() == 1) {
+      return;
+    }
+    for (FileHandle other : handles.values()) {
+      if (other.saved != null && other.file.equals(file)) {
+        other.saved.markPrivate();
+        if (file.isIncomplete()) {
+          other.saved.markLostData();
+        }
       }
     }
   }
