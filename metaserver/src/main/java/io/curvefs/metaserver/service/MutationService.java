@@ -463,7 +463,12 @@ record MutationService(
 
     private SessionOpenInodeTracker.@Nullable FileKey openBeforeOthersSeeIt(
         LeaderState leadership, MutationPlan plan) {
-      return plan.replyValue() == null ? null : openIfRequested(leadership, plan.replyValue());
+      SessionOpenInodeTracker.FileKey file =
+          plan.replyValue() == null ? null : openIfRequested(leadership, plan.replyValue());
+      if (file != null) {
+        leadership.opens().markNew(file);
+      }
+      return file;
     }
 
     /**

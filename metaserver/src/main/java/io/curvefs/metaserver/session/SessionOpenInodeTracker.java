@@ -11,7 +11,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Predicate;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Tracks which sessions have which inodes open, for one leader term. Opens from before the term are
@@ -46,9 +45,13 @@ public final class SessionOpenInodeTracker {
   @GuardedBy("this")
   private final Map<FileKey, Long> retained = new HashMap<>();
 
-  /** When a session last timed out, while its mount may still return with any file open. */
+  /**
+   * The open files that were created in this term, and after the last timeout of a session. Any
+   * other file may still be open in a mount that has lost its session, and that can return at any
+   * time.
+   */
   @GuardedBy("this")
-  private @Nullable Long timedOutAt;
+  private final Set<FileKey> withKnownOpens = new HashSet<>();
 
   /**
    * Files that cannot be opened, with the number of in-flight changes that require them to stay
@@ -102,6 +105,13 @@ public final class SessionOpenInodeTracker {
     return true;
   }
 
+  /** Records that an open file is about to be created, so that no other mount knows it yet. */
+  public synchronized void markNew(FileKey file) {
+    if (opens.containsKey(file)) {
+      withKnownOpens.add(file);
+    }
+  }
+
   /**
    * Records several opens of a session.
    *
@@ -130,6 +140,7 @@ public final class SessionOpenInodeTracker {
     if (opens.computeIfPresent(file, (f, sessions) -> sessions == 1 ? null : sessions - 1)
         == null) {
       orphanChecks.remove(file);
+      withKnownOpens.remove(file);
     }
   }
 
@@ -171,7 +182,9 @@ public final class SessionOpenInodeTracker {
       unreported.remove(session);
     }
     withFullReport.add(session);
+    List<FileKey> known = held.keySet().stream().filter(withKnownOpens::contains).toList();
     closeAll(session, upTo);
+    withKnownOpens.addAll(known);
     held.keySet().forEach(retained::remove);
     return open(session, held);
   }
@@ -181,10 +194,10 @@ public final class SessionOpenInodeTracker {
     return bySession.getOrDefault(session, Map.of()).containsKey(file);
   }
 
-  /** Whether the session holds the file open, and certainly no other does. */
+  /** Whether the session holds the file open, and certainly no other mount does. */
   public synchronized boolean isOpenOnlyBy(FileKey file, SessionId session) {
     return unreported.isEmpty()
-        && timedOutAt == null
+        && withKnownOpens.contains(file)
         && opens.getOrDefault(file, 0) == 1
         && isOpenBy(file, session);
   }
@@ -214,7 +227,7 @@ public final class SessionOpenInodeTracker {
     List<FileKey> files = openBy(session).stream().filter(which).toList();
     synchronized (this) {
       files.forEach(file -> retained.put(file, nowNanos));
-      timedOutAt = nowNanos;
+      withKnownOpens.clear();
     }
   }
 
@@ -225,9 +238,6 @@ public final class SessionOpenInodeTracker {
   /** Closes the files that have been retained for the given time. */
   public synchronized void releaseRetained(long nowNanos, Duration retention) {
     retained.values().removeIf(since -> nowNanos - since >= retention.toNanos());
-    if (timedOutAt != null && nowNanos - timedOutAt >= retention.toNanos()) {
-      timedOutAt = null;
-    }
   }
 
   public synchronized void removeSession(SessionId session) {

@@ -25,6 +25,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
@@ -46,8 +47,11 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
   private final Coordinator coordinator;
   private final JobStepRunner steps;
 
-  /** Ended sessions whose lease expired on this server. Their mounts may reconnect. */
-  private final Set<Integer> timedOut = new HashSet<>();
+  /**
+   * The sessions that their mounts have closed on this server. The mount of any other ended session
+   * may reconnect.
+   */
+  private final Set<Integer> unmounted = ConcurrentHashMap.newKeySet();
 
   public SessionExpiryJob(
       Coordinator coordinator,
@@ -57,6 +61,11 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
     super(thread);
     this.coordinator = coordinator;
     this.steps = new JobStepRunner(coordinator, groups, clock);
+  }
+
+  /** Records that a mount is closing its session. Any thread may call this, before the proposal. */
+  void onUnmount(int session) {
+    unmounted.add(session);
   }
 
   @Override
@@ -76,8 +85,12 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
         reign.leases().expired(),
         batch -> JobStepRunner.attempt("sessions " + batch, () -> close(reign, batch)));
     Set<Integer> unresponsive = new HashSet<>();
+    // Read first: a session that is neither live now nor ended afterwards has been purged.
+    Set<Integer> purged = new HashSet<>(unmounted);
+    purged.removeIf(tables::isLive);
     List<Integer> ended = tables.endedSessions().stream().map(Session::getId).toList();
-    timedOut.retainAll(Set.copyOf(ended));
+    ended.forEach(purged::remove);
+    unmounted.removeAll(purged);
     inBatches(
         ended,
         batch ->
@@ -99,7 +112,6 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
         .forEach(known -> reign.lost().add(known.getFileSystem()));
     for (SessionId session : expired) {
       log.info("session {} expired: no heartbeat for {}", session, coordinator.sessionLease());
-      timedOut.add(session.value());
     }
     steps.proposeAll(
         reign,
@@ -126,7 +138,7 @@ public final class SessionExpiryJob extends PeriodicCoordinatorJob {
     for (int session : sessions) {
       ParticipateRequest.Builder expire =
           ParticipateRequest.newBuilder()
-              .setTimedOut(timedOut.contains(session))
+              .setTimedOut(!unmounted.contains(session))
               .setExpireSession(
                   ReplyCache.expiry(session, tables.haveSessionRecovery(), coordinator.now()));
       for (GroupInfo group : groups) {

@@ -186,6 +186,7 @@ public record SessionRequestHandler(
       LeaderTerm leaderTerm, CloseSessionRequest request) {
     int session = request.getSession();
     SiteRequestHandler.count(leaderTerm, coordinator.tables(), session, request.getSiteReads());
+    expiry.onUnmount(session);
     return coordinator
         .propose(
             leaderTerm,

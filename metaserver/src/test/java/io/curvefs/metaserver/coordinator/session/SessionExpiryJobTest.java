@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.curvefs.id.RaftGroupId;
 import io.curvefs.metaserver.coordinator.CoordinatorFixture;
+import io.curvefs.proto.CloseSession;
+import io.curvefs.proto.CoordinatorChange;
 import io.curvefs.proto.ParticipateReply;
 import io.curvefs.proto.ParticipateRequest;
 import io.curvefs.runtime.rpc.Deadline;
@@ -19,10 +21,14 @@ import org.junit.jupiter.api.Timeout;
 class SessionExpiryJobTest extends CoordinatorFixture {
   private final CompletableFuture<ParticipateReply> response = new CompletableFuture<>();
   private final Set<Integer> inFlight = ConcurrentHashMap.newKeySet();
+  private final Set<Integer> timedOut = ConcurrentHashMap.newKeySet();
 
   @Override
   protected CompletableFuture<ParticipateReply> ask(
       RaftGroupId group, ParticipateRequest request, Deadline deadline) {
+    if (request.getTimedOut()) {
+      timedOut.add(request.getExpireSession().getSession());
+    }
     if (request.hasExpireSession() && group.value() == 1 && brokenGroups.isEmpty()) {
       inFlight.add(request.getExpireSession().getSession());
       return response;
@@ -44,5 +50,23 @@ class SessionExpiryJobTest extends CoordinatorFixture {
     response.complete(ParticipateReply.getDefaultInstance());
     until(() -> coordinator.tables().endedSessions().isEmpty());
     assertThat(inFlight).hasSize(70);
+    assertThat(timedOut).isEmpty();
+  }
+
+  @Test
+  void a_session_that_an_earlier_leader_has_ended_counts_as_timed_out() throws Exception {
+    create("a");
+    int session = open("a");
+    response.complete(ParticipateReply.getDefaultInstance());
+
+    coordinator
+        .propose(
+            coordinator.leaderTerm(),
+            CoordinatorChange.newBuilder()
+                .setCloseSession(CloseSession.newBuilder().setId(session)))
+        .get();
+
+    until(() -> coordinator.tables().endedSessions().isEmpty());
+    assertThat(timedOut).containsExactly(session);
   }
 }
