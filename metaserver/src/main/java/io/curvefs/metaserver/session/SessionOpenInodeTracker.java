@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -39,11 +40,11 @@ public final class SessionOpenInodeTracker {
   private final Map<FileKey, Integer> opens = new HashMap<>();
 
   /**
-   * Files that count as open for a mount that has lost its session, with the time at which they
-   * were retained.
+   * Files that count as open for mounts that have lost their sessions. Each has those sessions,
+   * oldest first, with the time of their end.
    */
   @GuardedBy("this")
-  private final Map<FileKey, Long> retained = new HashMap<>();
+  private final Map<FileKey, Map<SessionId, Long>> retained = new HashMap<>();
 
   /**
    * The open files that were created in this term, and after the last timeout of a session. Any
@@ -181,12 +182,29 @@ public final class SessionOpenInodeTracker {
     if (!reportsDue.remove(session)) { // a report for an orphan may predate the loss of its leases
       unreported.remove(session);
     }
-    withFullReport.add(session);
-    List<FileKey> known = held.keySet().stream().filter(withKnownOpens::contains).toList();
+    if (withFullReport.add(session)) {
+      held.keySet().forEach(this::onMountReturned);
+    }
+    Set<FileKey> known = new HashSet<>(held.keySet());
+    known.retainAll(withKnownOpens);
     closeAll(session, upTo);
     withKnownOpens.addAll(known);
-    held.keySet().forEach(retained::remove);
     return open(session, held);
+  }
+
+  /**
+   * Only a mount that has returned can have a removed file in its session's first report. Its
+   * earlier session is unknown, so the oldest one is taken, and the others keep the file.
+   */
+  @GuardedBy("this")
+  private void onMountReturned(FileKey file) {
+    Map<SessionId, Long> absent = retained.get(file);
+    if (absent != null) {
+      absent.remove(absent.keySet().iterator().next());
+      if (absent.isEmpty()) {
+        retained.remove(file);
+      }
+    }
   }
 
   /** Whether the session is known to hold the file open. */
@@ -218,15 +236,17 @@ public final class SessionOpenInodeTracker {
   }
 
   /**
-   * Keeps some of a session's files open until another session reports them, or until {@link
-   * #releaseRetained}. Call before {@link #removeSession}.
+   * Keeps some of a session's files open until its mount reports them in a new session, or until
+   * {@link #releaseRetained}. Call before {@link #removeSession}.
    *
    * @param which selects the files; may block, and is called without the monitor
    */
   public void retain(SessionId session, Predicate<FileKey> which, long nowNanos) {
     List<FileKey> files = openBy(session).stream().filter(which).toList();
     synchronized (this) {
-      files.forEach(file -> retained.put(file, nowNanos));
+      files.forEach(
+          file ->
+              retained.computeIfAbsent(file, f -> new LinkedHashMap<>()).put(session, nowNanos));
       withKnownOpens.clear();
     }
   }
@@ -237,13 +257,25 @@ public final class SessionOpenInodeTracker {
 
   /** Closes the files that have been retained for the given time. */
   public synchronized void releaseRetained(long nowNanos, Duration retention) {
-    retained.values().removeIf(since -> nowNanos - since >= retention.toNanos());
+    releaseRetainedIf(absent -> nowNanos - absent.getValue() >= retention.toNanos());
+  }
+
+  /** Undoes {@link #retain} for a session that its mount turns out to have closed. */
+  public synchronized void releaseRetained(SessionId session) {
+    releaseRetainedIf(absent -> absent.getKey().equals(session));
+  }
+
+  @GuardedBy("this")
+  private void releaseRetainedIf(Predicate<Map.Entry<SessionId, Long>> isOver) {
+    retained.values().forEach(absent -> absent.entrySet().removeIf(isOver));
+    retained.values().removeIf(Map::isEmpty);
   }
 
   public synchronized void removeSession(SessionId session) {
     unreported.remove(session);
     reportsDue.remove(session);
     withFullReport.remove(session);
+    openBy(session).forEach(withKnownOpens::remove);
     closeAll(session, Long.MAX_VALUE);
   }
 

@@ -82,6 +82,8 @@ public final class ParticipantRequestHandler {
         SessionId session = new SessionId(request.getExpireSession().getSession());
         if (request.getTimedOut()) {
           leadership.retainRemovedFiles(session, group.rows(), group.scheduler().nanoTime());
+        } else {
+          leadership.opens().releaseRetained(session);
         }
         yield propose(group, leadership, entry.setExpireSession(request.getExpireSession()))
             .whenComplete((reply, failure) -> leadership.removeSession(session));

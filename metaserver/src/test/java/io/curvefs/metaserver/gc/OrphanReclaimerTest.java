@@ -33,6 +33,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 @Timeout(120)
 class OrphanReclaimerTest {
@@ -158,9 +160,10 @@ class OrphanReclaimerTest {
     assertThat(Stream.of(10, 11).filter(this::isOrphan)).containsExactly(10);
   }
 
-  @Test
-  void orphans_wait_for_their_mount_if_the_group_notices_the_timeout_before_it_is_told()
-      throws Exception {
+  @ParameterizedTest
+  @ValueSource(booleans = {true, false})
+  void orphans_wait_only_after_a_timeout_if_the_group_notices_the_end_before_it_is_told(
+      boolean timedOut) throws Exception {
     local.apply(
         LogEntry.newBuilder()
             .setAdmitSession(AdmitSession.newBuilder().setSession(SESSION.value())));
@@ -170,10 +173,12 @@ class OrphanReclaimerTest {
     new SessionReaper(
             session -> CompletableFuture.completedFuture(false), () -> true, WallClock.SYSTEM)
         .expire(local.group(), local.leadership());
-    expire(SESSION, true);
+    round();
+    expire(SESSION, timedOut);
     round();
 
-    assertThat(Stream.of(10, 11).filter(this::isOrphan)).containsExactly(10);
+    assertThat(isOrphan(10)).isEqualTo(timedOut);
+    assertThat(isOrphan(11)).isFalse();
   }
 
   @Test

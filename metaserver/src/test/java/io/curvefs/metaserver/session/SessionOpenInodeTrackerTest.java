@@ -70,11 +70,33 @@ class SessionOpenInodeTrackerTest {
     opens.markNew(FILE);
     opens.open(FILE, TWO, 1);
     assertThat(opens.isOpenOnlyBy(FILE, ONE)).isFalse();
+    opens.close(FILE, TWO, 1);
 
     opens.report(ONE, Map.of(FILE, 1L), 1);
     opens.removeSession(TWO);
 
     assertThat(opens.isOpenOnlyBy(FILE, ONE)).isTrue();
+  }
+
+  @Test
+  void a_retained_file_waits_for_every_mount_that_had_it_open() {
+    SessionId present = new SessionId(3);
+    opens.report(present, Map.of(FILE, 1L), 1);
+    for (SessionId stalled : List.of(ONE, TWO)) {
+      opens.open(FILE, stalled, 1);
+      opens.retain(stalled, file -> true, 0);
+      opens.retain(stalled, file -> true, 0); // a repeated notification
+      opens.removeSession(stalled);
+    }
+    opens.report(present, Map.of(FILE, 1L), 1);
+    opens.close(FILE, present, 1);
+
+    for (SessionId returned : List.of(new SessionId(4), new SessionId(5))) {
+      assertThat(opens.isOpen(FILE)).isTrue();
+      opens.report(returned, Map.of(FILE, 1L), 1);
+      opens.close(FILE, returned, 1);
+    }
+    assertThat(opens.isOpen(FILE)).isFalse();
   }
 
   @Test
