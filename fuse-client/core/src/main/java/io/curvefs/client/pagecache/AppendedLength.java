@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.CanIgnoreReturnValue;
 import io.curvefs.id.InodeId;
 import io.curvefs.runtime.time.Scheduler;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
  * Tracks the kernel's length of a file that is appended to through a direct handle, and lowers that
@@ -45,17 +46,23 @@ final class AppendedLength {
   /**
    * Waits for a reset in progress. The wait has a timeout, because the reset needs kernel locks
    * that the waiting request may be holding.
+   *
+   * @return false if the wait has timed out
    */
-  void awaitReset(Kernel kernel) {
+  @CanIgnoreReturnValue
+  boolean awaitReset(Kernel kernel) {
     if (resetting.availablePermits() > 0) {
-      return;
+      return true;
     }
+    AtomicBoolean hasEnded = new AtomicBoolean();
     kernel.runIdle(
         () -> {
           if (BriefWait.tryAcquire(resetting)) {
             resetting.release();
+            hasEnded.set(true);
           }
         });
+    return hasEnded.get();
   }
 
   /**

@@ -247,6 +247,7 @@ public final class PageCache implements FileDataListener {
       boolean onlyAppends)
       throws IOException {
     CachedFile file = handle.file();
+    boolean isStillTooLong = false;
     if (!handle.isWritable() && data.hasAppendedPastEnd(file.appended.end)) {
       data.commitAppends(Long.MAX_VALUE);
       // Lower the kernel's length now. Otherwise a read would get EINTR, which stdio does not
@@ -255,12 +256,13 @@ public final class PageCache implements FileDataListener {
       file.appended.awaitReset(kernel);
     } else if (file.hasShrunkUnderReaders(handle)) {
       file.appended.startReset(kernel);
-      file.appended.awaitReset(kernel);
+      // The reset may be waiting for a metaserver. Until it ends, the kernel pads short reads.
+      isStillTooLong = !file.appended.awaitReset(kernel) && file.hasShrunkUnderReaders(handle);
     }
     if (!found.lengthIsCurrent) {
       versions.refreshLength(handle);
     }
-    boolean wouldPad = actual != null && handle.hasStaleLength(actual);
+    boolean wouldPad = isStillTooLong || (actual != null && handle.hasStaleLength(actual));
     boolean keepsPages = found.pagesAreCurrent && !wouldPad;
     if (!keepsPages) {
       file.mappedWrites().expectInvalidation();

@@ -1,0 +1,66 @@
+package io.curvefs.simulation.pagecache;
+
+import static io.curvefs.simulation.pagecache.KernelInode.PAGE;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.curvefs.client.pagecache.PageCacheContract.Flags;
+import io.curvefs.client.vfs.Vfs;
+import io.curvefs.id.InodeId;
+import io.curvefs.proto.FileType;
+import io.curvefs.simulation.DataMount;
+import io.curvefs.simulation.ScriptedCluster;
+import io.curvefs.simulation.SimulatedMount;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.List;
+import java.util.Queue;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/**
+ * After another host's truncation, an open lowers the kernel's length with a truncation of its own.
+ * While that is in progress, the kernel pads short reads with zeros.
+ */
+class TruncatedFileTest {
+  private final Queue<Duration> requestDelays = new ArrayDeque<>();
+  private SimulatedKernel kernel;
+  private Vfs vfs;
+
+  @ParameterizedTest
+  @ValueSource(ints = {0, 5})
+  void a_new_reader_gets_no_zeros_however_long_the_length_takes_to_be_lowered(int seconds) {
+    ScriptedCluster.run(
+        1,
+        cluster -> {
+          InodeId file = cluster.create(InodeId.ROOT, "file", FileType.REGULAR);
+          SimulatedMount here = cluster.mount(cluster.simulation.driver(), true);
+          kernel = new SimulatedKernel(here.process(), false, this::receiveRequest);
+          vfs = new DataMount(here, kernel).vfs();
+          SimulatedMount there = cluster.mount(cluster.simulation.driver(), true);
+          Vfs otherVfs = new DataMount(there).vfs();
+          Descriptor writer =
+              new SimulatedKernel(there.process(), false, () -> otherVfs)
+                  .open(file, Flags.O_RDWR, false);
+          writer.pwrite(0, new byte[PAGE]);
+          writer.fsync();
+          kernel.open(file, Flags.O_RDONLY, false).pread(0, 1);
+          writer.ftruncate(100);
+          kernel.fetchAttributes(file, () -> kernel.requests().getattr(file));
+          kernel.raiseLength(file, PAGE); // the late notification of a slow, earlier open
+
+          requestDelays.addAll(List.of(Duration.ZERO, Duration.ofSeconds(seconds)));
+          Descriptor reader = kernel.open(file, Flags.O_RDONLY, true);
+
+          assertThat(reader.sendfile(0, PAGE)).hasSize(100);
+          assertThat(reader.isDirect).as("bypasses the page cache").isEqualTo(seconds > 0);
+        });
+  }
+
+  private Vfs receiveRequest() {
+    Duration delay = requestDelays.poll();
+    if (delay != null && !delay.isZero()) {
+      kernel.process.pause(delay);
+    }
+    return vfs;
+  }
+}
