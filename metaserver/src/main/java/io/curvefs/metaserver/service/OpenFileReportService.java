@@ -54,6 +54,9 @@ record OpenFileReportService(PartitionPlacement placement, SessionAdmission admi
               if (!recorded) {
                 return RpcErrors.failedWith(ErrorCode.BUSY, "a file is shut just now");
               }
+              if (request.getPreviousSession() != 0) {
+                opens.onMountReturned(new SessionId(request.getPreviousSession()), opened.keySet());
+              }
               for (OpenInode closed : request.getClosedList()) {
                 opens.close(file(fileSystem, closed), session, closed.getNumber());
               }

@@ -7,7 +7,6 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -41,7 +40,7 @@ public final class SessionOpenInodeTracker {
 
   /**
    * Files that count as open for mounts that have lost their sessions. Each has those sessions,
-   * oldest first, with the time of their end.
+   * with the time of their end.
    */
   @GuardedBy("this")
   private final Map<FileKey, Map<SessionId, Long>> retained = new HashMap<>();
@@ -182,9 +181,7 @@ public final class SessionOpenInodeTracker {
     if (!reportsDue.remove(session)) { // a report for an orphan may predate the loss of its leases
       unreported.remove(session);
     }
-    if (withFullReport.add(session)) {
-      held.keySet().forEach(this::onMountReturned);
-    }
+    withFullReport.add(session);
     Set<FileKey> known = new HashSet<>(held.keySet());
     known.retainAll(withKnownOpens);
     closeAll(session, upTo);
@@ -192,16 +189,11 @@ public final class SessionOpenInodeTracker {
     return open(session, held);
   }
 
-  /**
-   * Only a mount that has returned can have a removed file in its session's first report. Its
-   * earlier session is unknown, so the oldest one is taken, and the others keep the file.
-   */
-  @GuardedBy("this")
-  private void onMountReturned(FileKey file) {
-    Map<SessionId, Long> absent = retained.get(file);
-    if (absent != null) {
-      absent.remove(absent.keySet().iterator().next());
-      if (absent.isEmpty()) {
+  /** Stops retaining files for an ended session, once its mount has reported them in a new one. */
+  public synchronized void onMountReturned(SessionId ended, Set<FileKey> reported) {
+    for (FileKey file : reported) {
+      Map<SessionId, Long> absent = retained.get(file);
+      if (absent != null && absent.remove(ended) != null && absent.isEmpty()) {
         retained.remove(file);
       }
     }
@@ -245,8 +237,7 @@ public final class SessionOpenInodeTracker {
     List<FileKey> files = openBy(session).stream().filter(which).toList();
     synchronized (this) {
       files.forEach(
-          file ->
-              retained.computeIfAbsent(file, f -> new LinkedHashMap<>()).put(session, nowNanos));
+          file -> retained.computeIfAbsent(file, f -> new HashMap<>()).put(session, nowNanos));
       withKnownOpens.clear();
     }
   }

@@ -26,6 +26,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
@@ -125,6 +126,7 @@ class OrphanReclaimerTest {
     assertThat(opens.mayBeOpen(file(InodeId.ROOT.value()))).as("one with a name").isFalse();
 
     opens.report(next, Map.of(file(10), 1L), 1);
+    opens.onMountReturned(SESSION, Set.of(file(10)));
     opens.close(file(10), next, 1);
     round();
     assertThat(Stream.of(10, 11).filter(this::isOrphan)).containsExactly(11);

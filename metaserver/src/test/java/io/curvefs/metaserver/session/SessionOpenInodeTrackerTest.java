@@ -7,6 +7,7 @@ import io.curvefs.id.SessionId;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import org.junit.jupiter.api.Test;
 
 class SessionOpenInodeTrackerTest {
@@ -79,22 +80,18 @@ class SessionOpenInodeTrackerTest {
   }
 
   @Test
-  void a_retained_file_waits_for_every_mount_that_had_it_open() {
-    SessionId present = new SessionId(3);
-    opens.report(present, Map.of(FILE, 1L), 1);
+  void a_retained_file_waits_for_every_mount_that_it_was_retained_for() {
+    SessionId stalledBeforeTheRemoval = new SessionId(3);
     for (SessionId stalled : List.of(ONE, TWO)) {
       opens.open(FILE, stalled, 1);
       opens.retain(stalled, file -> true, 0);
       opens.retain(stalled, file -> true, 0); // a repeated notification
       opens.removeSession(stalled);
     }
-    opens.report(present, Map.of(FILE, 1L), 1);
-    opens.close(FILE, present, 1);
 
-    for (SessionId returned : List.of(new SessionId(4), new SessionId(5))) {
+    for (SessionId ended : List.of(stalledBeforeTheRemoval, TWO, TWO, ONE)) {
       assertThat(opens.isOpen(FILE)).isTrue();
-      opens.report(returned, Map.of(FILE, 1L), 1);
-      opens.close(FILE, returned, 1);
+      opens.onMountReturned(ended, Set.of(FILE));
     }
     assertThat(opens.isOpen(FILE)).isFalse();
   }

@@ -307,6 +307,7 @@ final class OpenFileReporter {
     return request(session, group)
         .addAllOpened(byGroup(whole.opened()).getOrDefault(group, List.of()))
         .setFullList(true)
+        .setPreviousSession(session.previous)
         .setUpTo(whole.upTo());
   }
 

@@ -128,12 +128,19 @@ public final class SessionKeeper implements AutoCloseable {
   /** One registration with the coordinator, under which requests are sent. */
   public final class ClientSession {
     public final SessionId id;
+
+    /**
+     * The id of the expired session that this one replaces; 0 if there is none, or it is unknown.
+     */
+    final int previous;
+
     private final Duration lease;
     private final Map<RaftGroupId, SessionRequestSlots> slots = new ConcurrentHashMap<>();
     private volatile long leaseEnd;
 
-    ClientSession(SessionId id, Duration lease, long sentAt) {
+    ClientSession(SessionId id, int previous, Duration lease, long sentAt) {
       this.id = id;
+      this.previous = previous;
       this.lease = lease;
       renewed(sentAt);
     }
@@ -257,7 +264,7 @@ public final class SessionKeeper implements AutoCloseable {
       try {
         CoordinateReply reply = RpcFutures.await(scheduler, sendHeartbeat(id, deadline));
         log.info("resumed session {} of the previous worker", id);
-        return new ClientSession(id, Duration.ofMillis(reply.getLeaseMillis()), sentAt);
+        return new ClientSession(id, 0, Duration.ofMillis(reply.getLeaseMillis()), sentAt);
       } catch (ErrorCodeException e) {
         if (e.errorCode() != ErrorCode.SESSION_EXPIRED) {
           throw e;
@@ -271,6 +278,7 @@ public final class SessionKeeper implements AutoCloseable {
   private ClientSession register(Deadline deadline) throws ErrorCodeException {
     long sentAt = scheduler.bootNanos();
     CoordinateReply reply = rpc.open(true, deadline);
+    int previous = (int) saved.get(SESSION_ID);
     saved.set(SESSION_ID, reply.getSession());
     // A change of settings does not wait for a session that opens later. The first session after a
     // restore dates that restore, which does not change the routing epoch.
@@ -279,7 +287,10 @@ public final class SessionKeeper implements AutoCloseable {
       refreshRouting(deadline);
     }
     return new ClientSession(
-        new SessionId(reply.getSession()), Duration.ofMillis(reply.getLeaseMillis()), sentAt);
+        new SessionId(reply.getSession()),
+        previous,
+        Duration.ofMillis(reply.getLeaseMillis()),
+        sentAt);
   }
 
   /**
