@@ -58,6 +58,9 @@ public final class LeadershipTransfer {
    */
   private static final long MAX_LAG_ENTRIES = 1000;
 
+  /** A busy server can miss a hello request, which must not fail a whole balancing run. */
+  private static final int HELLO_ATTEMPTS = 3;
+
   private final Scheduler scheduler;
   private final ServerInfo self;
   private final Supplier<List<ServerInfo>> servers;
@@ -119,7 +122,7 @@ public final class LeadershipTransfer {
     if (to.getId() == self.getId()) {
       return CompletableFuture.completedFuture(ReconfigureGroupReply.getDefaultInstance());
     }
-    return hello(to)
+    return helloWithRetries(to, HELLO_ATTEMPTS)
         .thenCompose(
             hello -> {
               ErrorCodeException obstacle = whyCannotLead(group, to, hello);
@@ -209,6 +212,13 @@ public final class LeadershipTransfer {
     return greet
         .apply(LeaderClient.address(server))
         .<@Nullable HelloReply>handle((reply, failure) -> reply);
+  }
+
+  private CompletableFuture<@Nullable HelloReply> helloWithRetries(
+      ServerInfo server, int attempts) {
+    CompletableFuture<@Nullable HelloReply> asked = hello(server);
+    return asked.<@Nullable HelloReply>thenCompose(
+        hello -> hello == null && attempts > 1 ? helloWithRetries(server, attempts - 1) : asked);
   }
 
   /**

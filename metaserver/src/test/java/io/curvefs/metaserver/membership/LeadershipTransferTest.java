@@ -22,6 +22,8 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -99,6 +101,7 @@ class LeadershipTransferTest {
           .replaceMember(RaftNames.of(second), null, () -> CompletableFuture.completedFuture(false))
           .join();
 
+      AtomicInteger unanswered = new AtomicInteger();
       LeadershipTransfer handOver =
           new LeadershipTransfer(
               Scheduler.SYSTEM,
@@ -106,11 +109,13 @@ class LeadershipTransferTest {
               () -> List.of(first, second),
               () -> List.of(leader),
               address ->
-                  CompletableFuture.completedFuture(
-                      HelloReply.newBuilder()
-                          .setServer(second)
-                          .addReplicas(HostedGroups.replica(follower))
-                          .build()));
+                  unanswered.getAndDecrement() > 0
+                      ? CompletableFuture.failedFuture(new TimeoutException())
+                      : CompletableFuture.completedFuture(
+                          HelloReply.newBuilder()
+                              .setServer(second)
+                              .addReplicas(HostedGroups.replica(follower))
+                              .build()));
       ReconfigureGroupRequest lead =
           ReconfigureGroupRequest.newBuilder().setGroup(GROUP.value()).setLead(second).build();
       ReconfigureGroupRequest leave =
@@ -126,6 +131,10 @@ class LeadershipTransferTest {
       while (follower.position().appliedIndex() < leader.position().lastIndex()) {
         LockSupport.parkNanos(100_000);
       }
+      unanswered.set(3);
+      assertThatThrownBy(() -> handOver.handle(lead).join())
+          .hasMessageContaining("does not respond");
+      unanswered.set(2); // a busy server
       handOver.handle(lead).join();
       while (follower.leaderTerm() < 0) {
         LockSupport.parkNanos(100_000);
