@@ -9,7 +9,6 @@ import io.curvefs.e2e.fixture.SharedCluster;
 import io.curvefs.e2e.fixture.Storage;
 import java.time.Duration;
 import java.util.List;
-import java.util.function.Predicate;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -42,8 +41,10 @@ class NamelessFileCrashTest {
           return os.pread(file, 1 << 20, 0).count(b'x')
       """;
 
-  private static final Predicate<String> RELEASES =
-      name -> name.matches("(?i)curvefs\\.fuse\\.[a-z.]*(?<!seconds)\\{.*=release}");
+  private static double releases(Mount mount) {
+    return mount.counted(
+        name -> name.matches("(?i)curvefs\\.fuse\\.[a-z.]*(?<!seconds)\\{.*=release}"));
+  }
 
   @Test
   void a_temporary_file_is_whole_or_unreadable_after_a_crash_of_the_worker() {
@@ -76,9 +77,9 @@ class NamelessFileCrashTest {
       assertThat(job.ask("same(again)")).isEqualTo("2");
 
       // The loss outlives the writer's descriptor and another worker.
-      double releases = mount.counted(RELEASES);
+      double before = releases(mount);
       assertThat(job.ask("os.close(parent)")).isIn("EIO", "ok");
-      Await.until("the release", Duration.ofSeconds(30), () -> mount.counted(RELEASES) > releases);
+      Await.until("the release", Duration.ofSeconds(30), () -> releases(mount) > before);
       mount.killWorker();
       mount.awaitServing();
       assertThat(job.ask("same(reader)")).isIn("EIO", "1000000");
