@@ -32,7 +32,7 @@
 
   <properties>
     <!-- The version of CurveFS. libexec/version adds the commit. -->
-    <revision>0.9.0-SNAPSHOT</revision>
+    <revision>0.10.0-SNAPSHOT</revision>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <maven.compiler.release>17</maven.compiler.release>
     <!-- The build needs no network once its artifacts are there; reproducible jars. -->
