@@ -28,6 +28,10 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
 
   private static final Pattern KEY = Pattern.compile("^\\h*[\\w-]*\\h*");
 
+  /** A backslash before a letter or a digit, which Properties drops unless it starts a code. */
+  private static final Pattern DROPPED_BACKSLASH =
+      Pattern.compile("(?<!\\\\)(\\\\\\\\)*\\\\[\\p{Alnum}&&[^u]]");
+
   private final Path file;
   private final CommandLine command;
   private final Map<String, ConfigEntry> entries = new HashMap<>();
@@ -82,6 +86,17 @@ final class ConfigFile implements CommandLine.IDefaultValueProvider {
       }
       OptionSpec option = option(line, key);
       ConfigEntry entry = new ConfigEntry(line, value(line, option, key, written));
+      if (DROPPED_BACKSLASH.matcher(logical.split("\\s#", 2)[0]).find()) {
+        throw lineError(
+            line,
+            key
+                + " has a backslash, which would be dropped: write / between directories, or \\\\"
+                + " for a backslash"
+                + (option.type().equals(Path.class)
+                    ? ConfigValueParser.existingData(entry.value)
+                    : ""),
+            null);
+      }
       // the same for all its aliases
       ConfigEntry earlier = entries.put(option.longestName(), entry);
       if (earlier != null && !earlier.value.equals(entry.value)) {

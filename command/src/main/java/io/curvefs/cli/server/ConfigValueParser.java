@@ -1,6 +1,8 @@
 package io.curvefs.cli.server;
 
 import io.curvefs.runtime.io.HomeDirectory;
+import java.io.File;
+import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -27,9 +29,9 @@ final class ConfigValueParser {
         throw new IllegalArgumentException(
             "has an opening quote but does not end with a closing one: " + text);
       }
-      return requireNonEmpty(quoted.group(2));
+      return check(quoted.group(2), quoted.group(1), isPath);
     }
-    String value = requireNonEmpty(strip(COMMENT.matcher(text).replaceFirst("")));
+    String value = check(strip(COMMENT.matcher(text).replaceFirst("")), "", isPath);
     if (isPath && (value.equals("~") || value.startsWith("~/"))) {
       return HomeDirectory.locate(value.substring(1)).toString();
     }
@@ -45,10 +47,24 @@ final class ConfigValueParser {
     return text.strip().replaceAll("^[\\s\\h]+|[\\s\\h]+$", "");
   }
 
-  private static String requireNonEmpty(String value) {
+  private static String check(String value, String quote, boolean isPath) {
     if (value.isEmpty()) {
       throw new IllegalArgumentException("has no value: add one, or remove the line");
     }
+    Optional<String> problem = ConfigValueCheck.problem(value, quote);
+    if (problem.isPresent()) {
+      throw new IllegalArgumentException(problem.get() + (isPath ? existingData(value) : ""));
+    }
     return value;
+  }
+
+  /** A corrected line would lead away from what a server has stored under the literal name. */
+  static String existingData(String path) {
+    File literal = new File(path); // unlike a Path, it accepts any character
+    return literal.exists()
+        ? (". '%s' exists and may hold this server's data: before you correct the line, move it to"
+                + " the path that you meant")
+            .formatted(literal.getAbsolutePath())
+        : "";
   }
 }

@@ -11,9 +11,11 @@ import java.io.IOException;
 import java.nio.charset.Charset;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import picocli.CommandLine;
 
@@ -73,6 +75,85 @@ class ConfigFileTest {
       throws IOException {
     assertThat(dataDirectory("data-dir = \"/data # 1 \"")).isEqualTo("/data # 1 ");
     assertThat(dataDirectory("data-dir = /data#1")).isEqualTo("/data#1");
+  }
+
+  @ParameterizedTest
+  @CsvSource(
+      delimiter = '|',
+      quoteCharacter = '^',
+      value = {
+        "\u201C/data\u201D | typographic quotes",
+        "\u2018/data\u2019 # pasted | typographic quotes",
+        "\u201E/data\u201C | typographic quotes",
+        "\u00AB /data \u00BB | typographic quotes",
+        "/data\" | no opening one",
+        "$HOME/data | not expanded",
+        "/srv/${USER} | write its value",
+        "'/srv/${USER}' | write its value",
+        "\"$HOME/data\" | not expanded",
+        "\"~/data\" | not expanded",
+        "$(pwd)/data | not expanded",
+        "`/data` | not expanded",
+        "%h/data | not expanded",
+        "/srv/{{ name }} | not expanded",
+        "/data ; on the new disk | start the comment with ' #'",
+        "/data; | semicolon",
+        "/data# on the new disk | comment",
+        "/data // on the new disk | comment",
+        "= /data | second equals sign",
+        "/data established = true | its own line",
+        "/data --established | its own line",
+        "\\data\\meta | backslash",
+        "/data\u200B | U+200B after '/data'",
+        "\uFEFF/data | U+FEFF",
+        "'/da\u00ADta' | U+00AD after '/da'",
+        "/my\u00A0data | U+00A0",
+        "/data\u200D | U+200D",
+        "/data\uFE0F | U+FE0F",
+        "/data\\new | U+000A",
+        "/da\\u0000ta | U+0000"
+      })
+  void text_that_is_not_meant_literally_is_refused_for_every_key(String value, String problem) {
+    for (String key : List.of("data-dir", "token-file", "zone", "listen", "peers", "join")) {
+      assertThatThrownBy(() -> dataDirectory("id = 1\n" + key + " = " + value))
+          .hasMessageContainingAll(directory.resolve("config") + ", line 2: " + key, problem);
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(
+      strings = {
+        "/my data/meta 1",
+        "/srv/données/数据\u3000一",
+        "/home/o'brien/l\u2019été/meta",
+        "/srv/\u0645\u06CC\u200C\u0631\u0648\u062F",
+        "/srv/\u2764\uFE0F",
+        "/srv/share$/a;b/100%/zone=a/x - y (old)",
+        "relative/meta"
+      })
+  void an_unusual_name_is_taken_as_it_is(String name) throws IOException {
+    for (String quote : List.of("", "\"")) {
+      assertThat(ConfigValueParser.parse(quote + name + quote + " # $HOME; \u200B", true))
+          .isEqualTo(name);
+    }
+  }
+
+  @Test
+  void lists_escapes_and_comments_are_not_mistaken() throws IOException {
+    assertThat(dataDirectory("peers = 1=a:6700, 2=b:6700\ndata-dir = /a\\ b\\\\c # not C:\\data"))
+        .isEqualTo("/a b\\c");
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"data ; ssd", "$HOME"})
+  void a_refusal_says_how_to_keep_the_data_under_the_literal_name(String name) throws IOException {
+    Path literal = directory.resolve(name);
+    assertThatThrownBy(() -> dataDirectory("data-dir = " + literal))
+        .hasMessageEndingWith("write '" + literal + "'");
+    Files.createDirectory(literal);
+    assertThatThrownBy(() -> dataDirectory("data-dir = " + literal))
+        .hasMessageContainingAll("write '" + literal + "'", "'" + literal + "' exists", "move it");
+    assertThat(dataDirectory("data-dir = '" + literal + "'")).isEqualTo(literal.toString());
   }
 
   @Test
