@@ -65,7 +65,7 @@ nav:
       - Monitoring: docs/operating/monitoring.md
       - Troubleshooting: docs/operating/troubleshooting.md
       - Upgrading: docs/operating/upgrading.md
-      - Upgrading from 0.6 and earlier: docs/operating/upgrading-older.md
+      - Upgrading from 0.8 and earlier: docs/operating/upgrading-older.md
       - Changelog: CHANGELOG.md
   - Examples:
       - examples/checkpoint/README.md

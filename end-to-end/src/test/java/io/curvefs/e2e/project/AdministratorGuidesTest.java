@@ -89,7 +89,6 @@ class AdministratorGuidesTest {
         .page(PAGES + "upgrading.md")
         .runElsewhere(block("upgrading.md", "apt-get"), TRIAL, "apt-get install -y ./newer.deb")
         .page(PAGES + "upgrading-older.md")
-        .runElsewhere(block("upgrading-older.md", "kubectl drain"), KUBERNETES, "kubectl drain")
         // Volumes raise the format version above the one that upgrading.md holds.
         .page(PAGES + "volumes.md")
         .untested(block("volumes.md", "curve-nbd map"))
